@@ -5,6 +5,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <string_view>
 
 #include "backends/link/histogram.h"
@@ -139,6 +141,28 @@ inline constexpr std::array<std::string_view, 6> kClientLimitKeys = {
 inline constexpr auto kDecodeErrorNames =
     std::to_array<std::string_view>({"malformed", "not_authentic", "unknown_key", "not_encrypted"});
 
+/// What becomes of a SET under lease_prefixes. scripts/lease.lua has these numbers.
+enum class FillOutcome : uint8_t {
+  kStored,
+  kDropped,   ///< a DEL has just revoked the leases, or the key is locked
+  kShort,     ///< stored for lease_wait, because a revoked lease may still be open
+  kUnleased,  ///< no miss came before it, so the key was deleted
+};
+inline constexpr auto kFillOutcomeNames =
+    std::to_array<std::string_view>({"stored", "dropped", "short", "unleased"});
+using FillCounts = std::array<uint64_t, kFillOutcomeNames.size()>;  ///< by FillOutcome
+
+struct NearCacheCounters {
+  uint64_t hits = 0;    ///< reads of listed keys that the proxy has answered
+  uint64_t misses = 0;  ///< the other reads of listed keys
+  uint64_t invalidations = 0;
+  uint64_t evictions = 0;
+  uint64_t entries = 0;            ///< gauge
+  uint64_t bytes = 0;              ///< gauge
+  uint64_t tracking_bypasses = 0;  ///< the misses while a client had CLIENT TRACKING on
+  uint64_t tracking_refusals = 0;  ///< times that a server has refused CLIENT TRACKING or RESP3
+};
+
 struct PoolCounters {
   uint64_t clients = 0;  ///< gauge: connected clients
   uint64_t blocked = 0;  ///< gauge: clients in a blocking command
@@ -156,6 +180,9 @@ struct PoolCounters {
   uint64_t compression_input_bytes = 0;   ///< the values that clients wrote under compress_prefixes
   uint64_t compression_output_bytes = 0;  ///< the same values, as they were stored
   std::array<uint64_t, kDecodeErrorNames.size()> decode_errors{};
+  uint64_t lease_waits = 0;                       ///< times that a GET has waited for a fill
+  std::map<std::string, FillCounts> lease_fills;  ///< by entry of lease_prefixes
+  NearCacheCounters near_cache;
   Failures failures{};
   /// As the clients see it, by CommandClass. relay/meter.h says how the commands are sampled.
   std::array<LatencyHistogram, kCommandClassNames.size()> latency_by_class;

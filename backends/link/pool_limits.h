@@ -37,6 +37,14 @@ struct PoolLimits {
   uint64_t max_client_output = 64 * limits::kMiB;
   uint32_t sweep_rate = 20'000;  ///< keys per second and worker
 
+  base::Duration lease_wait = std::chrono::milliseconds(100);
+  base::Duration lease_timeout = std::chrono::seconds(10);
+  bool replay_deletes = false;  ///< memcached; Redis replays the deletes of keys with leases
+
+  uint64_t near_cache_size = 64 * limits::kMiB;  ///< for all workers together
+  base::Duration near_cache_max_staleness = std::chrono::milliseconds(100);
+  uint32_t near_cache_admit_after = 32;  ///< misses of one key
+
   /// Returns the size of the largest reply that is collected for a hook, or made by one.
   uint64_t max_hooked_reply() const { return std::min(max_split, max_client_output / 2); }
   bool operator==(const PoolLimits&) const = default;

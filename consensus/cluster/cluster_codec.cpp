@@ -65,7 +65,9 @@ struct Format {
   }
   static void fields(auto& io, Is<PrefixRule> auto& m) { io(m.prefix, m.consistency, m.pool); }
   static void fields(auto& io, Is<ListedPrefix> auto& m) { io(m.feature, m.prefix, m.stage); }
-  static void fields(auto& io, Is<KeyPolicies> auto& m) { io(m.prefixes, m.key_ids); }
+  static void fields(auto& io, Is<KeyPolicies> auto& m) {
+    io(m.prefixes, m.key_ids, m.lease_prefixes, m.near_cache_prefixes);
+  }
   static void fields(auto& io, Is<Rollout> auto& m) {
     io(m.epoch, m.state, m.fence, m.fencing_epoch, m.former, m.problem);
   }

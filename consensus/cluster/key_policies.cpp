@@ -15,7 +15,22 @@ void include_in(KeyPolicy& policy, const ListedPrefix& listed) {
   stage = std::max(stage.value_or(listed.stage), listed.stage);
 }
 
+size_t number_of_longest_prefix(const std::vector<std::string>& ascending, std::string_view key) {
+  if (key.starts_with(kReservedKeyPrefix)) return 0;
+  size_t number = ascending.size();
+  while (number != 0 && !key.starts_with(ascending[number - 1])) --number;
+  return number;
+}
+
 }  // namespace
+
+size_t KeyPolicies::lease_prefix_number(std::string_view key) const {
+  return number_of_longest_prefix(lease_prefixes, key);
+}
+
+bool KeyPolicies::is_in_near_cache_list(std::string_view key) const {
+  return number_of_longest_prefix(near_cache_prefixes, key) != 0;
+}
 
 bool KeyPolicies::has(Feature feature) const {
   return std::ranges::count(prefixes, feature, &ListedPrefix::feature) != 0;
@@ -42,6 +57,8 @@ KeyPolicy KeyPolicies::of_any_key(std::string_view start) const {
 void KeyPolicies::sort() {
   std::ranges::sort(prefixes, {},
                     [](const ListedPrefix& one) { return std::tie(one.feature, one.prefix); });
+  std::ranges::sort(lease_prefixes);
+  std::ranges::sort(near_cache_prefixes);
 }
 
 std::string to_string(KeyId id) {

@@ -1,5 +1,6 @@
-// Key policies: the prefixes of a pool whose values are compressed or encrypted, and the state of
-// their rollout. docs/internals/rollout.md says why a prefix passes its stages one at a time.
+// Key policies: the prefixes of a pool whose values are compressed or encrypted, have leases or are
+// in the near cache, and the state of their rollout. docs/internals/rollout.md says why a prefix
+// to compress or encrypt passes its stages one at a time.
 //
 // Unlike a prefix rule, every matching prefix applies to a key, not only the longest. Pure.
 #pragma once
@@ -53,7 +54,13 @@ struct KeyPolicy {
 struct KeyPolicies {
   std::vector<ListedPrefix> prefixes{};  ///< ascending by feature, then by prefix
   std::vector<KeyId> key_ids{};          ///< the first key encrypts, and all keys decrypt
+  // These lists have no stages. Each is ascending.
+  std::vector<std::string> lease_prefixes{};
+  std::vector<std::string> near_cache_prefixes{};
 
+  /// Returns 1 plus the index of the longest of `lease_prefixes` that the key has, or else 0.
+  size_t lease_prefix_number(std::string_view key) const;
+  bool is_in_near_cache_list(std::string_view key) const;
   bool has(Feature feature) const;
   /// Returns no policy for a reserved key.
   KeyPolicy of(std::string_view key) const;

@@ -205,7 +205,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 59> kPoolKeys{{
+constexpr std::array<Key<P>, 67> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -287,6 +287,26 @@ constexpr std::array<Key<P>, 59> kPoolKeys{{
      &P::encrypt_keys,
      {.validator = encryption_key, .may_be_empty = true, .secret = true}},
     {"encrypt", &P::encrypt, live()},
+    {"lease_prefixes",
+     &P::lease_prefixes,
+     {.validator = listed_prefix, .may_be_empty = true, .only = Protocol::kRedis}},
+    {"lease_wait", &PoolLimits::lease_wait, {.range = between(10ms, 1s), .only = Protocol::kRedis}},
+    {"lease_timeout",
+     &PoolLimits::lease_timeout,
+     {.range = between(20ms, 5min), .only = Protocol::kRedis}},
+    {"replay_deletes", &PoolLimits::replay_deletes, {.only = Protocol::kMemcached}},
+    {"near_cache_prefixes",
+     &P::near_cache_prefixes,
+     {.validator = listed_prefix, .may_be_empty = true, .only = Protocol::kRedis}},
+    {"near_cache_size",
+     &PoolLimits::near_cache_size,
+     {.range = {64 * kKibibyte, 65536 * kMebibyte}, .only = Protocol::kRedis}},
+    {"near_cache_max_staleness",
+     &PoolLimits::near_cache_max_staleness,
+     {.range = between(10ms, 10s), .only = Protocol::kRedis}},
+    {"near_cache_admit_after",
+     &PoolLimits::near_cache_admit_after,
+     {.range = {1, 1000}, .only = Protocol::kRedis}},
     {"rule", &P::rules, {.moves_keys = true}},
 }};
 

@@ -38,6 +38,8 @@ cluster::KeyPolicies PoolSettings::policies() const {
   for (const std::string& prefix : encrypt_prefixes) {
     policies.prefixes.push_back({cluster::Feature::kEncrypt, prefix, encrypt});
   }
+  policies.lease_prefixes = lease_prefixes;
+  policies.near_cache_prefixes = near_cache_prefixes;
   policies.sort();
   if (!encrypt_prefixes.empty()) policies.key_ids = ids_of_entries(encrypt_keys);
   return policies;

@@ -166,6 +166,8 @@ struct PoolSettings {
   /// No key: the entries of an earlier file for keys that the cluster still uses.
   std::vector<std::string> leaving_keys{};
   RolloutStage encrypt = RolloutStage::kStrict;
+  std::vector<std::string> lease_prefixes{};
+  std::vector<std::string> near_cache_prefixes{};
 
   PoolLimits limits{};
 

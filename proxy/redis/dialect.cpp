@@ -155,6 +155,7 @@ void RedisDialect::forget(Session& session) {
 
 bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
                           std::string_view reply) {
+  if (pending.shape == relay::kLeasedGet) return lease_waits_.take_reply(session, link, reply);
   if (pending.is_blocking) return unblocker_.replace_reply(session, pending, reply);
   if (reply.starts_with('*')) return retries_.on_executed(session, link, reply);
   return scripts_.retry(session, link, pending, reply);

@@ -19,6 +19,7 @@
 //   prefixes/      commands whose keys a rule puts in other pools
 //   drill/         the login and the commands of a drill's canaries
 //   codec/         the filter that compresses and encrypts values, and its hook
+//   leases/        the filter for keys with leases, and the readers that wait for a fill
 //   filters/       the steps that a pool's features add to the dispatch
 #pragma once
 
@@ -74,6 +75,7 @@
 #include "proxy/redis/data/scripts.h"
 #include "proxy/redis/data/split_commands.h"
 #include "proxy/redis/dispatcher.h"
+#include "proxy/redis/filters/command_hooks.h"
 #include "proxy/redis/filters/filter.h"
 #include "proxy/redis/filters/guarded_scripts.h"
 #include "proxy/redis/filters/prefix_router.h"
@@ -82,6 +84,8 @@
 #include "proxy/redis/filters/slot_redirects.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/leases/lease_filter.h"
+#include "proxy/redis/leases/lease_waits.h"
 #include "proxy/redis/migration/interrupter.h"
 #include "proxy/redis/migration/rerouter.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
@@ -286,6 +290,7 @@ class RedisDialect final : public relay::Dialect {
   CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
 
   // The filters. A command passes them in the order of the two chains.
+  ExecHooks exec_hooks_{relay_};
   CodecFilter codec_filter_{relay_, replies_};
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
                               paused_writes_, cross_pool_commands_, cross_pool_listings_};
@@ -293,11 +298,15 @@ class RedisDialect final : public relay::Dialect {
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
-  FilterChain listener_filters_{relay_, {&codec_filter_, &prefix_router_, &guarded_scripts_}};
-  FilterChain pool_filters_{relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_}};
+  LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_};
+  FilterChain listener_filters_{relay_,
+                                {&exec_hooks_, &codec_filter_, &prefix_router_, &guarded_scripts_}};
+  FilterChain pool_filters_{
+      relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &lease_filter_}};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
+  LeaseWaits lease_waits_{relay_, invalidations_};
   ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_, split_};

@@ -12,6 +12,7 @@
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/drill/canary_commands.h"
+#include "proxy/redis/leases/lease_filter.h"
 #include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
@@ -66,9 +67,13 @@ DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLook
 
 Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::string_view raw) {
   if (base::equal_ignoring_case(arguments.front(), "QUORATE")) {
-    if (!session.in_subscriber_mode()) return quorate_.run(session, arguments);
     static constexpr CommandSpec kQuorate{.name = "quorate"};
-    return pubsub_.check_subscriber_mode({session, kQuorate, arguments, raw});
+    if (session.in_subscriber_mode())
+      return pubsub_.check_subscriber_mode({session, kQuorate, arguments, raw});
+    if (in_multi(session) || !is_lock_command(arguments)) return quorate_.run(session, arguments);
+    if (const auto refusal = refusal_of_lock(relay_, session, arguments))
+      return replies_.refuse(session, *refusal);
+    return dispatch({session, *wire::find_command("del"), arguments.subspan(1, 2), raw});
   }
   // These words start lines of an HTTP request, which an attacker can make a browser send. Like a
   // server, the proxy closes the connection without a reply.

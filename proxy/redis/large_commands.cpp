@@ -46,12 +46,20 @@ bool may_stream_by_rules(const Core& relay, const Command& command) {
          pool.limits.max_value >= listener_pool.limits.max_value && session.tracking == nullptr;
 }
 
-/// Returns true if the start of the command does not rule out a key that the codec must see.
+/// Returns true if a filter may replace a command of the session.
+bool may_have_listed_keys(const Core& relay, const Session& session) {
+  return relay.values.of_any_key(session, "") ||
+         relay.values.any_target(*relay.pools[session.listener_pool].plan, &PoolPlan::has_leases);
+}
+
+/// Returns true if the start of the command does not rule out a key that a filter must see.
 bool may_name_listed_key(const Core& relay, const Command& command) {
   const uint8_t key = command.spec.single_key;
   if (key == 0 || key >= command.arguments.size())
-    return bool{relay.values.of_any_key(command.session, "")};
-  return bool{relay.values.find(command.session, command.arguments[key])};
+    return may_have_listed_keys(relay, command.session);
+  const std::string_view name = command.arguments[key];
+  const relay::ListedKey listed = relay.values.find(command.session, name);
+  return listed || relay.pools[listed.pool].plan->has_lease(name);
 }
 
 }  // namespace
@@ -217,7 +225,7 @@ DispatchResult LargeCommands::collect(Session& session, const CommandSpec* spec,
   session.large->arguments = start.arguments.size();
   session.large->cost = cost_of(session, spec);
   // The codec's result, and the changed command with its arguments and its note.
-  if (relay_.values.of_any_key(session, "")) {
+  if (may_have_listed_keys(relay_, session)) {
     session.large->cost.per_byte += 2;
     session.large->cost.per_argument += 96;
   }

@@ -26,9 +26,12 @@ namespace quorate::relay {
 
 // The values of Pending::shape that the relay knows. A dialect's own values begin at kOwnShapes.
 inline constexpr uint8_t kAsIs = 0;
-inline constexpr uint8_t kSilent = 1;  ///< the client wants no reply
-inline constexpr uint8_t kRepeat = 2;  ///< Dialect::repeat() sees the reply first
-inline constexpr uint8_t kOwnShapes = 3;
+inline constexpr uint8_t kSilent = 1;     ///< the client wants no reply
+inline constexpr uint8_t kRepeat = 2;     ///< Dialect::repeat() sees the reply first
+inline constexpr uint8_t kLeasedGet = 3;  ///< like kRepeat, for a GET of a key with leases
+inline constexpr uint8_t kOwnShapes = 4;
+
+constexpr bool may_repeat(uint8_t shape) { return shape == kRepeat || shape == kLeasedGet; }
 
 /// Whether a request may go to a server now.
 struct SendDecision {
@@ -114,8 +117,8 @@ class Dialect {
   /// Returns false if the client must not see the reply. May change the first piece of a reply
   /// whose request has a shape of the dialect.
   virtual bool shape(const link::Pending&, char* /*bytes*/, size_t /*size*/) { return true; }
-  /// Returns true if the dialect has replaced the reply to a request of shape kRepeat, for example
-  /// by sending the request again.
+  /// Returns true if the dialect has replaced the reply to a request that may_repeat(), for
+  /// example by sending the request again.
   virtual bool repeat(Session&, link::Link&, const link::Pending&, std::string_view /*reply*/) {
     return false;
   }

@@ -41,6 +41,12 @@ bool Receivers::any_has_old_policies() const {
   return std::ranges::any_of(all_, [](Receiver* one) { return one->has_old_policies(); });
 }
 
+size_t Receivers::drop_caches() const {
+  size_t freed = 0;
+  for (Receiver* receiver : all_) freed += receiver->drop_caches();
+  return freed;
+}
+
 bool Receivers::any_needs(uint32_t pool) const {
   return std::ranges::any_of(all_, [pool](Receiver* receiver) { return receiver->needs(pool); });
 }

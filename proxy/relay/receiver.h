@@ -76,6 +76,8 @@ class Receiver {
   /// A timer event checks this backend. on_time() follows after the last backend.
   virtual void check_timeouts(link::Backend&) {}
   virtual void on_time() {}
+  /// Returns the bytes that the receiver has freed: those that only make commands faster.
+  virtual size_t drop_caches() { return 0; }
   /// The worker has a new allowance of memory (memory.h).
   virtual void on_memory_renewed() {}
   /// Returns true to be called after the next event too. See Receivers::call_after_event().
@@ -103,6 +105,7 @@ class Receivers {
   bool offer_push(link::Link& link, const link::ReplyPiece& piece) const;
   bool any_needs(uint32_t pool) const;
   bool any_has_old_policies() const;
+  size_t drop_caches() const;
 
   /// Requests a call of after_event(), when the current event and its sessions are done.
   void call_after_event(Receiver& receiver);

@@ -58,8 +58,34 @@ void ReplyHooks::remove(HookedSlot& hooked) {
   if (--used_ == 0 && entries_.size() > kKeptEntries) base::release(entries_);
 }
 
+std::string& ReplyHooks::exec_note_of(ReplyHandler& handler) {
+  for (ExecNote& one : exec_notes_) {
+    if (one.handler == &handler) return one.note;
+  }
+  return exec_notes_.emplace_back(ExecNote{&handler, {}}).note;
+}
+
+size_t ReplyHooks::add_exec_notes(uint32_t slot) {
+  size_t added = 0;
+  for (const ExecNote& one : exec_notes_) {
+    if (one.note.empty()) continue;
+    add(slot, *one.handler, one.note);
+    ++added;
+  }
+  return added;
+}
+
+void ReplyHooks::clear_exec_notes() {
+  for (ExecNote& one : exec_notes_) {
+    one.note.clear();
+    if (one.note.capacity() > kKeptNoteBytes) base::release(one.note);
+  }
+}
+
 size_t ReplyHooks::held_bytes() const {
-  return entries_.size() * sizeof(HookedSlot) + note_bytes_ + exec_note.size();
+  size_t bytes = entries_.size() * sizeof(HookedSlot) + note_bytes_;
+  for (const ExecNote& one : exec_notes_) bytes += one.note.size();
+  return bytes;
 }
 
 }  // namespace quorate::session

@@ -70,13 +70,23 @@ class ReplyHooks {
   /// Returns the memory without the collected replies, which ReplySlots counts.
   size_t held_bytes() const;
 
-  /// Redis: the note for the reply of EXEC. It outlives the Transaction, since EXEC may wait.
-  std::string exec_note;
+  /// Redis: returns the handler's note for the reply of EXEC. It outlives the Transaction, since
+  /// EXEC may wait.
+  std::string& exec_note_of(ReplyHandler& handler);
+  /// Returns the number of hooks that it has added: one for each note that is not empty.
+  size_t add_exec_notes(uint32_t slot);
+  void clear_exec_notes();
 
  private:
+  struct ExecNote {
+    ReplyHandler* handler;
+    std::string note;
+  };
+
   HookedSlot& entry_for(uint32_t slot);
 
   std::vector<HookedSlot> entries_;  // by slot; the size is a power of two
+  std::vector<ExecNote> exec_notes_;
   size_t used_ = 0;
   size_t note_bytes_ = 0;
 };

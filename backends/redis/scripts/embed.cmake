@@ -41,9 +41,9 @@ function(embed_acceptor_scripts output)
   file(CONFIGURE OUTPUT ${output} CONTENT "${result}" @ONLY)
 endfunction()
 
-# Makes one line of guard.lua, without comments, for script_guard.cpp to include.
-function(embed_script_guard output)
-  set(source ${CMAKE_SOURCE_DIR}/backends/redis/scripts/guard.lua)
+# Makes one line of the script `name`, without comments, for a source file to include.
+function(embed_script name output)
+  set(source ${CMAKE_SOURCE_DIR}/backends/redis/scripts/${name}.lua)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   file(READ ${source} text)
   string(REGEX REPLACE "(^|\n) *--[^\n]*" "" text "${text}")

@@ -81,7 +81,7 @@ void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& 
     return one.first >= plan.pools.size() || plan.pools[one.first] == nullptr;
   });
   for (const auto& pool : plan.pools) {
-    if (pool == nullptr || !(pool->has_policies() || decode_errors_.contains(pool->id))) continue;
+    if (pool == nullptr || !(pool->has_codec() || decode_errors_.contains(pool->id))) continue;
     const auto counts = value_counts_of(reports, pool->id).decode_errors;
     for (size_t reason = 0; reason < counts.size(); ++reason) {
       DecodeErrors& errors = decode_errors_[pool->id][reason];

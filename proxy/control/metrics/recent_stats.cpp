@@ -77,7 +77,7 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
       while (pool.history.size() > kHistorySteps) pool.history.pop_front();
     }
     keep_reading(pool.readings, reading);
-    if (planned->has_policies()) pool.values = value_counts_of(reports, planned->id);
+    if (planned->has_codec()) pool.values = value_counts_of(reports, planned->id);
   }
   pools_ = std::move(kept);
 }

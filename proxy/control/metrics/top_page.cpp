@@ -47,7 +47,7 @@ std::string top_json(const relay::ServingPlan& plan, const RecentStats& recent, 
            {"class", link::kCommandClassNames[static_cast<size_t>(command.command_class)]},
            {"stats", json_of(command.stats)}});
     }
-    if (pool->has_policies()) json["values"] = json_of(recent.values_of(pool->name));
+    if (pool->has_codec()) json["values"] = json_of(recent.values_of(pool->name));
     if (with_keys) add_keys(top, pool->id, json);
     pools.push_back(std::move(json));
   }

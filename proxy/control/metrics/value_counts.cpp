@@ -38,7 +38,7 @@ std::string render_value_metrics(const relay::ServingPlan& plan,
                                  const std::vector<relay::WorkerReport>& reports) {
   std::vector<std::pair<std::string, ValueCounts>> pools;
   for (const auto& pool : plan.pools) {
-    if (pool == nullptr || !pool->has_policies()) continue;
+    if (pool == nullptr || !pool->has_codec()) continue;
     pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool->name)),
                        value_counts_of(reports, pool->id));
   }

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "backends/redis/connection_names.h"
+#include "backends/redis/lease_script.h"
 #include "consensus/base/assert.h"
 #include "consensus/cluster/canary_keys.h"
 
@@ -75,6 +76,7 @@ MigrationRoutes::Ring MigrationRoutes::place(const cluster::MigrationRing& ring)
 }
 
 std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view key) const {
+  key = redis::placing_key(key);
   // Only in a pool with shards are clients kept from all other keys with the prefix.
   const bool is_own = has_shards_ ? key.starts_with(cluster::kReservedKeyPrefix) &&
                                         !key.starts_with(cluster::kCanaryPrefix)

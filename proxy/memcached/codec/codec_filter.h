@@ -27,7 +27,8 @@ class CodecFilter {
   [[gnu::always_inline]] bool is_needed(const Session& session) const {
     if (!session.routes_keys && !session.has_policies) [[likely]]
       return false;
-    return relay_.values.has_listed_keys(*relay_.pools[session.listener_pool].plan);
+    return relay_.values.any_target(*relay_.pools[session.listener_pool].plan,
+                                    &relay::PoolPlan::has_codec);
   }
 
   /// Returns true if a large value must not stream yet. Its link would drop the bytes of earlier

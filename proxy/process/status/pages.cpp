@@ -301,7 +301,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["clients"] = clients;
   describe_timeouts(page, pool, json);
   json["stats"] = control::json_of(page.recent.of_pool(pool.name));
-  if (pool.has_policies())
+  if (pool.has_codec())
     json["values"] = control::json_of(control::value_counts_of(page.reports, pool.id));
   for (const relay::PrefixPlan& rule : pool.prefixes) {
     json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));

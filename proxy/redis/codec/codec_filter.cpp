@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/codec/command_classes.h"
+#include "proxy/redis/filters/command_hooks.h"
 
 namespace quorate::redis {
 
@@ -32,21 +33,10 @@ bool is_learned(const Command& command) {
          !wire::is_option(command.arguments[0], "WAITAOF");
 }
 
-/// Returns the index of the next command in the servers' reply to EXEC. That reply lacks the
-/// commands that the proxy answers.
-uint32_t next_index_in(const session::Transaction& transaction) {
-  using Own = session::Transaction::Own;
-  const auto own = std::ranges::count(transaction.own, Own::Kind::kCommand, &Own::kind);
-  return static_cast<uint32_t>(transaction.queue_length - static_cast<size_t>(own));
-}
-
 }  // namespace
 
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
-  if (command.spec.id == RedisCommand::kExec) return exec(command, next);
-  if (command.spec.id == RedisCommand::kMulti && session.hooks != nullptr && !in_multi(session))
-    session.hooks->exec_note.clear();
   // The keys of SPUBLISH and SSUBSCRIBE are channels.
   if (command.spec.categories.has(wire::AclCategory::kPubsub) && !is_learned(command))
     return next(command);
@@ -65,9 +55,9 @@ DispatchResult CodecFilter::run(const Command& command, const Next& next) {
     const bool is_whole = frame_again(frame_, framed_);
     ASSERT(is_whole);
     const bool is_strlen = command.spec.id == RedisCommand::kStrlen;
-    progress = send(
-        {session, is_strlen ? *wire::find_command("get") : command.spec, framed_.arguments, frame_},
-        next);
+    progress = send({session, is_strlen ? *wire::find_command("get") : command.spec,
+                     framed_.arguments, frame_, is_strlen},
+                    next);
     session.last_command = static_cast<uint16_t>(command.spec.id);
   }
   relay_.values.end_command(!error && progress.is_done());
@@ -164,35 +154,10 @@ relay::Values::Result CodecFilter::stored_value(const Session& session, const re
 DispatchResult CodecFilter::send(const Command& command, const Next& next) {
   Session& session = command.session;
   if (note_.empty()) return next(command);
-  if (!in_multi(session)) return send_with_hook(command, note_, next);
-  std::string& exec_note = session.own_hooks().exec_note;
-  if (exec_note.size() + note_.size() > relay_.pools[session.listener_pool].plan->limits.max_split)
-    return replies_.refuse_and_abort(session, "ERR the transaction is larger than max_split");
-  const size_t queued = session.transaction->queue_length;
-  const DispatchResult progress = send_with_hook(command, {}, next);
-  if (in_multi(session) && session.transaction->queue_length > queued) exec_note.append(note_);
-  return progress;
-}
-
-DispatchResult CodecFilter::exec(const Command& command, const Next& next) {
-  session::ReplyHooks* hooks = command.session.hooks.get();
-  if (hooks == nullptr || hooks->exec_note.empty()) return next(command);
-  const DispatchResult progress = send_with_hook(command, hooks->exec_note, next);
-  if (progress.is_done()) {
-    hooks->exec_note.clear();
-    if (hooks->exec_note.capacity() > limits::kKiB) base::release(hooks->exec_note);
-  }
-  return progress;
-}
-
-DispatchResult CodecFilter::send_with_hook(const Command& command, std::string_view note,
-                                           const Next& next) {
-  Session& session = command.session;
-  const uint32_t slot = session.slots.next();
-  session.own_hooks().add(slot, decoder_, note);
-  const DispatchResult progress = next(command);
-  if (session.slots.next() == slot) session.hooks->remove_last(slot);
-  return progress;
+  const auto pass = [&] { return next(command); };
+  if (!in_multi(session)) return send_with_hook(session, decoder_, note_, pass);
+  return queue_with_note(relay_, replies_, session, decoder_, note_,
+                         [&] { return send_with_hook(session, decoder_, {}, pass); });
 }
 
 }  // namespace quorate::redis

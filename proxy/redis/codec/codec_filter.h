@@ -21,12 +21,11 @@ class CodecFilter final : public Filter {
       : relay_(relay), replies_(replies), decoder_(relay) {}
 
   bool is_needed(const PoolPlan& pool) const override {
-    return relay_.values.has_listed_keys(pool);
+    return relay_.values.any_target(pool, &PoolPlan::has_codec);
   }
   DispatchResult run(const Command& command, const Next& next) override;
 
  private:
-  DispatchResult exec(const Command& command, const Next& next);
   /// Returns the client's error if the command may read listed keys that it does not declare.
   std::optional<std::string> refusal_of_undeclared(const Command& command,
                                                    const wire::KeyWalk& keys) const;
@@ -35,7 +34,6 @@ class CodecFilter final : public Filter {
   relay::Values::Result stored_value(const Session& session, const relay::ListedKey& key,
                                      std::string_view name, std::string_view value);
   DispatchResult send(const Command& command, const Next& next);
-  DispatchResult send_with_hook(const Command& command, std::string_view note, const Next& next);
 
   Core& relay_;
   OwnReplies& replies_;

@@ -25,8 +25,9 @@ using Arguments = std::span<const std::string_view>;
 struct Command {
   session::Session& session;
   const wire::CommandSpec& spec;
-  Arguments arguments;   ///< the first argument is the command's name
-  std::string_view raw;  ///< the whole command, as a RESP array
+  Arguments arguments;         ///< the first argument is the command's name
+  std::string_view raw;        ///< the whole command, as a RESP array
+  bool is_substitute = false;  ///< a filter sends this read for a command that returns no value
 
   /// Returns the reply types that the command can have with these options.
   wire::CommandForm form() const { return wire::form_of(spec.id, arguments); }

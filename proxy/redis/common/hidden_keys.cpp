@@ -182,11 +182,19 @@ bool hides_prefixes(const Core& relay, const PoolPlan& pool) {
   return relay::may_have_hidden_prefix(relay.pools.plan(), pool, relay.turn.wall_time());
 }
 
+bool subtracts_prefixes(const Core& relay, const PoolPlan& pool) {
+  return std::ranges::any_of(kReservedKeys, [&](const ReservedKey& row) {
+    return row.is_prefix() && !row.is_counted &&
+           row.may_exist(relay.pools.plan(), pool, relay.turn.wall_time());
+  });
+}
+
 uint32_t requests_to_hide_keys(const Core& relay, const PoolPlan& pool, RedisCommand id) {
   const bool names_keys = id == RedisCommand::kKeys || id == RedisCommand::kRandomkey;
   if (!hides_prefixes(relay, pool)) return pool.migration.state && names_keys ? 1 : 0;
   if (id == RedisCommand::kKeys) return 1;
-  return id == RedisCommand::kDbsize || id == RedisCommand::kRandomkey ? 2 : 0;
+  if (id == RedisCommand::kDbsize) return subtracts_prefixes(relay, pool) ? 2 : 0;
+  return id == RedisCommand::kRandomkey ? 2 : 0;
 }
 
 std::string script_to_hide_prefixes(const Core& relay, const link::Backend& backend,

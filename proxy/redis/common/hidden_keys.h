@@ -34,6 +34,8 @@ bool is_hiding_script(std::string_view script);
 
 /// Returns true if the pool's servers may have keys with a hidden prefix.
 bool hides_prefixes(const Core& relay, const PoolPlan& pool);
+/// Returns true if DBSIZE and INFO must leave out the keys of such a prefix.
+bool subtracts_prefixes(const Core& relay, const PoolPlan& pool);
 
 /// Returns the number of requests that each backend gets for a broadcast whose reply must be
 /// corrected, or 0 if the reply needs no correction.

@@ -100,7 +100,7 @@ DispatchResult InfoCommand::send(const Command& command) {
     return replies_.send(session, text_);
   }
   const bool counts_hidden =
-      hides_prefixes(relay_, *pool.plan) && names_keyspace(command.arguments);
+      subtracts_prefixes(relay_, *pool.plan) && names_keyspace(command.arguments);
   const auto fragments = static_cast<uint32_t>(links_.size() * (counts_hidden ? 2 : 1));
   Join& join = relay_.joins.open(session, JoinKind::kInfo, fragments, false);
   uint32_t fragment = 0;

@@ -73,7 +73,9 @@ DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
     session.is_raw = true;
     return replies_.ok(session);
   } else {
-    return replies_.refuse(session, "ERR try QUORATE STATUS, QUORATE ROUTE key or QUORATE RAW");
+    return replies_.refuse(
+        session,
+        "ERR try QUORATE STATUS, ROUTE key, RAW, PREPARE key [milliseconds] or RELEASE key token");
   }
   return replies_.send_scratch(session, text_);
 }

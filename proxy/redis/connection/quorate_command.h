@@ -4,6 +4,8 @@
 //   QUORATE STATUS      the proxy, its group, the pool and the pool's backends
 //   QUORATE ROUTE key   the key's backend in this pool, and the hash that chose it
 //   QUORATE RAW         until RESET, the connection uses stored values (codec/codec_filter.h)
+//
+// QUORATE PREPARE and RELEASE go to a server: see leases/lease_filter.h.
 #pragma once
 
 #include <span>

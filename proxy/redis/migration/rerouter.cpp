@@ -5,6 +5,7 @@
 #include <chrono>
 #include <vector>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
@@ -113,6 +114,9 @@ std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime
                                                    const link::Pending& pending,
                                                    Arguments arguments) {
   using enum wire::RouteClass;
+  // A client's own call of the script is not split.
+  const auto leased = pending.needs_fences ? std::nullopt : command_in_lease_call(arguments);
+  if (leased) arguments = *leased;
   const RedisCommand id = id_of_command(arguments);
   if (id == RedisCommand::kUnknown) return {};
   const wire::Route route = wire::route_of(id);
@@ -132,12 +136,18 @@ std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime
     for (const std::string_view word : arguments.subspan(at, step)) commands[part].push_back(word);
     part_of_key.push_back(static_cast<uint16_t>(part));
   }
-  const auto pendings = relay_.joins.split(session, pending, join_kind(route.join), part_of_key,
+  // The script answers MSET with a list of outcomes.
+  const JoinKind kind = leased && step == 2 ? JoinKind::kConcat : join_kind(route.join);
+  const auto pendings = relay_.joins.split(session, pending, kind, part_of_key,
                                            static_cast<uint32_t>(commands.size()));
   std::vector<relay::NewRoute::Part> parts(commands.size());
   for (size_t i = 0; i < parts.size(); ++i) {
     parts[i].pending = pendings[i];
-    wire::append_command(parts[i].request, commands[i]);
+    if (leased) {
+      append_lease_call(parts[i].request, pool.plan->policies, pool.plan->limits, commands[i]);
+    } else {
+      wire::append_command(parts[i].request, commands[i]);
+    }
   }
   return parts;
 }

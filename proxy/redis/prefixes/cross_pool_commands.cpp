@@ -4,11 +4,14 @@
 #include <map>
 #include <utility>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/leases/fill_counter.h"
+#include "proxy/redis/leases/lease_classes.h"
 #include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
@@ -66,10 +69,10 @@ std::string cross_pool_failure(const Core& relay, const Join& join) {
   for (const relay::Fragment& fragment : join.memory.fragments) {
     std::string error;
     if (fragment.end == relay::FragmentEnd::kTooLarge) {
-      wire::append_error(error,
-                         join.lacks_memory
-                             ? kNoMemoryForReply
-                             : "ERR reply is larger than max_split, and comes from several pools");
+      wire::append_error(
+          error, join.lacks_memory
+                     ? kNoMemoryForReply
+                     : "ERR reply is larger than max_split, and comes from several backends");
     } else if (fragment.end != relay::FragmentEnd::kAnswered) {
       append_no_reply(error, relay.backends[fragment.backend], fragment.request_end());
     } else if (fragment.reply.starts_with('-') && !is_no_string(join, fragment.reply)) {
@@ -102,7 +105,7 @@ DispatchResult CrossPoolCommands::send(const Command& command) {
     return replies_.refuse_arity(session, command.spec);
   const size_t keys = (command.arguments.size() - 1) / step;
   constexpr std::string_view kTooMany =
-      "ERR too many keys for a command in several pools: say it in several commands";
+      "ERR too many keys for a command that is split: say it in several commands";
   if (keys * kBytesOfKey > relay_.pools[session.listener_pool].plan->limits.max_split) {
     return replies_.refuse(session, kTooMany);
   }
@@ -163,7 +166,7 @@ Stop CrossPoolCommands::prepare(const Command& command, Part& part) {
   const PoolPlan& plan = *relay_.pools[part.pool].plan;
   const size_t step = part.words.size() / part.places.size();
   for (size_t at = 0; at < part.words.size(); at += step) {
-    if ((plan.is_quorum() || relay::count_single_keys(plan) != 0) &&
+    if ((plan.is_quorum() || relay::count_single_keys(plan) != 0 || plan.has_leases()) &&
         part.words[at].starts_with(acceptor::kReservedPrefix)) {
       return replies_.refuse(session, kReservedKey);
     }
@@ -190,13 +193,19 @@ void CrossPoolCommands::send_part(const Command& command, const Part& part, Join
     return quorum_driver_.multi_key().submit_each(
         session, join, gets ? *wire::find_command("GET") : command.spec, part.words, first);
   }
+  const PoolPlan& plan = *relay_.pools[part.pool].plan;
+  std::vector<std::string_view> words{command.arguments[0]};
+  words.insert(words.end(), part.words.begin(), part.words.end());
   std::string bytes;
-  wire::append_array(bytes, 1 + part.words.size());
-  wire::append_bulk(bytes, command.arguments[0]);
-  for (const std::string_view word : part.words) wire::append_bulk(bytes, word);
+  wire::ReplyTypes wrong_types = command.form().wrong_types;
+  if (needs_lease_call(plan, command.spec.id, part.words)) {
+    append_lease_call(bytes, plan.policies, plan.limits, words);
+    if (command.spec.id == RedisCommand::kMset) wrong_types = 0;
+  } else {
+    wire::append_command(bytes, words);
+  }
   relay_.requests.append(*part.link, bytes);
-  relay_.joins.forward_fragment(session, *part.link, join, first, join.is_write,
-                                command.form().wrong_types);
+  relay_.joins.forward_fragment(session, *part.link, join, first, join.is_write, wrong_types);
 }
 
 void CrossPoolCommands::render(const Core& relay, const Session& session, const Join& join,
@@ -204,6 +213,8 @@ void CrossPoolCommands::render(const Core& relay, const Session& session, const 
   out = cross_pool_failure(relay, join);
   if (!out.empty()) return;
   if (is_join_of(join, RedisCommand::kMset)) {
+    for (const relay::Fragment& fragment : join.memory.fragments)
+      count_fills(relay.pools[relay.backends[fragment.backend].pool()], fragment.reply);
     out = kOkReply;
     return;
   }

@@ -1,6 +1,8 @@
 // CrossPoolCommands: MGET, MSET, DEL, UNLINK, EXISTS and TOUCH with keys in several pools. As with
 // keys on several backends of one pool, each part is atomic, and the whole command is not.
 //
+// LeaseFilter also sends its commands for several backends here, because a part may be a script.
+//
 // A backend, or a slot of a Redis Cluster, gets one fragment with all its keys. In a quorum pool
 // each key is a fragment. Every link is chosen before the first byte is sent.
 #pragma once

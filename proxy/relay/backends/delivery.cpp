@@ -27,7 +27,7 @@ bool Delivery::diverts(Link& link, const Pending& pending, Session& session,
   Fences::note_answered(link, pending.owner);
   if (!piece.whole()) return false;
   if (session.bulky > 0 && postpone_whole(link, pending, session, piece.size)) return true;
-  return pending.shape == kRepeat &&
+  return may_repeat(pending.shape) &&
          dialects_.of(session).repeat(session, link, pending, piece.view());
 }
 

@@ -109,7 +109,7 @@ class Delivery {
   if (pending.shape == kAsIs) [[likely]] {
     if (!piece.is_plain) meter_.judge(*session, pending.slot, piece.view(), pending.runs_script);
     output_.fill_slot(*session, pending.slot, piece.bytes, piece.size, true);
-  } else if (pending.shape != kRepeat ||
+  } else if (!may_repeat(pending.shape) ||
              !dialects_.of(*session).repeat(*session, link, pending, piece.view())) {
     fill_shaped(*session, pending, piece);
   }

@@ -6,9 +6,9 @@
 
 namespace quorate::relay {
 
-bool Values::has_listed_keys(const PoolPlan& pool) const {
-  return pool.has_policies() || std::ranges::any_of(pool.prefixes, [this](const PrefixPlan& rule) {
-           return pools_[rule.target_pool].plan->has_policies();
+bool Values::any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) const {
+  return (pool.*has)() || std::ranges::any_of(pool.prefixes, [&](const PrefixPlan& rule) {
+           return (*pools_[rule.target_pool].plan.*has)();
          });
 }
 
@@ -16,7 +16,7 @@ ListedKey Values::find(const Session& session, std::string_view key) const {
   const PoolPlan* pool = pools_[session.listener_pool].plan.get();
   if (pool->routes_keys) {
     if (const PrefixPlan* rule = cluster::rule_for(pool->prefixes, key)) {
-      if (rule->refuser) return {};
+      if (rule->refuser) return {{}, pool->id};
       pool = pools_[rule->target_pool].plan.get();
     }
   }

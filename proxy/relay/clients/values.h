@@ -31,8 +31,8 @@ class Values {
   Values(const ProcessFacts& facts, Pools& pools, Memory& memory)
       : pools_(pools), memory_(memory), codec_(facts.nonces) {}
 
-  /// Returns true if the pool has lists, or a rule that names a pool with lists.
-  bool has_listed_keys(const PoolPlan& pool) const;
+  /// Returns true if `has` is true for the pool, or for a pool that one of its rules names.
+  bool any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) const;
   ListedKey find(const Session& session, std::string_view key) const;
   /// Returns the features that apply to any of the session's keys that begins with `start`.
   cluster::KeyPolicy of_any_key(const Session& session, std::string_view start) const;

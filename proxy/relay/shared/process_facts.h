@@ -37,6 +37,9 @@ struct GroupFacts {
   bool operator==(const GroupFacts&) const = default;
 };
 
+class WriteCounters;
+std::shared_ptr<WriteCounters> make_write_counters();
+
 struct ProcessFacts {
   std::string version;  ///< quorate's version
   std::string run_id;   ///< 40 hexadecimal digits, new for every process
@@ -81,6 +84,7 @@ struct ProcessFacts {
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
+  const std::shared_ptr<WriteCounters> writes = make_write_counters();  ///< for the near cache
 
   /// Runs CONFIG RESETSTAT.
   void reset_statistics() {

@@ -14,6 +14,7 @@
 
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/connection_names.h"
+#include "backends/redis/lease_script.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/data_mark.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -33,6 +34,9 @@ struct ReservedKey {
   std::string_view error;  ///< for Redis clients, without the leading "-"
   /// Returns true if keys may be left from an earlier use. May be nullptr.
   bool (*may_remain)(const ServingPlan& plan, base::WallTime now) = nullptr;
+  /// DBSIZE and INFO count the keys of this prefix. To leave them out, a server must visit all
+  /// keys.
+  bool is_counted = false;
 
   constexpr bool is_prefix() const { return name.ends_with(':'); }
   bool may_exist(const ServingPlan& plan, const PoolPlan& pool, base::WallTime now) const {
@@ -63,6 +67,11 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
          [](const PoolPlan& pool) { return !pool.fence_item.empty() && pool.rollout.fence != 0; },
      .refused_prefix = memcached::kFenceItemPrefix,
      .error = kReservedKey},
+    {.name = redis::kLeaseRecordPrefix,
+     .is_used_in = [](const PoolPlan& pool) { return pool.has_leases(); },
+     .refused_prefix = redis::kLeaseRecordPrefix,
+     .error = "ERR keys that begin with \"~q:lease:\" are the proxy's own in a pool with leases",
+     .is_counted = true},
 });
 
 inline bool has_reserved_keys(const PoolPlan& pool) {

@@ -171,7 +171,14 @@ struct PoolPlan {
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
   base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
-  bool has_policies() const { return !policies.prefixes.empty(); }
+  bool has_policies() const { return has_codec() || has_leases() || has_near_cache(); }
+  /// Returns true if the pool has prefixes to compress or encrypt.
+  bool has_codec() const { return !policies.prefixes.empty(); }
+  bool has_leases() const { return !policies.lease_prefixes.empty() && !is_quorum() && !by_slot; }
+  bool has_lease(std::string_view key) const {
+    return has_leases() && policies.lease_prefix_number(key) != 0;
+  }
+  bool has_near_cache() const { return !policies.near_cache_prefixes.empty(); }
   /// Returns true if the keys of each request of a new session must be looked at.
   bool looks_at_keys() const { return routes_keys || reserves_keys(); }
   /// Returns true for a memcached pool whose servers hold keys of a drill, or marks of the proxies.

@@ -136,6 +136,14 @@ bool Stage::understand(std::string_view line) {
 
 // --- the plan ---
 
+/// "a:,b:" has two prefixes, "*" is the empty prefix, and "" is the empty list.
+static std::vector<std::string> list_of(std::string_view text) {
+  if (text == "*") return {""};
+  std::vector<std::string> list;
+  while (!text.empty()) list.emplace_back(base::cut_at(text, ','));
+  return list;
+}
+
 void Stage::set_policies(std::string_view name, std::string_view value) {
   if (name == "keys") {
     settings_.keyring = {};
@@ -217,6 +225,10 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     rule_words_.read(value);
   else if (name == "compress" || name == "encrypt" || name == "keys")
     set_policies(name, value);
+  else if (name == "leases")
+    settings_.policies.lease_prefixes = list_of(value);
+  else if (name == "near_cache")
+    settings_.policies.near_cache_prefixes = list_of(value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "migration")

@@ -1,0 +1,83 @@
+#include "proxy/redis/leases/lease_classes.h"
+
+#include <algorithm>
+
+#include "backends/wire/key_walk.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// A server refuses an invalid expiry. The script would answer OK if it drops the fill.
+LeaseClass class_of_fill(std::string_view expiry) {
+  return base::parse_integer<int64_t>(expiry).value_or(0) > 0 ? LeaseClass::kFill
+                                                              : LeaseClass::kUnchanged;
+}
+
+LeaseClass class_of_set(const Command& command) {
+  const Arguments options = command.arguments.subspan(3);
+  const auto is = [&](size_t index, std::string_view word) {
+    return wire::is_option(options[index], word);
+  };
+  if (options.empty() || (options.size() == 1 && is(0, "KEEPTTL"))) return LeaseClass::kFill;
+  if (options.size() != 2) return LeaseClass::kRefused;
+  // `pool reencrypt` changes the form of a value that it has watched.
+  if (command.session.is_raw && is(0, "XX") && is(1, "KEEPTTL")) return LeaseClass::kUnchanged;
+  const bool expires = is(0, "EX") || is(0, "PX") || is(0, "EXAT") || is(0, "PXAT");
+  return expires ? class_of_fill(options[1]) : LeaseClass::kRefused;
+}
+
+}  // namespace
+
+LeaseClass lease_class_of(const Command& command) {
+  using enum wire::RedisCommand;
+  const wire::CommandSpec& spec = command.spec;
+  const bool reads_stored_value = command.session.is_raw || command.is_substitute;
+  if (reads_stored_value && spec.flags.has(wire::CommandFlag::kReadonly))
+    return LeaseClass::kUnchanged;
+  switch (spec.id) {
+    case kGet: return in_multi(command.session) ? LeaseClass::kScript : LeaseClass::kGet;
+    case kSet: return class_of_set(command);
+    case kSetex:
+    case kPsetex: return class_of_fill(command.arguments[2]);
+    case kMset:
+      return command.arguments.size() % 2 != 0 ? LeaseClass::kFill : LeaseClass::kUnchanged;
+    case kDel:
+      return wire::is_option(command.arguments[0], "DEL") ? LeaseClass::kScript : LeaseClass::kLock;
+    case kUnlink:
+    case kMget:
+    case kPersist: return LeaseClass::kScript;
+    case kGetex:
+    case kExpire:
+    case kPexpire:
+    case kExpireat:
+    case kPexpireat:
+      // No valid form is longer, and Lua passes only some thousand arguments.
+      return command.arguments.size() <= 5 ? LeaseClass::kScript : LeaseClass::kRefused;
+    case kExists:
+    case kType:
+    case kStrlen:
+    case kTtl:
+    case kPttl:
+    case kExpiretime:
+    case kPexpiretime:
+    case kTouch:
+    case kWatch:
+    case kDump:
+    case kMemoryUsage: return LeaseClass::kUnchanged;
+    default: return spec.container == kObject ? LeaseClass::kUnchanged : LeaseClass::kRefused;
+  }
+}
+
+bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
+                      std::span<const std::string_view> words) {
+  using enum wire::RedisCommand;
+  if (!pool.has_leases() || id == kExists || id == kTouch) return false;
+  for (size_t i = 0; i < words.size(); i += id == kMset ? 2 : 1) {
+    if (pool.has_lease(words[i])) return true;
+  }
+  return false;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,30 @@
+// What leases do with each Redis command. A command on a key with leases is refused, unless it is
+// known to keep the count of misses right. Pure.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "proxy/redis/common/command.h"
+
+namespace quorate::redis {
+
+enum class LeaseClass : uint8_t {
+  kRefused,
+  kUnchanged,  ///< the command returns no value, and changes nothing
+  kGet,        ///< sent unchanged; the script follows a nil (lease_waits.h)
+  kScript,     ///< the script takes the command's place, and gives the command's reply
+  kFill,       ///< like kScript, but the script replies with the outcomes (fill_counter.h)
+  kLock,       ///< QUORATE PREPARE or RELEASE
+};
+
+/// Returns the class of a command that names a key with leases.
+LeaseClass lease_class_of(const Command& command);
+
+/// Returns true if the script must take the place of one part of a split command.
+/// `words` are the part's keys, each with its value for MSET.
+bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
+                      std::span<const std::string_view> words);
+
+}  // namespace quorate::redis

@@ -1,0 +1,196 @@
+#include "proxy/redis/leases/lease_waits.h"
+
+#include <algorithm>
+#include <array>
+
+#include "backends/redis/lease_script.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/command.h"
+
+namespace quorate::redis {
+
+namespace {
+
+constexpr base::Duration kLeasePollInterval = std::chrono::milliseconds(2);
+/// With many keys the interval grows, so that a worker sends at most one poll in this time.
+constexpr base::Duration kLeasePollSpacing = std::chrono::microseconds(50);
+/// The waiting readers take at most max_memory divided by this. Further readers do not wait.
+constexpr size_t kLeaseWaitsDivisor = 64;
+
+}  // namespace
+
+bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view reply) {
+  const bool is_nil = reply == "$-1\r\n" || reply == "_\r\n";
+  if (!is_nil && !reply.starts_with(':')) return false;
+
+  const link::Pending pending = link.pendings().front();
+  std::string request;
+  if (link.front_begin() < pending.end) relay_.requests.copy_front(link, pending, request);
+  wire::Request framed;
+  if (!frame_again(request, framed) || framed.arguments.size() < 2) {
+    relay_.output.answer(session, pending.slot, "-ERR the key is too long for a lease\r\n");
+    return true;
+  }
+  const auto call = command_in_lease_call(framed.arguments);
+  if (call && is_nil) return false;
+
+  link::Backend& backend = relay_.backends.of(link);
+  const Name name{backend.pool(), static_cast<link::Selection>(pending.detail),
+                  std::string((call ? *call : Arguments(framed.arguments))[1])};
+  Reader reader{
+      session.id, pending.slot, link.flavor(),
+      relay_.turn.now() + std::min(backend.limits().lease_wait, backend.limits().wait_limit())};
+  if (!call) {
+    // The script reads the key on a link that tracks nothing.
+    if (session.tracking != nullptr) invalidations_.on_untracked(session, pending.slot, request);
+    ask(name, reader);
+    return true;
+  }
+  // The deadline travels with the request, so a request that is lost leaves nothing here.
+  reader.deadline =
+      base::Instant(base::Duration(base::parse_integer<int64_t>(call->back()).value_or(0)));
+  const auto left = base::parse_integer<uint32_t>(reply.substr(1, reply.size() - 3));
+  if (call->front() != "miss" || !left) return false;  // a server that is not Redis
+  wait(name, reader, std::chrono::milliseconds(*left));
+  return true;
+}
+
+bool LeaseWaits::may_wait(const Reader& reader) {
+  const Session* session = relay_.clients.find_live(reader.session);
+  return session != nullptr && !session->has_write_after(reader.slot) &&
+         relay_.turn.now() < reader.deadline;
+}
+
+void LeaseWaits::ask(const Name& name, const Reader& reader) {
+  Session* session = relay_.clients.find_live(reader.session);
+  if (session == nullptr) return;
+  PoolRuntime& pool = relay_.pools[name.pool];
+  if (!pool.plan->has_lease(name.key)) {  // the list has changed since the GET
+    request_.clear();
+    wire::append_null(request_, reader.flavor == link::Flavor::kResp3);
+    return relay_.output.answer(*session, reader.slot, request_);
+  }
+  const std::string deadline = std::to_string(reader.deadline.time_since_epoch().count());
+  const bool waits = may_wait(reader) && bytes_ < relay_.memory.share(kLeaseWaitsDivisor);
+  const std::array<std::string_view, 3> words{waits                                   ? "miss"
+                                              : session->has_write_after(reader.slot) ? "count"
+                                                                                      : "get",
+                                              name.key, deadline};
+  std::string request;
+  append_lease_call(request, pool.plan->policies, pool.plan->limits,
+                    std::span(words).first(waits ? 3 : 2));
+
+  // A repeated call counts a miss twice, which is safe. So the request is no write.
+  const link::Pending pending{.owner = reader.session,
+                              .slot = reader.slot,
+                              .detail = name.database,
+                              .arrival = relay_.turn.now(),
+                              .kind = link::PendingKind::kClient,
+                              .shape = relay::kLeasedGet};
+  if (session->has_lent || session->bulky > 0) session->keeps_order = true;
+  link::Backend& backend = relay_.backends.for_only_key(pool, name.key);
+  if (relay_.primaries.holds_commands(backend) || backend.is_paused())
+    return relay_.held.hold_unexecuted(backend, pending, request, false);
+  link::Link* link =
+      backend.available() ? &backend.main_link(reader.flavor, reader.session.place) : nullptr;
+  if (link == nullptr || !relay_.backends.ensure_open(*link))
+    return relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
+  if (!link->has_room()) return relay_.held.hold_unexecuted(backend, pending, request, false);
+  relay_.requests.select_database(*link, name.database);
+  relay_.requests.append(*link, request);
+  relay_.requests.expect(*link, pending);
+  ++backend.counters.requests;
+  backend.counters.request_bytes += request.size();
+}
+
+size_t LeaseWaits::bytes_of(const Name& name) { return 2 * sizeof(Awaited) + name.key.size(); }
+
+void LeaseWaits::wait(const Name& name, const Reader& reader, base::Duration left) {
+  if (!may_wait(reader)) return ask(name, reader);
+  const auto [entry, is_new] = ids_.try_emplace(name);
+  if (is_new) {
+    entry->second = awaited_.emplace(entry->first).id;
+    bytes_ += bytes_of(name);
+  }
+  Awaited& awaited = *awaited_.find(entry->second);
+  awaited.readers.push_back(reader);
+  awaited.until = relay_.turn.now() + left;
+  bytes_ += sizeof reader;
+  ++relay_.pools[name.pool].counters.lease_waits;
+  next_poll_ = std::min(next_poll_, relay_.turn.now() + kLeasePollInterval);
+  relay_.turn.wake_at(next_poll_);
+}
+
+void LeaseWaits::wake(Awaited& awaited, bool all) {
+  for (const Reader& reader : std::exchange(awaited.readers, {})) {
+    if (!all && may_wait(reader)) {
+      awaited.readers.push_back(reader);
+      continue;
+    }
+    bytes_ -= sizeof reader;
+    ask(awaited.name, reader);
+  }
+  if (!awaited.readers.empty()) return;
+  bytes_ -= bytes_of(awaited.name);
+  ids_.erase(ids_.find(awaited.name));
+  awaited_.erase(awaited.id);
+}
+
+bool LeaseWaits::poll(Awaited& awaited) {
+  if (awaited.is_polled) return true;
+  const Name& name = awaited.name;
+  const Reader& reader = awaited.readers.front();
+  link::Backend& backend = relay_.backends.for_only_key(relay_.pools[name.pool], name.key);
+  if (!backend.available() || backend.is_paused()) return false;
+  link::Link& link = backend.main_link(reader.flavor, reader.session.place);
+  if (!link.takes_requests()) return false;
+  if (!link.takes_commands()) return true;
+  request_.clear();
+  wire::append_command(request_, {"HGET", std::string(kLeaseRecordPrefix) + name.key, "busy"});
+  relay_.requests.select_database(link, name.database);
+  relay_.requests.send(
+      link, request_, *this,
+      {.owner = awaited.id, .detail = name.database, .arrival = relay_.turn.now()});
+  trim_scratch(request_);
+  awaited.is_polled = true;
+  return true;
+}
+
+void LeaseWaits::on_reply(link::Link&, link::Pending& poll, const link::ReplyPiece& piece) {
+  Awaited* awaited = awaited_.find(poll.owner);
+  if (awaited == nullptr || !piece.last) return;
+  awaited->is_polled = false;
+  if (piece.view() != "$1\r\n1\r\n") wake(*awaited, true);
+}
+
+void LeaseWaits::on_no_reply(link::Backend&, const link::Pending& poll, RequestEnd) {
+  if (Awaited* awaited = awaited_.find(poll.owner)) awaited->is_polled = false;
+}
+
+void LeaseWaits::on_time() {
+  const base::Instant now = relay_.turn.now();
+  if (next_poll_ <= now) {
+    awaited_.for_each(
+        [&](Awaited& awaited) { wake(awaited, awaited.until <= now || !poll(awaited)); });
+    next_poll_ = ids_.empty()
+                     ? base::kNever
+                     : now + std::max(kLeasePollInterval, kLeasePollSpacing * awaited_.size());
+  }
+  if (next_poll_ != base::kNever) relay_.turn.wake_at(next_poll_);
+}
+
+void LeaseWaits::on_plan() {
+  relay_.pools.for_each([](PoolRuntime& pool) {
+    std::erase_if(pool.counters.lease_fills, [&](const auto& entry) {
+      return std::ranges::count(pool.plan->policies.lease_prefixes, entry.first) == 0;
+    });
+  });
+}
+
+bool LeaseWaits::needs(uint32_t pool) {
+  const auto first = ids_.lower_bound({.pool = pool, .key = {}});
+  return first != ids_.end() && first->first.pool == pool;
+}
+
+}  // namespace quorate::redis

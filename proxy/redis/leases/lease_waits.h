@@ -1,0 +1,84 @@
+// LeaseWaits: a GET of a key with leases, after its server has answered nil. The script takes the
+// place of the GET in its reply slot, because every nil that reaches a client must be counted.
+//
+//   GET: nil ─► script ─┬─► nil (a lease) or the value ─► the client
+//                 ▲     └─► "wait": the reader waits here, and is on no link
+//                 └──────── the record is no longer busy, or lease_wait is over
+//
+// The readers of one key share one poll of its record. Later commands of their sessions go on. If
+// one of these writes, the reader gets a lease at once, because it must not see that write.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "consensus/base/slab.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/invalidations.h"
+
+namespace quorate::redis {
+
+class LeaseWaits final : public Receiver {
+ public:
+  LeaseWaits(Core& relay, Invalidations& invalidations)
+      : Receiver(relay.receivers), relay_(relay), invalidations_(invalidations) {}
+
+  /// Returns false if the client gets `reply`. The link's oldest request has the shape kLeasedGet.
+  bool take_reply(Session& session, link::Link& link, std::string_view reply);
+
+  void on_reply(link::Link& link, link::Pending& poll, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& poll, RequestEnd end) override;
+  void on_time() override;
+  void on_plan() override;
+  bool needs(uint32_t pool) override;
+
+ private:
+  struct Name {
+    cluster::PoolId pool{};
+    link::Selection database{};
+    std::string key;
+
+    bool operator<(const Name& other) const {
+      return std::tie(pool, database, key) < std::tie(other.pool, other.database, other.key);
+    }
+  };
+  struct Reader {
+    base::SlabId session;
+    uint32_t slot;
+    link::Flavor flavor;
+    base::Instant deadline;
+  };
+  /// A key for whose fill readers wait.
+  struct Awaited {
+    Awaited(base::SlabId own_id, const Name& own_name) : id(own_id), name(own_name) {}
+
+    const base::SlabId id;
+    const Name& name;  ///< the key in ids_
+    std::vector<Reader> readers;
+    base::Instant until{};  ///< the server's own end of the wait
+    bool is_polled = false;
+  };
+
+  /// Sends the script in the reader's slot.
+  void ask(const Name& name, const Reader& reader);
+  void wait(const Name& name, const Reader& reader, base::Duration left);
+  bool may_wait(const Reader& reader);
+  /// Returns false if the key's server takes no poll now.
+  bool poll(Awaited& awaited);
+  /// Asks again for all readers, or for those that may wait no longer. May erase `awaited`.
+  void wake(Awaited& awaited, bool all);
+  static size_t bytes_of(const Name& name);
+
+  Core& relay_;
+  Invalidations& invalidations_;
+  base::Slab<Awaited> awaited_;
+  std::map<Name, base::SlabId> ids_;
+  size_t bytes_ = 0;
+  base::Instant next_poll_ = base::kNever;
+  std::string request_;  // scratch buffer
+};
+
+}  // namespace quorate::redis
