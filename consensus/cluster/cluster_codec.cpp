@@ -69,7 +69,8 @@ struct Format {
     io(m.prefixes, m.key_ids, m.lease_prefixes, m.near_cache_prefixes);
   }
   static void fields(auto& io, Is<Rollout> auto& m) {
-    io(m.epoch, m.state, m.fence, m.fencing_epoch, m.former, m.problem);
+    io(m.epoch, m.state, m.fence, m.fencing_epoch, m.former, m.problem, m.codec_epoch,
+       m.was_rewritten);
   }
   static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,

@@ -66,6 +66,10 @@ struct KeyPolicies {
   KeyPolicy of(std::string_view key) const;
   /// Returns the features that apply to any key that begins with `start`.
   KeyPolicy of_any_key(std::string_view start) const;
+  /// Returns true if both give each stored value the same form.
+  bool has_same_codec(const KeyPolicies& other) const {
+    return prefixes == other.prefixes && key_ids == other.key_ids;
+  }
   void sort();
 
   bool operator==(const KeyPolicies&) const = default;
@@ -85,8 +89,11 @@ struct Rollout {
   uint64_t fence = 0;  ///< the epoch of the last change that has reached kFencing
   /// The epoch at which it has reached kFencing. Pool::migration_fence is at least this.
   uint64_t fencing_epoch = 0;
-  KeyPolicies former{};   ///< until kComplete: the policies before the change
-  std::string problem{};  ///< in kFencing: why a server does not have the fence
+  KeyPolicies former{};      ///< until kComplete: the policies before the change
+  std::string problem{};     ///< in kFencing: why a server does not have the fence
+  uint64_t codec_epoch = 0;  ///< like `epoch`, for the changes that are not has_same_codec()
+  /// Until kComplete: the change has begun in kRewritten, has the same codec, and so ends there.
+  bool was_rewritten = false;
 
   bool is_complete() const { return state >= RolloutState::kComplete; }
   /// Returns the Session::policies_epoch that each session needs before the next state.

@@ -325,6 +325,9 @@ struct PoliciesReply {
   std::vector<std::string> missing_key_ids{};  ///< those that this proxy lacks
   uint64_t rollout_epoch = 0;
   std::string rollout_state = "complete";  ///< or "adopting", "fencing", "rewritten"
+  uint64_t codec_epoch = 0;  ///< of the last rollout that has changed compression or encryption
+  std::vector<std::string> lease_prefixes{};
+  std::vector<std::string> near_cache_prefixes{};
 
   void fields(auto& io) {
     io.required("compress", compress);
@@ -333,6 +336,9 @@ struct PoliciesReply {
     io.required("missing_key_ids", missing_key_ids);
     io.required("rollout_epoch", rollout_epoch);
     io.required("rollout_state", rollout_state);
+    io.optional("codec_epoch", codec_epoch);
+    io.optional("lease_prefixes", lease_prefixes);
+    io.optional("near_cache_prefixes", near_cache_prefixes);
   }
 };
 
