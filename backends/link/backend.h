@@ -6,6 +6,7 @@
 // `pinned_connections` pinned links for transactions and blocking commands. One more link, the
 // feed, receives the messages for all subscribers of the worker. A replica of a quorum pool has
 // a tracking link, on which it reports the changes of keys that the worker's clients have cached.
+// In other pools, the near cache uses that link.
 //
 // A backend is *down* if connecting to it failed. Its commands then fail at once, and the worker
 // reconnects in the background with a growing, jittered backoff. A connection that is lost after it

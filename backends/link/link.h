@@ -33,7 +33,7 @@ namespace quorate::link {
 enum class LinkKind : uint8_t {
   kMain,       ///< shared by all sessions
   kFeed,       ///< receives the worker's pub/sub messages; has no pendings
-  kTracking,   ///< receives the invalidations of the keys that the worker tracks on a replica
+  kTracking,   ///< receives the invalidations of the keys that the worker has read on it
   kAcks,       ///< receives the worker's acks from a replica; at a primary, carries only rounds
   kUrgent,     ///< has only the handshake and the commands that a busy Redis answers
   kLingering,  ///< the socket of a closed link, kept to see if the server answers its scripts

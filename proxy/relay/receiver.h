@@ -56,6 +56,8 @@ class Receiver {
   virtual void on_feed_lost(link::Backend&, bool /*misses*/) {}
   /// The backend's tracking link is closed, after it was ready.
   virtual void on_tracking_link_lost(link::Backend&) {}
+  /// An upgrade has moved a client here from the old process.
+  virtual void on_session_imported() {}
   /// The session is about to be freed.
   virtual void on_session_end(Session&) {}
   /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.

@@ -5,6 +5,7 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/release.h"
+#include "proxy/session/open_writes.h"
 
 namespace quorate::session {
 
@@ -15,6 +16,9 @@ constexpr size_t kKeptEntries = 128;
 constexpr size_t kKeptNoteBytes = 512;
 
 }  // namespace
+
+ReplyHooks::ReplyHooks() = default;
+ReplyHooks::~ReplyHooks() = default;
 
 HookedSlot& ReplyHooks::entry_for(uint32_t slot) {
   if (entries_.empty()) entries_.resize(1);
@@ -85,7 +89,7 @@ void ReplyHooks::clear_exec_notes() {
 size_t ReplyHooks::held_bytes() const {
   size_t bytes = entries_.size() * sizeof(HookedSlot) + note_bytes_;
   for (const ExecNote& one : exec_notes_) bytes += one.note.size();
-  return bytes;
+  return bytes + (writes != nullptr ? writes->held_bytes() : 0);
 }
 
 }  // namespace quorate::session

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 
 namespace quorate::session {
 
+class OpenWrites;
 struct Session;
 
 class ReplyHandler {
@@ -54,6 +56,9 @@ struct HookedSlot {
 
 class ReplyHooks {
  public:
+  ReplyHooks();
+  ~ReplyHooks();
+
   /// Adds a hook to `slot`, which the next command will open.
   void add(uint32_t slot, ReplyHandler& handler, std::string_view note);
   /// Removes the last hook of `slot`, because its command was not dispatched.
@@ -76,6 +81,8 @@ class ReplyHooks {
   /// Returns the number of hooks that it has added: one for each note that is not empty.
   size_t add_exec_notes(uint32_t slot);
   void clear_exec_notes();
+
+  std::unique_ptr<OpenWrites> writes;  ///< exists once a near cache had to hear of a write
 
  private:
   struct ExecNote {

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "proxy/session/open_writes.h"
+
 namespace quorate::relay {
 
 using link::Link;
@@ -45,7 +47,8 @@ void Output::answer_slot(base::SlabId id, uint32_t slot, std::string_view reply,
 void Output::stream(Link& link, Session& session, uint32_t slot, std::string_view bytes,
                     bool last) {
   const bool is_head = session.slots.is_head(slot);
-  const bool has_hooks = session.hooks != nullptr && !session.hooks->empty();
+  const bool has_hooks =
+      session.hooks != nullptr && (!session.hooks->empty() || session::has_open_writes(session));
   if (is_head && !has_hooks && turn_.may_borrow(bytes.size())) {
     clients_.copy_borrowed();
     turn_.borrow(

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "proxy/relay/clients/output.h"
+#include "proxy/session/open_writes.h"
 
 namespace quorate::relay {
 
@@ -103,6 +104,7 @@ void Output::run_due_hooks(Session& session) {
     if (hooked == nullptr || hooked->state != HookedSlot::State::kComplete) break;
     run_hooks(session, *hooked, take_reply(session, *hooked));
   }
+  if (session::has_open_writes(session)) session.hooks->writes->count_answered(session.slots);
   // A collected reply may have become the oldest. No output of it would restart its link.
   if (!session.has_lent || session.dead) return;
   session.for_each_lent([&](link::Link& lent) {

@@ -123,6 +123,7 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
   };
   if (is_resp(client.flavor) != is_resp(session.flavor)) return false;
   if (session.is_quorum() && link::database_of(client.selection) != 0) return false;
+  core.receivers.notify(&Receiver::on_session_imported);
   session.created -= std::chrono::seconds(client.age_s);
   session.last_input -= std::chrono::seconds(client.idle_s);
   session.flavor = client.flavor;
