@@ -60,9 +60,10 @@ local function invalidate()
   return deleted
 end
 
-local function grant()
+-- No reader must wait for a fill while the key has a value.
+local function grant(has_value)
   r.count, r.ends = r.count + 1, max(r.ends, now + timeout)
-  if r.wait == 0 then r.wait = now + wait end
+  if r.wait == 0 and not has_value then r.wait = now + wait end
   if locked > 0 then revoke() end
   save()
   return false
@@ -107,7 +108,7 @@ local function run()
     local left = max(r.wait, r.drop) - now
     return call('GET', key) or left > 0 and left or grant()
   elseif name == 'count' then
-    return grant()
+    return grant(call('EXISTS', key) == 1)
   elseif name:find('set') then
     return {4 * ARGV[3]:byte() + fill(unpack(ARGV, 4))}
   elseif name == 'prepare' then
@@ -115,6 +116,8 @@ local function run()
     locked = max(locked, now + ARGV[7])
     invalidate()
     call('HSET', record, ARGV[6], now + ARGV[7])
+    -- The record of a very short lock may have expired since invalidate(), and be new.
+    save()
     return ARGV[6]
   elseif name == 'release' then
     local held = call('HDEL', record, ARGV[6])
