@@ -183,6 +183,9 @@ struct PoolCounters {
   uint64_t lease_waits = 0;                       ///< times that a GET has waited for a fill
   std::map<std::string, FillCounts> lease_fills;  ///< by entry of lease_prefixes
   NearCacheCounters near_cache;
+  uint64_t kept_deletes = 0;  ///< gauge: only in the report of worker 0, for the whole process
+  uint64_t replayed_deletes = 0;
+  uint64_t kept_delete_overflows = 0;
   Failures failures{};
   /// As the clients see it, by CommandClass. relay/meter.h says how the commands are sampled.
   std::array<LatencyHistogram, kCommandClassNames.size()> latency_by_class;

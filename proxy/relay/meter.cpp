@@ -130,6 +130,7 @@ void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
 
 void Meter::count_failure(Session& session, uint32_t slot, Failure failure) {
   ++pools_[session.listener_pool].counters.failures[static_cast<size_t>(failure)];
+  if (session.hooks != nullptr) session.hooks->report_failure(slot, failure);
   if (Stopwatch* stopwatch = find_stopwatch(session, slot)) {
     stopwatch->failure = failure;
   } else if (recorder_.is_on(turn_.now())) {  // the command is older than the drill

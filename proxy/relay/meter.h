@@ -57,6 +57,7 @@ class Meter {
 
   /// Counts the command in `slot` as failed if `reply` is an error. The slot is filled afterwards.
   /// With `is_from_script`, the error is the client's own fault, whatever it says.
+  /// The slot's hooks hear of each failure that is counted.
   [[gnu::always_inline]] void judge(Session& session, uint32_t slot, std::string_view reply,
                                     bool is_from_script = false) {
     if (link::may_be_error(session.flavor, reply)) [[unlikely]]

@@ -62,6 +62,16 @@ void ReplyHooks::remove(HookedSlot& hooked) {
   if (--used_ == 0 && entries_.size() > kKeptEntries) base::release(entries_);
 }
 
+void ReplyHooks::report_failure(uint32_t slot, link::Failure failure) {
+  const HookedSlot* hooked = find(slot);
+  if (hooked == nullptr || hooked->state == HookedSlot::State::kComplete) return;
+  std::string_view notes = hooked->notes;
+  for (auto hook = hooked->hooks.rbegin(); hook != hooked->hooks.rend(); ++hook) {
+    hook->handler->on_failure(notes.substr(hook->note_begin), failure);
+    notes = notes.substr(0, hook->note_begin);
+  }
+}
+
 std::string& ReplyHooks::exec_note_of(ReplyHandler& handler) {
   for (ExecNote& one : exec_notes_) {
     if (one.handler == &handler) return one.note;

@@ -31,6 +31,9 @@ class ReplyHandler {
                                         link::ClientLimit limit) = 0;
   /// Returns false if a large reply that begins with `start` may stream past the hook.
   virtual bool needs_reply(std::string_view /*note*/, std::string_view /*start*/) { return true; }
+  /// The command has failed, or its client is closed before the reply. The call comes at once, and
+  /// also if the client wants no reply.
+  virtual void on_failure(std::string_view /*note*/, link::Failure) {}
   /// Frees what a large reply has left. The bytes of the last call are no longer used.
   virtual void trim() {}
 
@@ -65,6 +68,8 @@ class ReplyHooks {
   void remove_last(uint32_t slot);
   /// Removes all hooks of the slot. The entry must not be used afterwards.
   void remove(HookedSlot& hooked);
+  /// Calls on_failure() of the slot's hooks, unless they have the slot's whole reply.
+  void report_failure(uint32_t slot, link::Failure failure);
 
   HookedSlot* find(uint32_t slot) {
     if (used_ == 0) return nullptr;

@@ -31,6 +31,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
     {"commands_fail", "commands fail", "commands succeed again"},
     {"migration", "migration is stuck", "migration is no longer stuck"},
+    {"deletes_kept", "deletes are kept for a server", "no more deletes are kept"},
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
     {"encryption_key_missing", "encryption key is missing", "encryption key is no longer missing"},
     {"decode_errors", "values cannot be decoded", "no more decode errors"},

@@ -35,6 +35,7 @@ enum class IncidentKind : uint8_t {
   kOwnerUnreachable,      ///< this proxy has no link to the owners of some slots
   kCommandsFail,          ///< commands keep failing, and no other incident says so
   kMigration,             ///< a migration does not advance
+  kDeletesKept,           ///< servers have missed deletes, which this proxy keeps for them
   kOrphans,               ///< a change of the ring has left keys on servers that do not own them
   kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool
   kDecodeErrors,          ///< stored values cannot be decompressed or decrypted

@@ -215,6 +215,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     add_placeholder_pool(plan, pool, from);
   } else {
     for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
+    if (pool.replays_deletes()) place_homes(pool, view, ids);
   }
   if (!agreed.spec.is_quorum()) return;
   auto table = cluster::ReplicaTable::build(map, agreed);
@@ -236,6 +237,25 @@ const ring::Placement& PlanBuilder::placement_of(cluster::PoolId pool,
   ASSERT(!ring::problem_with(view.spec, nodes));
   placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.spec, nodes)};
   return placed.placement;
+}
+
+void PlanBuilder::place_homes(relay::PoolPlan& pool, const cluster::PoolView& view,
+                              const std::map<cluster::BackendSerial, cluster::BackendId>& ids) {
+  const auto is_replaced = [](const cluster::BackendView& one) {
+    return one.state == cluster::BackendState::kEjected &&
+           (one.server != one.serial || !one.node.on_ring);
+  };
+  if (std::ranges::none_of(view.nodes, is_replaced)) return;
+  std::vector<ring::RingNode> nodes;
+  for (const cluster::BackendView& one : view.nodes) {
+    nodes.push_back(one.node);
+    nodes.back().on_ring = one.node.on_ring || is_replaced(one);
+  }
+  if (ring::problem_with(view.spec, nodes)) return;
+  for (const cluster::BackendView& one : view.nodes) pool.home_nodes.push_back(ids.at(one.serial));
+  ring::Placement& built = placed_[pool.id].home_placement;
+  if (built.empty()) built = ring::Placement::build(view.spec, nodes);
+  pool.home_placement = built;
 }
 
 void PlanBuilder::add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan& pool,

@@ -93,9 +93,13 @@ class PlanBuilder {
     uint32_t generation = 0;
     uint64_t epoch = 0;
     ring::Placement placement;
+    ring::Placement home_placement{};  ///< empty until place_homes() needs it
   };
   const ring::Placement& placement_of(cluster::PoolId pool, const cluster::ClusterMap& map,
                                       const cluster::PoolView& view);
+  /// Sets PoolPlan::home_nodes and home_placement. REQUIRES: placement_of() has had this view.
+  void place_homes(relay::PoolPlan& pool, const cluster::PoolView& view,
+                   const std::map<cluster::BackendSerial, cluster::BackendId>& ids);
 
   /// The last servers of a pool with discovery. `epoch` counts their changes.
   struct PlacedFound {

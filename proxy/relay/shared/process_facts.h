@@ -39,6 +39,8 @@ struct GroupFacts {
 
 class WriteCounters;
 std::shared_ptr<WriteCounters> make_write_counters();
+class KeptDeletes;
+std::shared_ptr<KeptDeletes> make_kept_deletes();
 
 struct ProcessFacts {
   std::string version;  ///< quorate's version
@@ -84,7 +86,8 @@ struct ProcessFacts {
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
-  const std::shared_ptr<WriteCounters> writes = make_write_counters();  ///< for the near cache
+  const std::shared_ptr<KeptDeletes> kept_deletes = make_kept_deletes();  ///< has its own lock
+  const std::shared_ptr<WriteCounters> writes = make_write_counters();    ///< for the near cache
 
   /// Runs CONFIG RESETSTAT.
   void reset_statistics() {

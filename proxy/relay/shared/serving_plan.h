@@ -128,6 +128,10 @@ struct PoolPlan {
   std::vector<cluster::BackendId> nodes;
   /// The backends that own keys now. An ejected backend whose keys have moved is not included.
   std::set<cluster::BackendId> holders;
+  /// `nodes` and `placement` as they would be without ejections. Both are empty unless the pool
+  /// replays_deletes(), and other backends have the keys of an ejected backend.
+  std::vector<cluster::BackendId> home_nodes;
+  ring::Placement home_placement;
 
   link::PoolLimits limits;
   std::string password;                         ///< for clients; empty if they need no AUTH
@@ -171,7 +175,11 @@ struct PoolPlan {
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
   base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
-  bool has_policies() const { return has_codec() || has_leases() || has_near_cache(); }
+  bool has_policies() const { return has_codec() || replays_deletes() || has_near_cache(); }
+  /// Returns true if the deletes that a server misses are kept: all, or those of keys with leases.
+  bool replays_deletes() const {
+    return protocol == cluster::Protocol::kMemcached ? limits.replay_deletes : has_leases();
+  }
   /// Returns true if the pool has prefixes to compress or encrypt.
   bool has_codec() const { return !policies.prefixes.empty(); }
   bool has_leases() const { return !policies.lease_prefixes.empty() && !is_quorum() && !by_slot; }
