@@ -50,6 +50,8 @@ std::shared_ptr<const relay::ServingPlan> plan_of(
         {cluster::Feature::kCompress, "a", cluster::RolloutStage::kWrite},
         {cluster::Feature::kEncrypt, "b", cluster::RolloutStage::kStrict}};
     settings.keyring.keys.emplace_back();
+    if (is_redis) settings.policies.lease_prefixes = {"b", "c"};
+    if (is_redis) settings.policies.near_cache_prefixes = {"a", "c", "k"};
   }
   return simulation::make_plan(settings, backends);
 }

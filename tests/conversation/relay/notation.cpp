@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdio>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/memcached/memcached_binary.h"
 #include "backends/wire/memcached/memcached_reply.h"
 #include "backends/wire/resp_reply.h"
@@ -304,8 +305,9 @@ std::vector<std::string> show_requests(Flavor flavor, std::string_view bytes) {
       lines.push_back(escape(bytes) + " …");
       break;
     }
-    std::string line;
-    for (const std::string_view word : request.arguments) {
+    const auto leased = redis::command_in_lease_call(request.arguments);
+    std::string line = leased ? "(lease script)" : "";
+    for (const std::string_view word : leased.value_or(request.arguments)) {
       if (!line.empty()) line.push_back(' ');
       line.append(show_word(word));
     }
