@@ -74,8 +74,8 @@ class Inspection {
       require(!steps::problem_with(pool.spec), "a pool that could not be defined");
       require(!steps::placement_problem(map_, pool), "a pool that could not be placed");
       const Rollout& rollout = pool.rollout;
-      require(rollout.fence <= rollout.epoch && rollout.epoch <= map_.epoch &&
-                  rollout.fencing_epoch <= pool.migration_fence &&
+      require(rollout.fence <= rollout.epoch && rollout.codec_epoch <= rollout.epoch &&
+                  rollout.epoch <= map_.epoch && rollout.fencing_epoch <= pool.migration_fence &&
                   rollout.problem.size() <= kMaxTextBytes && !steps::problem_with(rollout.former),
               "a rollout that could not have begun");
       inspect_slots(pool);

@@ -65,6 +65,7 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   if (cause == LossCause::kTakeover && is_planned) return;
   // The lost writes may be those of `pool reencrypt`.
   pool.rollout.state = std::min(pool.rollout.state, RolloutState::kComplete);
+  pool.rollout.was_rewritten = false;
   add_to_sum(pool.losses.count, 1);
   pool.losses.records.push_back(
       {.number = pool.losses.count,

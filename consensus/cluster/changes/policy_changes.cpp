@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/changes/rollout.h"
 
 namespace quorate::cluster {
@@ -98,6 +100,14 @@ std::string rollout_waits_for(const ClusterMap& map, const Pool& pool) {
          pool.spec.name + " --force is safe, too";
 }
 
+void end_rollout(Rollout& rollout) {
+  rollout.state = std::max(rollout.state, std::exchange(rollout.was_rewritten, false)
+                                              ? RolloutState::kRewritten
+                                              : RolloutState::kComplete);
+  rollout.problem.clear();
+  rollout.former = {};
+}
+
 bool needs_rewrite(const KeyPolicies& from, const KeyPolicies& to) {
   const auto becomes_strict = [&](const ListedPrefix& listed) {
     return listed.stage == RolloutStage::kStrict && !from.of(listed.prefix).is_strict();
@@ -132,6 +142,18 @@ std::optional<std::string> problem_with(const KeyPolicies& policies) {
         std::tie(prefixes[i - 1].feature, prefixes[i - 1].prefix) >= std::tie(feature, prefix))
       return "the prefixes to compress or encrypt must differ, and be in ascending order";
   }
+  static_assert(2 * kMaxListedPrefixes <= UINT8_MAX, "lease.lua gets a prefix's number in a byte");
+  for (const PrefixList& list : kPrefixLists) {
+    const std::vector<std::string>& entries = list.in(policies);
+    const std::string key = list.key;
+    if (entries.size() > 2 * kMaxListedPrefixes) return key + " has too many entries";
+    for (size_t i = 0; i < entries.size(); ++i) {
+      if (auto problem = prefix_problem(entries[i]); problem && !entries[i].empty())
+        return "a prefix " + *problem;
+      if (i > 0 && entries[i - 1] >= entries[i])
+        return "the entries of " + key + " must differ, and be in ascending order";
+    }
+  }
   const std::vector<KeyId>& ids = policies.key_ids;
   if (ids.size() > 2 * kMaxEncryptionKeys) return "a pool has too many encryption keys";
   if (std::set(ids.begin(), ids.end()).size() != ids.size()) return "a pool has one key twice";
@@ -164,7 +186,8 @@ void restart_rollout(Pool& pool) {
                   .state = RolloutState::kAdopting,
                   .fence = pool.rollout.fence,
                   .fencing_epoch = pool.rollout.fencing_epoch,
-                  .former = pool.spec.policies};
+                  .former = pool.spec.policies,
+                  .codec_epoch = pool.epoch};
 }
 
 Verdict check(const ClusterMap& map, const SetPolicies& change) {
@@ -176,6 +199,8 @@ Verdict check(const ClusterMap& map, const SetPolicies& change) {
   if (change.from != from)
     return refuse(RefusalKind::kConflict, "the pool has changed in the meantime: try again");
   if (auto problem = problem_with(to)) return refuse(RefusalKind::kInvalid, *problem);
+  if (auto problem = refusal_of_lists(pool.spec, to))
+    return refuse(RefusalKind::kInvalid, *problem);
   if (auto problem = write_problem(from, to)) return refuse(RefusalKind::kInvalid, *problem);
   if (auto problem = write_problem(to, from)) return refuse(RefusalKind::kInvalid, *problem);
   // Some proxies may still have the former policies, so these fit the stored values.
@@ -197,6 +222,10 @@ Applied carry_out(ClusterMap& map, const SetPolicies& change) {
   Pool& pool = map.pools.at(change.pool);
   pool.spec.policies = change.policies;
   pool.rollout.epoch = ++map.epoch;
+  const bool keeps_values = change.policies.has_same_codec(change.from);
+  if (!keeps_values) pool.rollout.codec_epoch = pool.rollout.epoch;
+  pool.rollout.was_rewritten = keeps_values && (pool.rollout.state == RolloutState::kRewritten ||
+                                                pool.rollout.was_rewritten);
   pool.rollout.state = RolloutState::kAdopting;
   pool.rollout.former = change.from;
   pool.rollout.problem.clear();
@@ -255,8 +284,8 @@ Applied carry_out(ClusterMap& map, const AdvanceRollout& change) {
     rollout.fencing_epoch = pool.migration_fence = ++map.epoch;
   }
   rollout.state = change.state;
-  rollout.problem = rollout.is_complete() ? "" : change.problem;
-  if (rollout.is_complete()) rollout.former = {};
+  rollout.problem = change.problem;
+  if (rollout.is_complete()) end_rollout(rollout);
   return {number(pool.serial), rollout.epoch};
 }
 

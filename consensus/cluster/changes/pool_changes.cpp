@@ -12,6 +12,7 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/mutation.h"
 #include "consensus/cluster/reconfiguration.h"
 
@@ -243,6 +244,9 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
                                               " cannot change: create a new pool");
   }
+  // In a cluster, the pool keeps its policies, whatever the definition says.
+  if (auto problem = refusal_of_lists(after, before.policies); problem && !map.members.empty())
+    return refuse(RefusalKind::kInvalid, *problem);
   if (!before.is_quorum()) return check_servers_of_shards(map, pool, change);
   if (before.placement != after.placement) {
     return refuse(RefusalKind::kConflict, "the placement of a quorum pool cannot change");

@@ -3,6 +3,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/prefix_lists.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -150,6 +151,7 @@ std::optional<std::string> problem_with(const PoolSpec& spec) {
   if (auto problem = shard_replicas_problem(spec)) return problem;
   if (auto problem = prefixes_problem(spec)) return problem;
   if (auto problem = steps::problem_with(spec.policies)) return problem;
+  if (auto problem = refusal_of_lists(spec, spec.policies)) return problem;
   return problem_with(spec.detection);
 }
 

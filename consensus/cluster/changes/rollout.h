@@ -13,6 +13,8 @@ std::string lagging_proxies(const ClusterMap& map, const Pool& pool);
 const PoolKeys* keys_of(const Session& session, PoolSerial pool);
 /// Returns a sentence that says what the rollout waits for, or "" if it is complete.
 std::string rollout_waits_for(const ClusterMap& map, const Pool& pool);
+/// Makes the rollout complete.
+void end_rollout(Rollout& rollout);
 /// Returns true if the step is safe only after `pool reencrypt` has run under `from`.
 bool needs_rewrite(const KeyPolicies& from, const KeyPolicies& to);
 

@@ -236,4 +236,46 @@ TEST_CASE("a forced recovery rolls the policies out again, above the fences of t
 }
 
 }  // namespace
+TEST_CASE("the lists without stages are bounded, ascending, and refused in modes that break them") {
+  ClusterMap map = map_with({});
+  std::vector<std::string> many;
+  for (int number = 100; number < 229; ++number) many.push_back(std::to_string(number));
+  for (const std::vector<std::string>& list : {many, {"b", "a"}, {"a", "a"}, {"~q:"}, {"a\n"}}) {
+    CHECK(refusal_for(map, step(map, {.lease_prefixes = list})));
+    CHECK(refusal_for(map, step(map, {.near_cache_prefixes = list})));
+  }
+  const auto is_refused_in = [&map](Consistency consistency) {
+    return refusal_for(map, DefinePool{{.name = "p", .consistency = consistency},
+                                       {migrations::server("x")}})
+        .has_value();
+  };
+  done(map, step(map, {.lease_prefixes = {""}}));
+  complete(map);
+  CHECK_FALSE(is_refused_in(Consistency::kAll));
+  done(map, step(map, {.near_cache_prefixes = {""}}));
+  CHECK(is_refused_in(Consistency::kAll));
+  CHECK_FALSE(is_refused_in(Consistency::kAsync));
+
+  done(map, DefinePool{{.name = "m", .protocol = Protocol::kMemcached}, {migrations::server("y")}});
+  CHECK(refusal_for(map, SetPolicies{map.find_pool("m")->serial, {}, {.lease_prefixes = {""}}}));
+}
+
+TEST_CASE("a rewrite stays valid through a change of the leases, and through its way back") {
+  const KeyPolicies plain = encrypting(kWrite);
+  KeyPolicies leased = plain;
+  leased.lease_prefixes = {"a"};
+  ClusterMap map = map_with(plain);
+  done(map, step(map, leased));
+  complete(map);
+  CHECK(pool_in(map).rollout.state == kComplete);
+  done(map, advance(map, kRewritten));
+  done(map, step(map, plain));
+  done(map, step(map, leased));
+  complete(map);
+  CHECK(pool_in(map).rollout.state == kRewritten);
+  done(map, step(map, encrypting(kRead)));
+  complete(map);
+  CHECK(pool_in(map).rollout.state == kComplete);
+}
+
 }  // namespace quorate::cluster::rollouts
