@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
@@ -203,6 +204,47 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   }
   if (!is_quorum(mode)) found.unknown_writes = unknown_writes_in(replies.back());
   return found;
+}
+
+Pipeline list_trial_commands(const cluster::KeyPolicies& policies) {
+  Pipeline commands;
+  if (!policies.lease_prefixes.empty()) {
+    commands.add({"EVAL", "return", "0"});
+    commands.add({"TIME"});
+  }
+  // A user may have rights to some keys only. Each write is invalid, or deletes a missing record.
+  for (const std::string& prefix : policies.lease_prefixes) {
+    const std::string record = std::string(kLeaseRecordPrefix) + prefix + "~q:trial";
+    for (const std::string_view name : {"HGETALL", "PTTL", "DEL", "UNLINK"})
+      commands.add({name, record});
+    for (const std::string_view name : {"HGET", "HDEL", "PEXPIREAT"})
+      commands.add({name, record, "no-time"});
+    commands.add({"HSET", record, "field", "value", "no-value"});
+  }
+  if (!policies.near_cache_prefixes.empty()) {
+    commands.add({"HELLO", "3"});
+    commands.add({"CLIENT", "TRACKING", "ON"});
+    commands.add({"PTTL", policies.near_cache_prefixes.front() + "~q:trial"});
+  }
+  return commands;
+}
+
+std::string read_list_trial(const Pipeline& commands, std::span<const std::string> replies) {
+  bool is_for_leases = true;
+  for (size_t i = 0; i < commands.count(); ++i) {
+    const std::string& name = commands.names[i];
+    is_for_leases = is_for_leases && name != "HELLO";
+    if (is_for_leases ? !is_refused(replies[i]) : !replies[i].starts_with('-')) continue;
+    return "refuses " +
+           (name == "CLIENT"  ? "CLIENT TRACKING"
+            : name == "HELLO" ? "HELLO 3"
+                              : name) +
+           " (" + error_in(replies[i]) + "): " +
+           (is_for_leases ? "lease_prefixes needs EVAL, TIME, HGET, HGETALL, HSET, HDEL, DEL, "
+                            "UNLINK, PTTL, PEXPIREAT, and the keys ~q:lease:*"
+                          : "near_cache_prefixes needs HELLO 3, CLIENT TRACKING and PTTL");
+  }
+  return {};
 }
 
 }  // namespace quorate::redis

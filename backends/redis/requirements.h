@@ -15,6 +15,7 @@
 
 #include "backends/redis/pipeline.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/key_policies.h"
 #include "consensus/failover/server_state.h"
 
 namespace quorate::redis {
@@ -29,6 +30,12 @@ std::string refusal_of_trial(std::string_view reply);
 Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names);
 /// REQUIRES: `replies` has one RESP2 or RESP3 reply for each of trial_commands(mode).
 failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies);
+
+/// Returns commands that try what the pool's lease_prefixes and near_cache_prefixes need. They run
+/// without MULTI, change no data, and may leave the connection in RESP3.
+Pipeline list_trial_commands(const cluster::KeyPolicies& policies);
+/// Returns what the server refuses, or "". REQUIRES: `replies` has one reply for each command.
+std::string read_list_trial(const Pipeline& commands, std::span<const std::string> replies);
 
 /// Why a server with min-replicas-to-write does not suit a pool without shards.
 inline constexpr std::string_view kNeedsReplicas =

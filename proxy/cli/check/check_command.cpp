@@ -135,7 +135,10 @@ Inspection inspect(const BackendCheck& check) {
     return control::inspect_seed(pool, check.backend.address);
   }
   if (check.named_as) {
-    return control::inspect_redis(check.backend, *check.named_as, pool.limits.connect_timeout);
+    Inspection found =
+        control::inspect_redis(check.backend, *check.named_as, pool.limits.connect_timeout);
+    control::inspect_for_lists(pool, check.backend, found);
+    return found;
   }
   Inspection found = control::inspect_server(pool, check.backend);
   if (found.ok()) found.problem = found.warning();

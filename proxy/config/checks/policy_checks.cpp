@@ -3,11 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "backends/codec/value_codec.h"
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "proxy/config/policies.h"
+#include "proxy/config/text_of.h"
 
 namespace quorate::config {
 namespace {
@@ -93,20 +96,124 @@ void check_encryption_under_rules(const Settings& settings, const PoolSettings& 
   }
 }
 
+bool share_a_database(const PoolSettings& pool, const PoolSettings& other) {
+  const auto is_same = [](const BackendSettings& ours, const BackendSettings& theirs) {
+    return ours.address == theirs.address && ours.db == theirs.db;
+  };
+  return std::ranges::find_first_of(pool.backends, other.backends, is_same) != pool.backends.end();
+}
+
 void check_encryption_on_shared_servers(const Settings& settings, const PoolSettings& pool,
                                         const TableFindings& table) {
   if (pool.encrypt_prefixes.empty()) return;
-  const auto is_same = [](const BackendSettings& one, const BackendSettings& other) {
-    return one.address == other.address && one.db == other.db;
-  };
   for (const PoolSettings& other : settings.pools) {
-    if (!newly_plain_keys(pool.policies(), other.policies()) ||
-        std::ranges::find_first_of(pool.backends, other.backends, is_same) == pool.backends.end()) {
+    if (!newly_plain_keys(pool.policies(), other.policies()) || !share_a_database(pool, other))
       continue;
-    }
     return table.warning("encrypt_prefixes",
                          "encrypt_prefixes: the pool " + other.name +
                              " uses the same server, and would store these keys as plaintext");
+  }
+}
+
+/// Returns why the pool cannot have the list.
+std::optional<std::string> refusal_of_list(const cluster::PrefixList& list,
+                                           const PoolSettings& pool) {
+  if (pool.discovery == Discovery::kCluster) return R"(is not available with discovery "cluster")";
+  if (pool.reads == Reads::kReplica)
+    return R"(is not available with reads "replica", because a replica may have an old value)";
+  cluster::PoolSpec spec;
+  spec.consistency = pool.consistency;
+  spec.placement = pool.placement_spec();
+  return list.refusal_for(spec);
+}
+
+/// A rule is the usual way to exempt some keys from [""], so that entry gets no warning.
+void check_list_under_rules(const cluster::PrefixList& list, const Settings& settings,
+                            const PoolSettings& pool, const TableFindings& table) {
+  const cluster::KeyPolicies policies = pool.policies();
+  const std::vector<cluster::PrefixRule> rules = pool.prefix_rules();
+  for (size_t i = 0; i < pool.rules.size(); ++i) {
+    const RuleSettings& rule = pool.rules[i];
+    const auto target = std::ranges::find(settings.pools, rule.pool, &PoolSettings::name);
+    const bool is_held = rule.pool.empty() && rule.consistency == Consistency::kAll;
+    const auto loses_list = [&](const std::string& entry) {
+      const std::string& key = entry.starts_with(rule.prefix) ? entry : rule.prefix;
+      if (entry.empty() || !key.starts_with(entry) ||
+          cluster::rule_for(rules, key)->prefix != rule.prefix) {
+        return false;
+      }
+      return target != settings.pools.end() ? !list.covers(target->policies(), key)
+                                            : is_held && !list.allows_all;
+    };
+    if (std::ranges::none_of(list.in(policies), loses_list)) continue;
+    if (is_held) {
+      table.rule(i).warning("consistency", fmt::format("consistency: {} does not apply to the keys "
+                                                       "of a rule with \"all\"",
+                                                       list.key));
+    } else {
+      table.rule(i).warning("pool",
+                            fmt::format("pool: this rule sends keys under {} to a pool that "
+                                        "does not list them; only that pool's list applies",
+                                        list.key));
+    }
+  }
+}
+
+void check_leases(const Settings& settings, const PoolSettings& pool, const TableFindings& table) {
+  if (table.are_valid({"lease_wait", "lease_timeout"}) &&
+      pool.limits.lease_timeout <= pool.limits.lease_wait) {
+    table.error(table.first_set("lease_timeout", "lease_wait"),
+                fmt::format("lease_timeout ({}) must be above lease_wait ({})",
+                            text_of(pool.limits.lease_timeout), text_of(pool.limits.lease_wait)));
+  }
+  if (pool.lease_prefixes.empty()) return;
+  if (pool.reads == Reads::kEarly) {
+    table.warning("reads",
+                  "reads: with \"early\", a failover may lose a lease that a reader has got, as in "
+                  "an \"async\" pool; a stale fill can then stay");
+  }
+  for (const PoolSettings& other : settings.pools) {
+    const cluster::KeyPolicies theirs = other.policies();
+    const auto is_covered = [&](const std::string& prefix) {
+      return cluster::kLeaseList.covers(theirs, prefix);
+    };
+    if (std::ranges::all_of(pool.lease_prefixes, is_covered) || !share_a_database(pool, other))
+      continue;
+    return table.warning("lease_prefixes",
+                         "lease_prefixes: the pool " + other.name +
+                             " uses the same server without this list; a DEL through it revokes "
+                             "no lease");
+  }
+}
+
+void check_leases_and_near_cache(const Settings& settings, const PoolSettings& pool,
+                                 const TableFindings& table) {
+  if (pool.protocol != Protocol::kRedis ||
+      !table.are_valid({"protocol", "lease_prefixes", "near_cache_prefixes"})) {
+    return;
+  }
+  check_prefix_list("lease_prefixes", pool.lease_prefixes, pool, table);
+  check_prefix_list("near_cache_prefixes", pool.near_cache_prefixes, pool, table);
+  if (std::max({pool.lease_prefixes.size(), pool.near_cache_prefixes.size(), pool.rules.size()}) >
+      cluster::kMaxListedPrefixes) {
+    return;
+  }
+  for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+    if (list.in(pool.policies()).empty()) continue;
+    if (const auto why = refusal_of_list(list, pool)) {
+      table.error(list.key, fmt::format("{}: {}", list.key, *why));
+    } else if (settings.cluster.grouped() && pool.discovery != Discovery::kNone) {
+      table.warning(list.key, fmt::format("{}: the cluster does not keep the lists of a pool with "
+                                          "discovery; give every proxy the same list",
+                                          list.key));
+    }
+    check_list_under_rules(list, settings, pool, table);
+  }
+  check_leases(settings, pool, table);
+  if (table.is_set("near_cache_size") && settings.max_memory != 0 &&
+      pool.limits.near_cache_size > settings.max_memory / 8) {
+    table.warning("near_cache_size",
+                  "near_cache_size: all near caches together get at most an eighth of max_memory");
   }
 }
 
@@ -114,6 +221,7 @@ void check_encryption_on_shared_servers(const Settings& settings, const PoolSett
 
 void check_policies(const Settings& settings, Scope scope, const PoolSettings& pool,
                     const TableFindings& table) {
+  check_leases_and_near_cache(settings, pool, table);
   if (!table.are_valid({"protocol", "compress_prefixes", "encrypt_prefixes", "encrypt_keys"}))
     return;
   check_prefix_list("compress_prefixes", pool.compress_prefixes, pool, table);

@@ -1,4 +1,4 @@
-// The cross-checks of a pool's compression and encryption.
+// The cross-checks of a pool's compression, encryption, leases and near cache.
 #pragma once
 
 #include "proxy/config/checks/table_findings.h"

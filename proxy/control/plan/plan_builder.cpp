@@ -18,6 +18,9 @@ void set_policies(relay::PoolPlan& pool, const config::PoolSettings& from,
                   cluster::KeyPolicies policies) {
   pool.keyring = codec::Keyring::select(policies.key_ids, from.available_keys());
   pool.policies = std::move(policies);
+  // The map may have these lists although the file lacks them. A replica would break their promise.
+  pool.reads_from_replicas =
+      from.reads == config::Reads::kReplica && !pool.has_leases() && !pool.has_near_cache();
 }
 
 std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
@@ -31,7 +34,6 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->operator_commands = from.operator_commands;
   pool->follows_servers = from.discovery != config::Discovery::kNone;
   pool->by_slot = from.discovery == config::Discovery::kCluster;
-  pool->reads_from_replicas = from.reads == config::Reads::kReplica;
   pool->reads_early = from.reads == config::Reads::kEarly;
   pool->fails_over = pool->follows_servers;
   pool->emulates_cluster = from.emulate_cluster;

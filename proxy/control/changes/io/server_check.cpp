@@ -60,6 +60,8 @@ struct InspectionJob {
     const cluster::Pool& agreed = map->pools.at(backend->pool);
     config::PoolSettings pool = file;
     pool.consistency = agreed.spec.consistency;
+    pool.lease_prefixes = agreed.spec.policies.lease_prefixes;
+    pool.near_cache_prefixes = agreed.spec.policies.near_cache_prefixes;
     pool.backends.clear();
     for (const auto& [serial, one] : map->backends) {
       if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.spec));

@@ -52,7 +52,10 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout);
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout);
-/// Like the two functions above, but also checks what the copies of the pool need.
+/// Checks what the pool's leases and near cache need, unless `found` has a problem already.
+void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSettings& backend,
+                       Inspection& found);
+/// Like the functions above, but also checks what the copies of the pool need.
 /// REQUIRES: the pool has no discovery.
 Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend);
 

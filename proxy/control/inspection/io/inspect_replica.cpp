@@ -142,6 +142,18 @@ void inspect_replica(const config::PoolSettings& pool, const config::BackendSett
 
 }  // namespace
 
+void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSettings& backend,
+                       Inspection& found) {
+  const redis::Pipeline commands = redis::list_trial_commands(pool.policies());
+  if (!found.ok() || commands.count() == 0) return;
+  client::BlockingClient connection(backend.address, pool.protocol,
+                                    {.user = backend.user, .password = backend.password},
+                                    pool.limits.connect_timeout);
+  const std::vector<std::string> replies = ask_all(connection, commands);
+  found.problem =
+      connection.ok() ? redis::read_list_trial(commands, replies) : connection.problem();
+}
+
 Inspection inspect_server(const config::PoolSettings& pool,
                           const config::BackendSettings& backend) {
   const base::Duration timeout = pool.limits.connect_timeout;
@@ -150,6 +162,7 @@ Inspection inspect_server(const config::PoolSettings& pool,
                          ? inspect_redis(backend, role, timeout)
                          : inspect_memcached(backend, timeout);
   if (found.ok() && (pool.has_shards() || pool.is_quorum())) inspect_replica(pool, backend, found);
+  inspect_for_lists(pool, backend, found);
   return found;
 }
 
