@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backends/redis/connection_names.h"
+#include "backends/redis/lease_script.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
@@ -103,9 +104,9 @@ void StreamTail::take_bytes(std::string_view bytes, std::string& output) {
 void StreamTail::decide(std::string& output) {
   if (kind_ != Kind::kUndecided) return;
   const std::string name = base::lower(first_words_[0]);
-  const bool is_left_out = lead_in_ > 0 || changes_no_data(name) ||
-                           first_words_[1] == cluster::kViewKey ||
-                           first_words_[1] == kMigrationFenceKey;
+  const bool is_left_out =
+      lead_in_ > 0 || changes_no_data(name) || first_words_[1] == cluster::kViewKey ||
+      first_words_[1] == kMigrationFenceKey || first_words_[1].starts_with(kLeaseRecordPrefix);
   kind_ = name == "select"  ? Kind::kSelect
           : name == "multi" ? Kind::kMulti
           : name == "exec"  ? Kind::kExec

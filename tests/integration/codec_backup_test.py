@@ -115,6 +115,28 @@ class Backups(StoredValues):
         for command in commands[:2]:
             self.refused(self.cli(proxy, *command, "-p", "target", "--replace"), 'key "s:hash" is not a string')
 
+    def test_a_backup_has_the_keys_with_leases_and_a_restore_or_an_import_leaves_them_out(self):
+        proxy, source, plain, target = self.pools(p={"compress_prefixes": ["z:"], "lease_prefixes": [""]}, plain={},
+                                                  target={"lease_prefixes": ["z:"]})
+        for key, value in VALUES.items():
+            source.ask_all([("MGET", key), ("SET", key, value, "PXAT", LATER)])
+        wanted = self.fill(plain)
+        direct = self.client(self.servers["p"].address)
+        direct.ask("HSET", "z:hash", 1, 2)  # older than the list
+        source.ask("GET", "missed")
+        self.assertIn("saved 7 keys", self.ok(self.cli(proxy, "backup", "-p", "p", self.file)))
+        self.assertEqual(direct.ask("KEYS", "~q:lease:*"), [b"~q:lease:missed"])
+        plain.ask("FLUSHALL")
+        self.pipe(self.servers["plain"].address, self.commands())
+        self.same(picture(plain), wanted)
+
+        for command, left in (("restore", self.file), b"cached"), (("import", "redis", self.servers["plain"].address, "--once"), None):
+            target.ask_all([("FLUSHALL",), ("MGET", "z:magic"), ("SET", "z:magic", "cached")])
+            self.assertRegex(self.ok(self.cli(proxy, *command, "-p", "target", "--replace")),
+                             r" 4 keys .*\nleft out 3 keys under lease_prefixes")
+            self.assertEqual(target.ask("MGET", "s:small", "z:large", "z:magic"), [SECRET, None, left])
+        self.assertEqual(proxy.metric("quorate_lease_fills_total", outcome="unleased"), 0)
+
     def test_items_of_memcached_are_saved_encrypted(self):
         pools = {name: {"protocol": "memcached", "backends": [self.memcached().address], **settings}
                  for name, settings in {"p": BOTH, "target": {**BOTH, "encrypt_keys": [NEW, OLD]}, "plain": {}}.items()}
@@ -182,8 +204,8 @@ class Operations(StoredValues, UpgradeTest, MigrationTest, DrillCommandTest):
         self.assertGreater(self.wait_for_end(member)["keys_copied"], 0)
         self.assertTrue(client.ask("MGET", *keys) == [LARGE] * len(keys))
 
-    def test_the_canaries_of_a_drill_work_in_a_pool_that_encrypts_all_keys(self):
-        proxy, _ = self.pools(p=encrypting(prefixes=[""]))
+    def test_the_canaries_of_a_drill_work_in_a_pool_that_lists_all_keys(self):
+        proxy, _ = self.pools(p={**encrypting(prefixes=[""]), "lease_prefixes": [""], "near_cache_prefixes": [""]})
         report = self.report("backend", self.servers["p"].address, "--slow", "1ms", "--for", "500ms", *LENIENT, *admins(proxy))
         self.assertGreater(report["pools"][0]["canaries"]["acknowledged"], 0)
 

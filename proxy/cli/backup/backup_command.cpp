@@ -34,7 +34,8 @@ class Backup {
         progress_(progress),
         retry_policy_(retry_policy),
         pool_(open_pool(options, retry_policy)) {
-    pool_.endpoint.is_raw = !pool_.policies.encrypt.empty();
+    // Without QUORATE RAW, the read of a key that has just gone would take a lease.
+    pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty();
     begin_archive();
   }
 
@@ -61,12 +62,14 @@ class Backup {
   }
 
  private:
+  bool saves_stored_values() const { return !pool_.policies.encrypt.empty(); }
+
   /// Discards all that was saved.
   void begin_archive() {
     Label label{pool_.protocol, pool_.name, began_ms_};
-    if (pool_.endpoint.is_raw) label.policies = pool_.policies;
+    if (saves_stored_values()) label.policies = pool_.policies;
     archive_.emplace(options_.file, label);
-    if (pool_.endpoint.is_raw) archive_->append(keys::raw_command(pool_.endpoint));
+    if (saves_stored_values()) archive_->append(keys::raw_command(pool_.endpoint));
     saved_ = plaintext_ = 0;
     left_out_.clear();
   }
@@ -167,10 +170,22 @@ class Backup {
   }
 
   KeyReader::Sink sink_for(uint32_t database) {
-    return [this, database](const std::vector<Record>& records) {
-      for (const Record& record : records) save(database, record);
+    return [this, database](std::vector<Record>& records) {
+      for (Record& record : records) {
+        if (pool_.endpoint.is_raw && !saves_stored_values()) decompress(record);
+        save(database, record);
+      }
       progress_.advance(records.size());
     };
+  }
+
+  void decompress(Record& record) {
+    if (!record.is_string() || !pool_.policies_for(record.key).of(record.key)) return;
+    std::string& stored = record.commands[0][2];
+    const auto value = codec_.decode(false, {}, record.key, stored);
+    if (!value.ok())
+      throw Error(named_key(record.key) + ": " + codec::describe(value.error(), stored));
+    stored = std::string(value.value());
   }
 
   void save(uint32_t database, const Record& record) {
@@ -214,6 +229,7 @@ class Backup {
   int64_t began_ms_ = unix_ms();
   PoolAccess pool_;
   std::optional<ArchiveWriter> archive_;
+  codec::ValueCodec codec_;
   uint32_t database_ = 0;  // of the last record in the file
   uint64_t saved_ = 0;
   uint64_t plaintext_ = 0;                    // of those, under encrypt_prefixes

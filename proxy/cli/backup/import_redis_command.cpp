@@ -93,6 +93,7 @@ void require_other_data(const Endpoint& source, const PoolAccess& pool, RetryPol
   std::random_device random;
   const std::string key = fmt::format("quorate-import:{:x}{:x}", random(), random());
   Keyspace target(pool.endpoint, retry_policy);
+  if (pool.has_lease(key)) target.ask(0, {"GET", key});  // only a fill is stored
   target.ask(0, {"SET", key, "", "EX", "60"});
   const bool is_shared = Keyspace(source, retry_policy).exist(0, {key}).front();
   target.ask(0, {"DEL", key});
@@ -185,6 +186,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     aftermath = "the pool has only a part of the keys; import again with --replace";
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
+    if (mirror.leased() != 0) report(leased_keys_line(mirror.leased()));
     aftermath = "the pool may lack the last changes; import again with --replace";
     // A replica may still have the old value of a key whose change the pool has reported.
     if (!options.is_once && !options.skips_comparison && !pool.reads_replicas) {
@@ -200,10 +202,12 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     require_equal(comparison, source.name);
     if (options.skips_comparison) require_same_backends(pool, options, retry_policy);
     require_all_backends(find_pool(options));
+    const uint64_t compared = comparison.compared - std::min(comparison.compared, mirror.leased());
+    const bool has_leases = !pool.policies.lease_prefixes.empty() || mirror.leased() != 0;
     report(options.skips_comparison
                ? "the source has not changed since; the keys were not compared"
-               : fmt::format("compared {}: pool {} equals {}", keys_text(comparison.compared),
-                             pool.name, source.name));
+               : fmt::format("compared {}: pool {} equals {}{}", keys_text(compared), pool.name,
+                             source.name, has_leases ? ", but for lease_prefixes" : ""));
     return kExitOk;
   } catch (const Error& error) {
     progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));

@@ -174,8 +174,10 @@ void Mirror::copy_round(const std::function<void()>& tick) {
 
 uint64_t Mirror::copy_all(bool may_have_other_keys) {
   uint64_t count = 0;
+  leased_ = 0;
   progress_.begin("copying", survey());
   visit_source([&](uint32_t database, const Words& keys) {
+    for (const std::string& key : keys) leased_ += access_.has_lease(key) ? 1 : 0;
     count += copy_keys(database, keys);
     progress_.advance(keys.size());
     if (feed_.is_half_full()) copy_changes([] {});
@@ -189,9 +191,15 @@ uint64_t Mirror::copy_all(bool may_have_other_keys) {
   return count;
 }
 
-uint64_t Mirror::copy_keys(uint32_t database, const Words& keys) {
+uint64_t Mirror::copy_keys(uint32_t database, Words keys) {
   uint64_t count = 0;
   if (!keys.empty()) used_.insert(database);
+  std::vector<Record> deletes;
+  for (const std::string& key : keys) {
+    if (access_.has_lease(key)) deletes.push_back({key});
+  }
+  if (!deletes.empty()) pool_.write(target_of(database), deletes);
+  std::erase_if(keys, [this](const std::string& key) { return access_.has_lease(key); });
   source_reader_.read(database, keys, [&](const std::vector<Record>& records) {
     for (const Record& record : records) require_encryptable(access_, record);
     pool_.write(target_of(database), records);
@@ -278,7 +286,8 @@ void Mirror::listen() {
   pool_feed_.listen();
 }
 
-Words Mirror::differences(uint32_t database, const Words& keys) {
+Words Mirror::differences(uint32_t database, Words keys) {
+  std::erase_if(keys, [this](const std::string& key) { return access_.has_lease(key); });
   Words different;
   source_reader_.read(database, keys, [&](const std::vector<Record>& originals) {
     Words names;

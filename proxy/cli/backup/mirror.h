@@ -8,6 +8,9 @@
 // pool's changes, and each round compares the keys that have changed on either side. So each key
 // was equal when it was last compared, or is in one of the feeds, or is a stream. The last
 // comparison reads only these. After a gap in either feed, every key is compared again.
+//
+// A key under the pool's lease_prefixes is neither copied nor compared. The mirror deletes it in
+// the pool instead, at first and after each change, so the pool keeps no older value.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +61,8 @@ class Mirror {
   /// Returns when the last finished round began, in milliseconds since 1970.
   int64_t current_as_of_ms() const { return current_as_of_ms_; }
   uint64_t changes() const { return changes_; }
+  /// Returns the source's keys under lease_prefixes, when every key was last copied.
+  uint64_t leased() const { return leased_; }
   /// Returns true if the last comparison will not have to read every key.
   bool is_compared() const { return is_compared_ && streams_.is_complete(); }
 
@@ -71,7 +76,7 @@ class Mirror {
   std::string take_gap();
   void copy_round(const std::function<void()>& tick);
   uint64_t copy_all(bool may_have_other_keys);
-  uint64_t copy_keys(uint32_t database, const Words& keys);
+  uint64_t copy_keys(uint32_t database, Words keys);
   void copy_changes(const std::function<void()>& tick);
   void visit_source(const Visit& visit);
   void visit_streams(const Visit& visit);
@@ -82,7 +87,7 @@ class Mirror {
   void visit_pool_changes(const Visit& visit);
   void visit_in_each_database(const Words& keys, const Visit& visit);
   void listen();
-  Words differences(uint32_t database, const Words& keys);
+  Words differences(uint32_t database, Words keys);
 
   /// Afterwards the pool's feed has all changes so far, or is_compared() is false.
   void catch_up_with_pool();
@@ -114,6 +119,7 @@ class Mirror {
   bool has_told_of_reserved_ = false;
   int64_t current_as_of_ms_ = 0;
   uint64_t changes_ = 0;
+  uint64_t leased_ = 0;
 };
 
 }  // namespace quorate::backup

@@ -148,9 +148,14 @@ const std::string& PoolAccess::holder_of(std::string_view key) const {
   return *holder;
 }
 
+std::string leased_keys_line(uint64_t count) {
+  return "left out " + keys_text(count) + " under lease_prefixes, which only a reader may fill";
+}
+
 cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
   using cluster::RolloutStage;
-  cluster::KeyPolicies policies;
+  cluster::KeyPolicies policies{.lease_prefixes = reply.lease_prefixes,
+                                .near_cache_prefixes = reply.near_cache_prefixes};
   const auto add = [&](cluster::Feature feature, const admin::ListedPrefixReply& listed) {
     policies.prefixes.push_back({feature, listed.prefix,
                                  listed.stage == "read"     ? RolloutStage::kRead

@@ -46,7 +46,13 @@ struct PoolAccess {
   const cluster::KeyPolicies& policies_for(std::string_view key) const {
     return policies_by_pool.at(holder_of(key));
   }
+  bool has_lease(std::string_view key) const {
+    return policies_for(key).lease_prefix_number(key) != 0;
+  }
 };
+
+/// Returns the line that tells of the keys under lease_prefixes that a copy has left out.
+std::string leased_keys_line(uint64_t count);
 
 cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply);
 

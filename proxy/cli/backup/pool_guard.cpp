@@ -80,8 +80,8 @@ void require_same_backends(const PoolAccess& before, const Options& options,
 }
 
 void require_same_policies(const PoolAccess& before, const PoolAccess& after) {
-  if (before.policies.rollout_epoch == after.policies.rollout_epoch &&
-      policies_in(before.policies) == policies_in(after.policies)) {
+  if (before.policies.codec_epoch == after.policies.codec_epoch &&
+      policies_in(before.policies).has_same_codec(policies_in(after.policies))) {
     return;
   }
   throw Error("the encryption or compression of pool " + before.name + " has changed meanwhile");

@@ -166,7 +166,7 @@ class Reencryption {
   }
 
   void record(bool is_dry_run) const {
-    if (!pool_.has_rollout || policies() == cluster::KeyPolicies() ||
+    if (!pool_.has_rollout || policies().has_same_codec({}) ||
         pool_.policies.rollout_state == "rewritten") {
       return;
     }

@@ -58,8 +58,10 @@ class Restore {
     } else {
       examine_records(input);
     }
-    return fmt::format("{} is intact: {} of pool {}, saved {}\n", options_.file, keys_text(total_),
-                       printable(label.pool), base::format_date_ms(label.began_ms));
+    return fmt::format("{} is intact: {} of pool {}, saved {}\n{}", options_.file,
+                       keys_text(total_), printable(label.pool),
+                       base::format_date_ms(label.began_ms),
+                       options_.is_dry_run ? leased_report() : "");
   }
 
   /// Returns the report.
@@ -77,12 +79,14 @@ class Restore {
     if (expired_ != 0) report += fmt::format("left out {} that had expired\n", keys_text(expired_));
     if (damaged_ != 0)
       report += fmt::format("left out {} whose value is damaged\n", keys_text(damaged_));
-    return report;
+    return report + leased_report();
   }
 
   bool has_damaged_values() const { return damaged_ != 0; }
 
  private:
+  std::string leased_report() const { return leased_ == 0 ? "" : leased_keys_line(leased_) + "\n"; }
+
   Endpoint endpoint() const {
     Endpoint endpoint = pool_.endpoint;
     endpoint.is_raw = archive_.label().policies.has_value();
@@ -143,6 +147,10 @@ class Restore {
     while (const auto record = parser.next()) {
       if (!is_wanted(parser.database())) continue;
       count(record->key);
+      if (pool_.has_lease(record->key)) {
+        ++leased_;
+        continue;
+      }
       require_encryptable(pool_, *record);
       if (record->is_string()) require_decodable(record->key, record->commands[0][2]);
       highest = std::max(highest, parser.database());
@@ -177,9 +185,11 @@ class Restore {
 
   void write(uint32_t database, std::vector<Record> records) {
     const size_t all = records.size();
+    std::erase_if(records, [this](const Record& record) { return pool_.has_lease(record.key); });
     expired_ += std::erase_if(records, [now_ms = unix_ms()](const Record& record) {
       return record.expires_ms >= 0 && record.expires_ms <= now_ms;
     });
+    if (records.empty()) return progress_.advance(all);
     if (!options_.replaces) keep_existing(database, records);
     write_intact(std::span<const Record>(records), [&](std::span<const Record> some) {
       keyspace_.write(database, some);
@@ -260,6 +270,7 @@ class Restore {
   uint64_t kept_ = 0;
   uint64_t expired_ = 0;
   uint64_t damaged_ = 0;
+  uint64_t leased_ = 0;
 };
 
 }  // namespace

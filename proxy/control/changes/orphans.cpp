@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/redis/connection_names.h"
+#include "backends/redis/lease_script.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::control {
@@ -138,6 +139,8 @@ bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
   const bool is_fence = key == cluster::kViewKey || key.starts_with(redis::kMigrationFenceKey);
   if (now_.pool->shards.empty() ? is_fence : key.starts_with("~q:")) return false;
+  // The record of a lease is on the server of its key, and expires by itself.
+  if (key.starts_with(redis::kLeaseRecordPrefix)) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);
