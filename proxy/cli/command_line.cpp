@@ -308,9 +308,11 @@ void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   add_migration_command(pool, change, result);
   add_rule_commands(pool, change, result);
-  add_rollout_options(*add_change(pool, "rollout", "change compression or encryption by one stage",
-                                  true, change, result),
-                      change);
+  add_rollout_options(
+      *add_change(pool, "rollout",
+                  "change compression, encryption, leases or the near cache by one step", true,
+                  change, result),
+      change);
   auto* replicas = add_change(pool, "replicas", "change the number of replicas of a quorum pool",
                               true, change, result);
   replicas->add_option("replicas", change.replicas, "3 or 5")->required();

@@ -150,7 +150,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
         map.backends, [of = serial](const auto& entry) { return entry.second.pool == of; });
     report.pools.push_back(pool.spec.name + ": " + std::to_string(count) + " backends, epoch " +
                            std::to_string(pool.epoch));
-    if (!pool.spec.policies.prefixes.empty() || pool.rollout.epoch != 0)
+    if (pool.spec.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
       report.pools.back() += "; a rollout may be lost: run `quorate apply` before clients return";
   }
   const raft::Term term = last_credible_term(durable) + 1;

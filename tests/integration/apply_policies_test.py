@@ -1,4 +1,4 @@
-"""`quorate apply` and `quorate reload` change compression and encryption, and never show a key."""
+"""`quorate apply` and `quorate reload` change the key policies, and never show a key."""
 
 import base64
 import hmac
@@ -28,6 +28,26 @@ class Policies(ApplyTest):
         with Resp(server.address) as client:
             values = client.ask_all([("GET", key) for key in KEYS])
         return {value[5:9].hex() if value.startswith(b"\xf5QV\x01\x02") else PLAIN for value in values}
+
+    @slow
+    def test_the_lists_of_leases_and_of_the_near_cache_live_in_the_map(self):
+        a, b = members = self.found("ab", {"backends": [self.shard_server().address], "near_cache_prefixes": ["n:"]})
+        self.fill(a.proxy)
+        self.assertIn('near_cache_prefixes of pool p needs consistency "none" or "async"',
+                      a.cli("pool", "set", "--consistency", "all", "--yes").stderr)
+        self.edit(members, lease_prefixes=["l:"], near_cache_prefixes=[], lease_wait="50ms")
+        lines = self.ok(b.proxy.reload())
+        self.assertIn('lease_prefixes: [] -> ["l:"]  (not applied: run quorate apply)', lines)
+        self.assertIn("lease_wait: 100ms -> 50ms\n", lines)
+        self.assertIn('lease_prefixes: + "l:"', wait_until(lambda: self.drift(b.proxy), "the drift")["why"])
+        self.assertIn("STORES NOTHING", self.ok(b.cli("pool", "rollout", "--leases", "on", "--dry-run")))
+        self.assertEqual(self.applied(a), ["reload", "pool rollout --pool p --prefix l: --leases on",
+                                           "pool rollout --pool p --prefix n: --near-cache off"])
+        self.assertIn('lease_prefixes = ["l:"]', self.definitions(b))
+        with Resp(b.proxy.address()) as client:
+            self.assertEqual(client.ask_all([("SET", "l:1", 1), ("EXISTS", "l:1")]), [b"OK", 0])
+            self.ok(a.cli("pool", "rollout", "--leases", "off", "--yes"))
+            self.assertEqual(client.ask_all([("SET", "l:1", 1), ("EXISTS", "l:1")]), [b"OK", 1])
 
     @slow
     def test_apply_encrypts_rotates_and_decrypts_a_pool_of_two_proxies(self):

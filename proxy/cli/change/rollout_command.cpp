@@ -1,5 +1,6 @@
 #include "proxy/cli/change/rollout_command.h"
 
+#include <algorithm>
 #include <chrono>
 #include <sstream>
 #include <string>
@@ -30,8 +31,10 @@ std::string pending_in_rollout(const std::string& admin, const std::string& name
 
 void add_rollout_options(CLI::App& command, ChangeOptions& change) {
   const auto add_text = [&](const std::string& key, const char* what) {
+    std::string flag = "--" + key;
+    std::ranges::replace(flag, '_', '-');
     return command.add_option_function<std::string>(
-        "--" + key, [&change, key](const std::string& text) { change.texts[key] = text; }, what);
+        flag, [&change, key](const std::string& text) { change.texts[key] = text; }, what);
   };
   command.add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   command
@@ -49,6 +52,10 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
   add_text("keys",
            "the ids of all keys, with commas; the first key encrypts\n"
            "(default: as before, or the first key of the proxy's file)");
+  add_text("leases", "add the prefixes to lease_prefixes, or remove them")
+      ->check(CLI::IsMember({"on", "off"}));
+  add_text("near_cache", "add the prefixes to near_cache_prefixes, or remove them")
+      ->check(CLI::IsMember({"on", "off"}));
   command.add_flag("--force", change.force,
                    "go on although proxies or values are not ready;\n"
                    "without a change, end the rollout that runs");

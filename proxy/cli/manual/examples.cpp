@@ -97,6 +97,8 @@ constexpr Example kExamples[] = {
      "Let every proxy decrypt these keys: the first stage of their encryption."},
     {"quorate pool rollout --pool sessions --keys 5e6f7a8b,1a2b3c4d",
      "Encrypt new values with the key 5e6f7a8b, and still decrypt with both keys."},
+    {"quorate pool rollout --pool cache --prefix flags: --near-cache on",
+     "Let every proxy answer the hot keys with this prefix from its memory."},
     {"quorate pool remove --pool legacy",
      "Forget a pool, after it was deleted from every configuration file."},
     {"quorate pool set --pool orders --consistency all",

@@ -379,9 +379,11 @@ class PoolSteps {
 
 void add_policy_steps(PlanSimulator& simulator, const config::PoolSettings& pool,
                       bool are_rules_set) {
+  const cluster::PoolSpec wanted = seed_of(pool, {}).spec;
   while (!simulator.has_refused()) {
-    auto step =
-        next_policy_step(*simulator.map().find_pool(pool.name), pool.policies(), are_rules_set);
+    const cluster::Pool& current = *simulator.map().find_pool(pool.name);
+    auto step = next_policy_step(current, wanted.policies, are_rules_set);
+    if (!step) step = next_list_step(current.spec, wanted, are_rules_set);
     if (!step) return;
     step->pool = pool.name;
     simulator.add(std::move(*step), {});

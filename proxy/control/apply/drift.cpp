@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
@@ -89,6 +90,11 @@ std::set<std::string> secrets_of(const config::PoolSettings& pool) {
     if (pool.secrets.contains(config::stage_key(listed.feature) + "_prefixes"))
       secrets.insert(config::toml_string(listed.prefix));
   }
+  const cluster::KeyPolicies policies = pool.policies();
+  for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+    if (!pool.secrets.contains(list.key)) continue;
+    for (const std::string& prefix : list.in(policies)) secrets.insert(config::toml_string(prefix));
+  }
   return secrets;
 }
 
@@ -150,6 +156,14 @@ class DifferenceList {
     }
   }
 
+  void compare_entries(const char* key, const char* sign, const std::vector<std::string>& in,
+                       const std::vector<std::string>& other) {
+    for (const std::string& prefix : in) {
+      if (std::ranges::count(other, prefix) == 0)
+        add(key, sign + shown(config::toml_string(prefix)));
+    }
+  }
+
   void compare_policies(const cluster::KeyPolicies& current, const cluster::KeyPolicies& wanted) {
     for (const auto& [feature, prefix, stage] : current.prefixes) {
       const std::string key = config::stage_key(feature);
@@ -165,6 +179,10 @@ class DifferenceList {
     for (const auto& [feature, prefix, stage] : wanted.prefixes) {
       if (!config::stage_of(current, feature, prefix))
         add(config::stage_key(feature) + "_prefixes", "+ " + shown(config::toml_string(prefix)));
+    }
+    for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+      compare_entries(list.key, "- ", list.in(current), list.in(wanted));
+      compare_entries(list.key, "+ ", list.in(wanted), list.in(current));
     }
     if (current.key_ids == wanted.key_ids) return;
     add("encrypt_keys", fmt::format("ids [{}] -> [{}]", config::ids_text(current.key_ids),

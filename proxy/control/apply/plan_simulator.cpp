@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/changes/policy_commands.h"
 
@@ -112,8 +113,7 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   if (const auto removal = parse_operator_request(command.then)) finish_removal(after, *removal);
 
   const cluster::Pool& pool = *map_.find_pool(request.pool);
-  if (request.action == kRolloutAction)
-    after.pools.at(pool.serial).rollout.state = cluster::RolloutState::kComplete;
+  if (request.action == kRolloutAction) cluster::end_rollout(after.pools.at(pool.serial).rollout);
   const auto planned_now = plan_operator_command(request, first_map_, {});
   std::set<std::string>& awaited = awaited_[request.pool];
   needs.insert(awaited.begin(), awaited.end());

@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/config/policies.h"
 #include "proxy/control/changes/policy_commands.h"
@@ -107,8 +109,26 @@ std::optional<OperatorRequest> next_policy_step(const cluster::Pool& pool,
   return step ? std::optional(step->request) : std::nullopt;
 }
 
+std::optional<OperatorRequest> next_list_step(const cluster::PoolSpec& current,
+                                              const cluster::PoolSpec& wanted, bool are_rules_set) {
+  for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+    for (const bool adds : {true, false}) {
+      const bool is_early =
+          adds ? !list.refusal_for(current) : list.refusal_for(wanted).has_value();
+      if (!is_early && !are_rules_set) continue;
+      OperatorRequest request{.action = kRolloutAction};
+      request.texts[list.option] = adds ? "on" : "off";
+      std::ranges::set_difference(list.in((adds ? wanted : current).policies),
+                                  list.in((adds ? current : wanted).policies),
+                                  std::back_inserter(request.listed_prefixes));
+      if (!request.listed_prefixes.empty()) return request;
+    }
+  }
+  return std::nullopt;
+}
+
 bool has_unfinished_rotation(const cluster::Pool& pool) {
-  return pool.spec.policies.key_ids.size() > 1 && pool.rollout.epoch != 0 &&
+  return pool.spec.policies.key_ids.size() > 1 && pool.rollout.codec_epoch != 0 &&
          pool.rollout.state != cluster::RolloutState::kRewritten;
 }
 

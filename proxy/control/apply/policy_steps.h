@@ -22,6 +22,11 @@ std::optional<OperatorRequest> next_policy_step(const cluster::Pool& pool,
                                                 const cluster::KeyPolicies& wanted,
                                                 bool are_rules_set);
 
+/// The same for the lists without stages. A prefix comes as early as the pool's mode allows, and
+/// leaves as late. So keys that both lists cover, or that a rule moves, never lack their leases.
+std::optional<OperatorRequest> next_list_step(const cluster::PoolSpec& current,
+                                              const cluster::PoolSpec& wanted, bool are_rules_set);
+
 /// Returns true if the pool has several keys, and values may still have another than the first.
 bool has_unfinished_rotation(const cluster::Pool& pool);
 

@@ -22,11 +22,11 @@ namespace {
 constexpr std::array kAgreedPoolKeys{"consistency",  "replicas", "bounded_loss",  "hash",
                                      "distribution", "points",   "hash_tag",      "on_eject",
                                      "min_up",       "rule",     "readmit_after", "backends",
-                                     "compress",     "encrypt"};
+                                     "compress",     "encrypt",  "lease",         "near_cache"};
 constexpr std::array kAgreedBackendKeys{"address", "name",  "weight",        "zone",
                                         "spare",   "shard", "replicate_from"};
 
-/// Returns "backends" for "backends[a].weight". A list of prefixes counts as the key of its stage.
+/// Returns "backends" for "backends[a].weight". A list of prefixes counts without "_prefixes".
 std::string_view table_key(std::string_view key) {
   return key.substr(0, std::min(key.find('['), key.find("_prefixes")));
 }

@@ -535,8 +535,8 @@ base::Result<OperatorCommand, std::string> parse_operator_command(
     request->is_alone = !settings->cluster.grouped();
     for (const config::PoolSettings& pool : settings->pools) {
       if (pool.resolve == config::Resolve::kAll) request->dns_pools.insert(pool.name);
-      request->file_policies[pool.name] = {pool.policies().prefixes,
-                                           config::ids_of_entries(pool.encrypt_keys)};
+      request->file_policies[pool.name] = pool.policies();
+      request->file_policies[pool.name].key_ids = config::ids_of_entries(pool.encrypt_keys);
       // A command that waits for the pool's timeout fails.
       request->default_pauses_ms[pool.name] = static_cast<uint32_t>(
           std::clamp<int64_t>(pool.limits.wait_limit() / 2 / std::chrono::milliseconds(1), 1,

@@ -7,8 +7,10 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "consensus/base/text.h"
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 
@@ -38,6 +40,22 @@ const char* effect_of_stage(Feature feature, std::optional<RolloutStage> stage) 
              : "a stored value that is not encrypted is an error";
 }
 
+std::vector<std::string> effects_of_list(const cluster::PrefixList& list, bool is_on) {
+  if (list.prefixes == &KeyPolicies::near_cache_prefixes) {
+    if (!is_on) return {"each read of these keys goes to a server"};
+    return {
+        "a proxy may answer reads of these keys from its memory; after a write through another "
+        "proxy, a reply may be up to near_cache_max_staleness old. Do not list locks"};
+  }
+  if (!is_on) return {"a stale fill stays until its TTL ends, and QUORATE PREPARE is refused"};
+  return {
+      "A SET WITHOUT A MISS BEFORE IT STORES NOTHING, and deletes the key: list only cache-aside "
+      "keys, and no sessions, locks or keys that a job warms up",
+      "a GET that misses may wait for up to lease_wait; SET with NX, XX or GET, INCR, scripts "
+      "and all other data types are refused",
+      "a value that is stale now stays until it expires or is deleted"};
+}
+
 /// Plans one command. A method that returns a string returns an error message, or "" on success.
 class RolloutPlanner {
  public:
@@ -53,6 +71,9 @@ class RolloutPlanner {
     std::string problem = set_stage(Feature::kCompress);
     if (problem.empty()) problem = set_stage(Feature::kEncrypt);
     if (problem.empty()) problem = set_keys();
+    for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+      if (problem.empty()) problem = set_list(list);
+    }
     if (problem.empty()) problem = after_ == before_ ? await_or_force(map) : propose(map);
     if (!problem.empty()) return base::Failure{std::move(problem)};
     command_.text = fmt::format("pool {}: {}", pool_.spec.name, fmt::join(parts_, "; "));
@@ -107,6 +128,39 @@ class RolloutPlanner {
     return {};
   }
 
+  std::string set_list(const cluster::PrefixList& list) {
+    const auto word = request_.texts.find(list.option);
+    if (word == request_.texts.end()) return {};
+    const bool is_on = word->second == "on";
+    if (!is_on && word->second != "off") return fmt::format("{} is on or off", list.option);
+    const std::vector<std::string>& prefixes = !request_.listed_prefixes.empty()
+                                                   ? request_.listed_prefixes
+                                                   : list.in(is_on ? file_ : before_);
+    if (prefixes.size() > 2 * cluster::kMaxListedPrefixes) return "too many prefixes";
+    if (prefixes.empty() && is_on) {
+      return fmt::format("which prefixes? Name them with --prefix: the proxy's file has no {}",
+                         list.key);
+    }
+    std::set<std::string> entries(list.in(before_).begin(), list.in(before_).end());
+    std::vector<std::string> changed;
+    for (const std::string& prefix : prefixes) {
+      if (is_on ? entries.insert(prefix).second : entries.erase(prefix) != 0)
+        changed.push_back(config::toml_string(prefix));
+    }
+    if (changed.empty()) return {};
+    (after_.*list.prefixes).assign(entries.begin(), entries.end());
+    parts_.push_back(fmt::format("{} {} {} {}", is_on ? "add" : "remove", fmt::join(changed, ", "),
+                                 is_on ? "to" : "from", list.key));
+    const auto is_covered = [&](const std::string& prefix) { return list.covers(after_, prefix); };
+    if (!is_on && std::ranges::all_of(prefixes, is_covered)) {
+      command_.consequences.emplace_back("a shorter prefix of the list still applies");
+      return {};
+    }
+    for (std::string& effect : effects_of_list(list, is_on))
+      command_.consequences.push_back(std::move(effect));
+    return {};
+  }
+
   std::string set_keys() {
     std::vector<cluster::KeyId>& ids = after_.key_ids;
     if (const auto text = request_.texts.find("keys"); text != request_.texts.end()) {
@@ -146,7 +200,7 @@ class RolloutPlanner {
 
   std::string propose(const cluster::ClusterMap& map) {
     command_.stores_plaintext = config::ends_encryption(before_, after_);
-    if (request_.force) {
+    if (request_.force && !after_.has_same_codec(before_)) {
       command_.consequences.emplace_back(
           "--force: a proxy or a value that is not ready for this stage gives errors, or hands out "
           "stored bytes");
@@ -163,8 +217,11 @@ class RolloutPlanner {
     parts_ = {request_.force ? "end the rollout by force" : "wait for the rollout that runs"};
     if (!request_.force) return {};
     command_.consequences.emplace_back(
-        "stop the proxies that lack the change first: after the next stage, they would store "
-        "plaintext or hand out stored bytes");
+        before_.has_same_codec(pool_.rollout.former)
+            ? "stop the proxies that lack the change first: with the former lists, they break the "
+              "promise of leases"
+            : "stop the proxies that lack the change first: after the next stage, they would store "
+              "plaintext or hand out stored bytes");
     return add_step(command_, map,
                     cluster::AdvanceRollout{pool_.serial, pool_.rollout.epoch,
                                             cluster::RolloutState::kComplete, /*force=*/true});

@@ -190,6 +190,11 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   plan.command.text = "release pool " + name;
   plan.command.pool = name;
   plan.command.consequences = describe_release(plan);
+  if (!pool.spec.policies.lease_prefixes.empty()) {
+    plan.command.consequences.emplace_back(
+        "the promise of lease_prefixes ends when the first client uses the servers directly, and a "
+        "server does not know QUORATE PREPARE");
+  }
   plan.command.steps.emplace_back(cluster::Change(std::move(change)));
   return plan;
 }

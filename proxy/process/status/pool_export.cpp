@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "consensus/cluster/changes/prefix_lists.h"
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/policies.h"
@@ -106,6 +107,10 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
     }
     text += fmt::format("{0}_prefixes = {1}\n{0} = \"{2}\"\n", config::stage_key(feature),
                         config::toml_of(prefixes), config::stage_word(feature, highest));
+  }
+  for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+    if (!list.in(policies).empty())
+      text += fmt::format("{} = {}\n", list.key, config::toml_of(list.in(policies)));
   }
   std::vector<std::string> ids;
   for (const cluster::KeyId id : policies.key_ids)

@@ -130,6 +130,32 @@ TEST_CASE("a pool encrypts keys before a rule sends them there, and stops only a
                        other + listed) == "!rule remove a --pool p; ");
 }
 
+TEST_CASE("a listed prefix comes as early as the mode allows, and leaves as late") {
+  CHECK(stages_between("lease_prefixes = ['a', 'b']", "lease_prefixes = ['ab', 'b']") ==
+        "rollout --prefix ab --leases on; rollout --prefix a --leases off; ");
+  const std::string cached = "consistency = 'async'\nnear_cache_prefixes = ['']\n";
+  const std::string held = "consistency = 'all'\n";
+  CHECK(stages_between(cached, held) ==
+        "rollout --prefix '' --near-cache off; set --consistency all; ");
+  CHECK(stages_between(held, cached) ==
+        "set --consistency async; rollout --prefix '' --near-cache on; ");
+}
+
+TEST_CASE("a change of the leases neither demands nor repeats a rewrite") {
+  const std::string keys =
+      "encrypt_prefixes = ['a']\nencrypt_keys = ['id:00000002', 'id:00000001']\n";
+  const config::Settings leased = file_with(keys + "lease_prefixes = ['a']");
+  for (const std::string& first : {keys, encrypting("'a'")}) {
+    cluster::ClusterMap map = map_of_file(file_with(first));
+    for (const config::Settings& file : {file_with(keys), leased}) {
+      const auto plan = plan_apply(file, map, {});
+      for (const ApplyStep& step : plan.value().steps) take_step(map, step);
+      CHECK(differences_to_apply(file, map, {}).empty());
+    }
+    CHECK(plan_text(map, file_with(keys)) == "rollout --prefix a --leases off; ");
+  }
+}
+
 TEST_CASE("a plan first waits for the rollout that runs") {
   cluster::ClusterMap map = map_of_file(file_with("compress_prefixes = ['a']"));
   map.pools.begin()->second.rollout = {.epoch = 1, .state = cluster::RolloutState::kAdopting};
