@@ -133,7 +133,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'A change of the compression or encryption of pool {{ $labels.pool }} does not finish'
+          summary: 'A change of the key policies of pool {{ $labels.pool }} does not finish'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRolloutStuck.md
 
       - alert: QuorateOrphanedKeys

@@ -219,7 +219,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
             exp_annotations:
-              summary: 'A change of the compression or encryption of pool p does not finish'
+              summary: 'A change of the key policies of pool p does not finish'
               runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRolloutStuck.md
 
   - interval: 1m

@@ -44,9 +44,9 @@ class Shown(IncidentTest):
 
     def test_a_proxy_without_lists_shows_nothing_of_them(self):
         proxy, _ = self.redis_pool(1)
-        self.assertNotRegex(proxy.get("/metrics")[1], "quorate_compression|quorate_value")
+        self.assertNotRegex(proxy.get("/metrics")[1], "quorate_compression|quorate_value|quorate_lease|quorate_near")
         for command in ("status", "top"):
-            self.assertNotRegex(self.ok(self.cli(proxy, command)), "PREFIX|SAVED|rolls out")
+            self.assertNotRegex(self.ok(self.cli(proxy, command)), "PREFIX|SAVED|LEASE-WAITS|NEAR|rolls out")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import os
 import re
 import resource
 import time
+from pathlib import Path
 
 import harness
 from incident_checks import QUICK, IncidentTest, wait_until
@@ -267,6 +268,57 @@ class Values(HintsTest):
         self.obey(incident, "--yes")
         self.assertNotIn("rolls out", member.cli("status").stdout)
         self.assert_repaired(member.proxy)
+
+
+class Caches(HintsTest):
+    @slow
+    @covers("unleased_fills")
+    def test_a_prefix_that_is_not_cache_aside_leaves_the_list(self):
+        member = self.one_member([self.redis()], lease_prefixes=["session:", "user:"])
+        self.assertEqual(self.answers(member.proxy, [("SET", "session:1", 1), ("MGET", "session:1", "user:1"), ("SET", "user:1", 1)]),
+                         [b"OK", [None, None], b"OK"])
+        incident = self.hint(member.proxy, "unleased_fills:p", "take the prefix out of lease_prefixes")
+        self.assertIn("1 of 1 SET under the prefix 'session:' ", incident["why"])
+        self.assertNotIn("user:", str(incident))
+        self.assertEqual(member.get("/readyz")[0], 200)
+        member.pools["p"]["lease_prefixes"] = ["user:"]
+        member.write_config()
+        self.obey(incident, "--yes")
+        self.assertEqual(self.answers(member.proxy, [("SET", "session:2", 1), ("GET", "session:2")]), [b"OK", b"1"])
+        self.assert_repaired(member.proxy)
+
+    @slow
+    @covers("short_fills")
+    def test_lease_wait_is_raised_above_the_time_of_a_fill(self):
+        proxy, _ = self.redis_pool(1, lease_prefixes=["user:"], lease_wait="10ms", lease_timeout="5m")
+
+        def miss_and_fill(keys):
+            return self.answers(proxy, [("MGET", *keys), ("MSET", *[word for key in keys for word in (key, 1)])])
+        keys = [f"user:{number}" for number in range(1000)]
+        self.answers(proxy, [("MGET", *keys[:20]), ("DEL", *keys[:20])])  # this reader is slow
+        wait_until(lambda: miss_and_fill(keys[:20]) and proxy.metric("quorate_lease_fills_total", outcome="short") >= 20, "short fills")
+        incident = self.hint(proxy, "short_fills:p", "raise lease_wait")
+        self.assertIn("under the prefix 'user:' ", incident["why"])
+        file = Path(proxy.config)
+        file.write_text(file.read_text().replace('"10ms"', '"1s"'))
+        self.obey(incident)
+        miss_and_fill(keys[20:])
+        self.wait_until_well(proxy)
+
+    @slow
+    @covers("near_cache_off")
+    def test_a_client_turns_its_own_cache_off(self):
+        proxy, _ = self.redis_pool(1, near_cache_prefixes=["k"], near_cache_admit_after=1)
+        self.fill(proxy)
+        reads = [("GET", "k1")] * 10
+        with Resp(proxy.address()) as tracking:
+            tracking.ask_all([("HELLO", 3), ("CLIENT", "TRACKING", "ON")])
+            self.answers(proxy, reads)
+            self.hint(proxy, "near_cache_off:p", "turn off the client-side cache")
+            self.assertEqual(proxy.get("/readyz")[0], 200)
+            tracking.ask("CLIENT", "TRACKING", "OFF")
+            wait_until(lambda: self.answers(proxy, reads) and proxy.metric("quorate_near_cache_hits_total"), "a hit")
+            self.assert_repaired(proxy)
 
 
 class Copies(HintsTest):

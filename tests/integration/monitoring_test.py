@@ -68,7 +68,8 @@ class Files(Test):
 class Names(ClusterTest):
     def proxy_with_all_metrics(self):
         addresses = [self.redis().address for _ in range(5)]
-        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]], "compress_prefixes": [""]}}
+        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]], "compress_prefixes": [""],
+                                      "lease_prefixes": ["l:"], "near_cache_prefixes": ["n:"]}}
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
         voter, = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
         wait_until(lambda: all(name in voter.get("/metrics")[1]
@@ -125,7 +126,8 @@ class Scraped(ClusterTest):
         servers = [self.redis() for _ in range(7)]
         addresses = [server.address for server in servers]
         self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:5]]},
-                            "cache": {"backends": addresses[5:], "compress_prefixes": ["k"]}}
+                            "cache": {"backends": addresses[5:], "compress_prefixes": ["k"],
+                                      "lease_prefixes": ["l:"], "near_cache_prefixes": ["n:"]}}
         pool = {"consistency": "quorum", "backends": addresses[:3]}
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
         voter, = self.found("a", pool)
@@ -142,6 +144,7 @@ class Scraped(ClusterTest):
             writes = client.pipeline(transaction=False)
             for number in range(20):
                 writes.set(f"k{number}", "v")
+            writes.get("n:1")
             writes.execute(raise_on_error=False)
             with connect(secure["address"]) as plain:
                 plain.sendall(b"PING in plain text\r\n")

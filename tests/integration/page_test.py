@@ -118,6 +118,22 @@ class PageTest(ClusterTest):
         self.assertEqual(tab.texts("#pools .values"), ["since the start: 20 KiB saved of 21 KiB written, 1 decode error"])
         self.check_sound(tab)
 
+    @slow
+    def test_the_hit_rate_is_shown_and_with_the_token_the_line_for_a_hot_key(self):
+        proxy, (server,) = self.redis_pool(1, lease_prefixes=["l:"], near_cache_prefixes=["n:"], near_cache_admit_after=1)
+        with Resp(proxy.address()) as client:
+            client.ask_all([("MGET", "l:1"), ("SET", "l:1", 1), ("SET", MARKUP, 1), *[("GET", MARKUP)] * 500])
+            wait_until(lambda: client.ask("GET", "n:1") or proxy.metric("quorate_near_cache_hits_total"), "a hit")
+        tab = self.page(proxy)
+        self.assertRegex(tab.text("#pools .near-cache"), r"hit rate .*[1-9][\d.]* % since the start")
+        self.assertIn("0 waits; fills: 1 stored, 0 dropped", tab.text("#pools .leases"))
+        tab.tab_to("#keys-view button")
+        tab.press("Enter")
+        tab.type("#token", proxy.token())
+        tab.press("Enter")
+        tab.wait_for("#keys-view", server.address, 'near_cache_prefixes = ["n:", "', "up to 100ms old")
+        self.check_sound(tab)
+
     def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
         proxy, servers = self.redis_pool(3, on_eject="rehash", hash_tag="{}")
         tab = self.page(proxy)

@@ -58,6 +58,12 @@ function ranking(name, measure, limit, headings, cellsOf, ifEmpty) {
     limit.button(all.length - limit.most));
 }
 
+function nearCacheAdvice() {
+  return feed.value.pools.flatMap(pool => pool.near_cache_advice ?? []).map(({pool, line, price}) => h('p.advice',
+    'The proxy can answer hot keys that are seldom written. In ', h('code', `[pool.${pool}]`), ': ',
+    h('code.command', line), ' ', h('span.soft', price)));
+}
+
 export function showKeys() {
   show(byId('lock-state'), token.get() ? 'With the token' : 'Read-only');
   if (!token.get()) {
@@ -67,8 +73,8 @@ export function showKeys() {
   if (feed.problem) return show(byId('keys-view'), note(`No answer about keys: ${feed.problem}.`));
   if (!feed.value) return show(byId('keys-view'));
   show(byId('keys-view'), h('div.keys',
-    ranking('hot_keys', 'rate', hotLimit, ['Hot key', 'Pool', '#Requests/s', '#Share'],
-      one => [count(one.rate), percent(one.share)], 'No key was used in the last minute.'),
+    ranking('hot_keys', 'rate', hotLimit, ['Hot key', 'Pool', 'Backend', '#Requests/s', '#Share'],
+      one => [h('code', one.backend ?? '–'), count(one.rate), percent(one.share)], 'No key was used in the last minute.'),
     ranking('large_keys', 'bytes', largeLimit, ['Large key', 'Pool', 'Command', '#Size'],
-      one => [one.command, bytes(one.bytes)], 'No large key was seen in the last minute.')));
+      one => [one.command, bytes(one.bytes)], 'No large key was seen in the last minute.')), nearCacheAdvice());
 }

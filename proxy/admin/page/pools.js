@@ -1,7 +1,7 @@
 // The pools, each with its requests, errors and p99 over ten minutes.
 import {byId, h, show} from './dom.js';
 import {Limit, note, state} from './pieces.js';
-import {bytes, count, counted, latency} from './words.js';
+import {bytes, count, counted, latency, percent} from './words.js';
 
 const limit = new Limit(12);
 
@@ -58,6 +58,16 @@ function valuesOf({compression_input_bytes: input, compression_output_bytes: out
   return h('p.soft.small.values', `since the start: ${saved}${counted(total, 'decode error')}`);
 }
 
+function leasesOf({waits, fills}) {
+  const outcomes = Object.entries(fills).map(([outcome, number]) => `${count(number)} ${outcome}`);
+  return h('p.soft.small.leases', `leases since the start: ${counted(waits, 'wait')}; fills: ${outcomes.join(', ')}`);
+}
+
+function nearCacheOf({hit_rate: now, hits, misses, bytes: size}) {
+  const rates = [now != null && `${percent(now)} now`, hits + misses > 0 && `${percent(hits / (hits + misses))} since the start`];
+  return h('p.soft.small.near-cache', `near cache: hit rate ${rates.filter(Boolean).join(', ') || '–'}; ${bytes(size)}`);
+}
+
 /** Returns the minutes that the curves span: fewer than ten while the proxy is young. */
 function minutesOf(history) {
   const steps = Math.max(0, ...Object.values(history.pools).map(pool => pool.requests.length));
@@ -80,7 +90,9 @@ export function showPools(status, history) {
         h('div.name', h('h3', pool.name), state(...condition)),
         h('p.soft.small', `${pool.protocol} · ${kindOf(pool)} · ${counted(pool.clients, 'client')}`),
         h('p.soft.small', (pool.listen ?? []).join(' ')),
-        pool.values && valuesOf(pool.values)),
+        pool.values && valuesOf(pool.values),
+        pool.leases && leasesOf(pool.leases),
+        pool.near_cache && nearCacheOf(pool.near_cache)),
       stat('requests/s', rate, count, past.requests, width),
       stat('errors/s', errors, count, past.errors, width),
       stat('p99', p99, latency, past.p99_us, width));

@@ -197,7 +197,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_shards(reply, kForm, out);
   write_replication(reply, kForm, out);
   write_listed_prefixes(reply, out);
-  write_value_counts(status.at("pools"), out);
+  write_counts_tables(status.at("pools"), out);
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_version_note(cluster, err);

@@ -1,4 +1,4 @@
-// What `quorate status` and `quorate top` show about compressed and encrypted values.
+// What `quorate status` and `quorate top` show about the key policies of pools.
 #pragma once
 
 #include <iosfwd>
@@ -11,14 +11,19 @@
 
 namespace quorate::cli {
 
-std::vector<std::string> value_counts_heading();
-/// Returns the cells of one pool of /api/v1/status or /api/v1/top. REQUIRES: it has "values".
-std::vector<std::string> value_counts_row(const nlohmann::ordered_json& pool);
+struct CountsTable {
+  std::vector<std::string> heading;
+  std::vector<std::vector<std::string>> rows{};
+};
+
+/// Returns the tables of the codec, the leases and the near cache, as far as they have rows.
+/// `pools` is that of /api/v1/status or /api/v1/top.
+std::vector<CountsTable> counts_tables(const nlohmann::ordered_json& pools);
 
 /// Writes a line for each rollout that is not complete.
 void write_rollouts(const admin::StatusReply& status, std::ostream& out);
-/// These two write a table, unless no pool has a list of prefixes.
+/// These two write nothing if no pool has a list of prefixes.
 void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out);
-void write_value_counts(const nlohmann::ordered_json& pools, std::ostream& out);
+void write_counts_tables(const nlohmann::ordered_json& pools, std::ostream& out);
 
 }  // namespace quorate::cli

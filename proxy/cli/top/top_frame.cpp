@@ -61,13 +61,11 @@ std::vector<TopSection> sections_of(const TopJson& top) {
   TopSection pools{with_stat_headings({"POOL"})};
   TopSection backends{with_stat_headings({"BACKEND", "POOL"})};
   TopSection commands{with_stat_headings({"COMMAND", "POOL"})};
-  TopSection values{value_counts_heading()};
-  TopSection hot{{"POOL", "RATE", "SHARE", "HOT-KEY"}};
+  TopSection hot{{"POOL", "RATE", "SHARE", "BACKEND", "HOT-KEY"}};
   TopSection large{{"POOL", "BYTES", "COMMAND", "LARGE-KEY"}};
   for (const TopJson& pool : top.at("pools")) {
     const std::string name = name_in(pool, "name");
     pools.rows.push_back({{}, with_stats({name}, pool.at("stats"))});
-    if (pool.contains("values")) values.rows.push_back({{}, value_counts_row(pool)});
     for (const TopJson& backend : pool.at("backends")) {
       const TopJson& stats = backend.at("stats");
       backends.rows.push_back({{number_in(stats, "error_rate"), number_in(stats, "p50_us")},
@@ -81,7 +79,10 @@ std::vector<TopSection> sections_of(const TopJson& top) {
     for (const TopJson& key : pool.value("hot_keys", TopJson::array())) {
       const double rate = number_in(key, "rate");
       const std::string share = fmt::format("{:.1f}%", 100 * number_in(key, "share"));
-      hot.rows.push_back({{rate, 0}, {name, control::rate_text(rate), share, name_in(key, "key")}});
+      const bool has_backend = key.contains("backend") && !key.at("backend").is_null();
+      hot.rows.push_back({{rate, 0},
+                          {name, control::rate_text(rate), share,
+                           has_backend ? name_in(key, "backend") : "-", name_in(key, "key")}});
     }
     for (const TopJson& key : pool.value("large_keys", TopJson::array())) {
       const double bytes = number_in(key, "bytes");
@@ -90,9 +91,30 @@ std::vector<TopSection> sections_of(const TopJson& top) {
            {name, fmt::format("{:.0f}", bytes), name_in(key, "command"), name_in(key, "key")}});
     }
   }
-  std::vector<TopSection> sections = {pools, values, backends, commands, hot, large};
+  std::vector<TopSection> sections = {pools};
+  for (const CountsTable& counts : counts_tables(top.at("pools"))) {
+    TopSection& section = sections.emplace_back(TopSection{counts.heading});
+    for (const std::vector<std::string>& row : counts.rows) section.rows.push_back({{}, row});
+  }
+  sections.insert(sections.end(), {backends, commands, hot, large});
   std::erase_if(sections, [](const TopSection& section) { return section.rows.empty(); });
   return sections;
+}
+
+/// Returns the lines below the tables.
+std::string footer_of(const TopJson& top) {
+  if (!top.at("keys_shown").get<bool>())
+    return "Keys are shown only on the proxy's host, to the proxy's user.\n";
+  std::string lines;
+  for (const TopJson& pool : top.at("pools")) {
+    for (const TopJson& advice : pool.value("near_cache_advice", TopJson::array())) {
+      lines += fmt::format(
+          "The proxy can answer hot keys that are seldom written. In [pool.{}]:\n"
+          "{}\n{}\n",
+          name_in(advice, "pool"), name_in(advice, "line"), name_in(advice, "price"));
+    }
+  }
+  return lines;
 }
 
 /// Gives each table one more row in turn, until `rows` lines are used.
@@ -113,9 +135,10 @@ void share_rows(std::vector<TopSection>& sections, size_t rows) {
 }  // namespace
 
 std::string top_frame(const TopJson& top, size_t rows) {
-  const bool lacks_keys = !top.at("keys_shown").get<bool>();
+  const std::string footer = footer_of(top);
+  const auto footer_rows = static_cast<size_t>(std::ranges::count(footer, '\n'));
   std::vector<TopSection> sections = sections_of(top);
-  share_rows(sections, lacks_keys && rows > 1 ? rows - 1 : rows);
+  share_rows(sections, rows > footer_rows ? rows - footer_rows : rows);
   std::ostringstream out;
   for (TopSection& section : sections) {
     std::ranges::stable_sort(section.rows, std::greater(), &TopSection::Row::rank);
@@ -124,10 +147,9 @@ std::string top_frame(const TopJson& top, size_t rows) {
     table.write(OutputForm::kTable, out);  // also in a pipe: the tables need their headings
     const size_t left_out = section.rows.size() - section.shown;
     if (left_out != 0) out << "(" << left_out << " more)";
-    if (left_out != 0 || lacks_keys || &section != &sections.back()) out << "\n";
+    if (left_out != 0 || !footer.empty() || &section != &sections.back()) out << "\n";
   }
-  if (lacks_keys) out << "Keys are shown only on the proxy's host, to the proxy's user.\n";
-  return out.str();
+  return out.str() + footer;
 }
 
 }  // namespace quorate::cli

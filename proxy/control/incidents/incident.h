@@ -40,6 +40,9 @@ enum class IncidentKind : uint8_t {
   kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool
   kDecodeErrors,          ///< stored values cannot be decompressed or decrypted
   kRollout,               ///< a change of the key policies waits for a proxy or a server
+  kUnleasedFills,         ///< SETs under lease_prefixes follow no miss, and so store nothing
+  kShortFills,            ///< many values under lease_prefixes are stored only for lease_wait
+  kNearCacheOff,          ///< a client uses CLIENT TRACKING, or a server refuses it
   // Of the cluster.
   kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end

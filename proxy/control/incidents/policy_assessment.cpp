@@ -97,7 +97,7 @@ void assess_rollout(const Situation& situation, const relay::PoolPlan& pool,
   }
   Incident incident{.kind = IncidentKind::kRollout,
                     .pool = pool.name,
-                    .what = "has not finished a change of its compression or encryption",
+                    .what = "has not finished a change of its key policies",
                     .why = config::printable(rollout_waits_for(situation.map, *agreed)),
                     .advice = kRestoreLeader,
                     .since_ms = seen->second};
@@ -108,6 +108,71 @@ void assess_rollout(const Situation& situation, const relay::PoolPlan& pool,
   findings.push_back({std::move(incident)});
 }
 
+/// Adds the incident, with the worst prefix in `why`. `fate` says what has become of the fills.
+void assess_fills(const std::vector<CacheSymptoms::Fills>& prefixes, std::string_view fate,
+                  Incident incident, std::vector<Finding>& findings) {
+  constexpr size_t kMaxFurtherPrefixes = 4;
+  for (const CacheSymptoms::Fills& one : prefixes) {
+    std::string text =
+        fmt::format("in the last {} s, {} of {} under the prefix '{}' of lease_prefixes {}",
+                    CacheSymptoms::kFillWindowMs / 1000, one.count, base::counted(one.all, "SET"),
+                    config::printable(one.prefix), fate);
+    if (incident.why.empty()) {
+      incident.why = std::move(text);
+    } else if (incident.details.size() < kMaxFurtherPrefixes) {
+      incident.details.push_back(std::move(text));
+    }
+  }
+  if (!prefixes.empty()) findings.push_back({std::move(incident)});
+}
+
+void assess_leases(const Situation& situation, const relay::PoolPlan& pool,
+                   const CacheSymptoms& symptoms, std::vector<Finding>& findings) {
+  assess_fills(
+      symptoms.prefixes_with(link::FillOutcome::kUnleased), "had no miss before",
+      {.kind = IncidentKind::kUnleasedFills,
+       .pool = pool.name,
+       .what = "stores nothing for a SET without a miss",
+       .advice = "if these keys are cache-aside, let writers use DEL, and keep each fill below "
+                 "lease_timeout; if not, take the prefix out of lease_prefixes in each proxy's "
+                 "file, then",
+       .command = "quorate apply " + situation.config_file + situation.admin_option},
+      findings);
+  assess_fills(symptoms.prefixes_with(link::FillOutcome::kShort),
+               "got lease_wait as the TTL, because an older miss had no fill yet",
+               {.kind = IncidentKind::kShortFills,
+                .pool = pool.name,
+                .what = "keeps many fills only briefly",
+                .advice = "let the application fill after each miss; if it does, raise lease_wait "
+                          "above the time of a fill in each proxy's file, then at each proxy",
+                .command = "quorate reload" + situation.admin_option},
+               findings);
+}
+
+void assess_near_cache(const relay::PoolPlan& pool, const CacheSymptoms& symptoms,
+                       std::vector<Finding>& findings) {
+  Finding finding{{.kind = IncidentKind::kNearCacheOff, .pool = pool.name}};
+  Incident& incident = finding.incident;
+  if (symptoms.tracking_client_ms() != 0) {
+    incident.what = "does not use its near cache";
+    incident.why = "a client has CLIENT TRACKING on, and could keep an old reply for ever";
+    incident.advice =
+        "turn off the client-side cache of that client, or give it a proxy of its own; or empty "
+        "near_cache_prefixes";
+    finding.last_sign_ms = symptoms.tracking_client_ms();
+  } else if (symptoms.tracking_refused_ms() != 0) {
+    incident.what = "does not use its near cache for some keys";
+    incident.why = "a server refuses HELLO 3 or CLIENT TRACKING";
+    incident.advice =
+        "allow these commands to the proxy's user, or empty near_cache_prefixes; `quorate check "
+        "--online` names the server";
+    finding.last_sign_ms = symptoms.tracking_refused_ms();
+  } else {
+    return;
+  }
+  findings.push_back(std::move(finding));
+}
+
 }  // namespace
 
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
@@ -115,6 +180,10 @@ void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
   assess_keys(situation, pool, findings);
   assess_decode_errors(situation, pool, findings);
   assess_rollout(situation, pool, findings);
+  const CacheSymptoms* symptoms = situation.workers.of_caches(pool.id);
+  if (symptoms == nullptr) return;
+  if (pool.has_leases()) assess_leases(situation, pool, *symptoms, findings);
+  if (pool.has_near_cache()) assess_near_cache(pool, *symptoms, findings);
 }
 
 }  // namespace quorate::control

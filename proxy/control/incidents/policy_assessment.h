@@ -1,5 +1,6 @@
-// The incidents of compression and encryption: a key that this proxy lacks, stored values that
-// cannot be decoded, and a rollout that waits. Pure; assess() calls it.
+// The incidents of key policies: a key that this proxy lacks, stored values that cannot be
+// decoded, a rollout that waits, fills that are not kept, and a near cache that is off. Pure;
+// assess() calls it.
 #pragma once
 
 #include <vector>

@@ -40,6 +40,7 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
                                 const relay::ServingPlan& plan, const BackendTracker& tracker,
                                 uint64_t now_ms) {
   note_decode_errors(reports, plan, now_ms);
+  note_cache_counts(reports, plan, now_ms);
   damage_.clear();
   gc_lags_.clear();
   for (auto& [pool, unowned] : unowned_) unowned.slots = 0;
@@ -90,6 +91,23 @@ void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& 
       errors.count = counts[reason];
     }
   }
+}
+
+void WorkerSymptoms::note_cache_counts(const std::vector<relay::WorkerReport>& reports,
+                                       const relay::ServingPlan& plan, uint64_t now_ms) {
+  std::erase_if(caches_, [&](const auto& one) {
+    return one.first >= plan.pools.size() || plan.pools[one.first] == nullptr;
+  });
+  for (const auto& pool : plan.pools) {
+    if (pool == nullptr) continue;
+    if (pool->has_leases() || pool->has_near_cache() || caches_.contains(pool->id))
+      caches_[pool->id].on_counts(cache_counts_of(reports, pool->id), now_ms);
+  }
+}
+
+const CacheSymptoms* WorkerSymptoms::of_caches(cluster::PoolId pool) const {
+  const auto found = caches_.find(pool);
+  return found != caches_.end() ? &found->second : nullptr;
 }
 
 void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/incidents/cache_symptoms.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
@@ -46,6 +47,8 @@ class WorkerSymptoms {
   base::Duration gc_lag(cluster::PoolId pool) const;
   /// Returns the time of the last error with this codec::DecodeError, or 0 if none is recent.
   uint64_t last_decode_error_ms(cluster::PoolId pool, size_t reason) const;
+  /// Returns nullptr unless the pool has had leases or a near cache.
+  const CacheSymptoms* of_caches(cluster::PoolId pool) const;
 
  private:
   static constexpr size_t kWriteErrors = 5;
@@ -79,6 +82,8 @@ class WorkerSymptoms {
 
   void note_decode_errors(const std::vector<relay::WorkerReport>& reports,
                           const relay::ServingPlan& plan, uint64_t now_ms);
+  void note_cache_counts(const std::vector<relay::WorkerReport>& reports,
+                         const relay::ServingPlan& plan, uint64_t now_ms);
   static void compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,
                       uint64_t now_ms);
 
@@ -88,6 +93,7 @@ class WorkerSymptoms {
   std::map<cluster::PoolId, base::Duration> gc_lags_;
   std::map<cluster::PoolId, std::array<DecodeErrors, link::kDecodeErrorNames.size()>>
       decode_errors_;
+  std::map<cluster::PoolId, CacheSymptoms> caches_;
 };
 
 }  // namespace quorate::control

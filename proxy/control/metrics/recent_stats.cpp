@@ -78,6 +78,8 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
     }
     keep_reading(pool.readings, reading);
     if (planned->has_codec()) pool.values = value_counts_of(reports, planned->id);
+    if (planned->has_policies()) pool.caches = cache_counts_of(reports, planned->id);
+    keep_reading(pool.near_cache_readings, pool.caches.near_cache);
   }
   pools_ = std::move(kept);
 }
@@ -120,6 +122,22 @@ Stats RecentStats::of_pool(const std::string& name) const {
 ValueCounts RecentStats::values_of(const std::string& pool) const {
   const auto found = pools_.find(pool);
   return found != pools_.end() ? found->second.values : ValueCounts();
+}
+
+CacheCounts RecentStats::cache_counts_of_pool(const std::string& pool) const {
+  const auto found = pools_.find(pool);
+  return found != pools_.end() ? found->second.caches : CacheCounts();
+}
+
+std::optional<double> RecentStats::hit_rate_of(const std::string& pool) const {
+  const auto found = pools_.find(pool);
+  if (found == pools_.end()) return std::nullopt;
+  const link::NearCacheCounters& first = found->second.near_cache_readings.front();
+  const link::NearCacheCounters& last = found->second.near_cache_readings.back();
+  const uint64_t hits = last.hits - std::min(first.hits, last.hits);
+  const uint64_t reads = hits + last.misses - std::min(first.misses, last.misses);
+  if (reads == 0) return std::nullopt;
+  return static_cast<double>(hits) / static_cast<double>(reads);
 }
 
 Stats RecentStats::of_backend(const relay::BackendPlan& backend) const {

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/stats.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -33,8 +34,11 @@ class RecentStats {
   /// These two return empty stats until two reports have come.
   Stats of_pool(const std::string& name) const;
   Stats of_backend(const relay::BackendPlan& backend) const;
-  /// Returns the counts of the last report.
+  /// These two return the counts of the last report.
   ValueCounts values_of(const std::string& pool) const;
+  CacheCounts cache_counts_of_pool(const std::string& pool) const;
+  /// Returns the near cache's share of the reads of listed keys, or nullopt without such reads.
+  std::optional<double> hit_rate_of(const std::string& pool) const;
   /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
   std::string history_json(base::Instant now, uint64_t now_ms) const;
   /// Drops the stats of a pool, because a later pool with its name counts from zero.
@@ -62,6 +66,8 @@ class RecentStats {
     std::vector<PoolReading> readings;  ///< the oldest first
     std::deque<Point> history;
     ValueCounts values;
+    CacheCounts caches;
+    std::vector<link::NearCacheCounters> near_cache_readings;  ///< the oldest first
   };
   struct Backend {
     cluster::BackendSerial serial{};  ///< the id of a removed backend may be used again

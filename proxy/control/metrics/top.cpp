@@ -6,12 +6,25 @@
 #include <functional>
 #include <set>
 
+#include "consensus/base/limits.h"
+
 namespace quorate::control {
 
 namespace {
 
 /// A key in fewer samples may have been chosen by chance, unless the samples are all commands.
 constexpr uint64_t kSamplesOfHotKey = 3;
+
+// The near cache pays for a key that is read much more often than it is written.
+constexpr double kCacheableShare = 0.95;
+constexpr double kShareWorthCaching = 0.01;
+constexpr uint64_t kUsesWorthCaching = 100;
+constexpr uint64_t kSamplesWorthCaching = 20;
+constexpr uint64_t kBytesWorthCaching = 64 * limits::kKiB;
+
+bool is_cacheable_read(std::string_view command) {
+  return command == "get" || command == "mget" || command == "hget" || command == "hgetall";
+}
 
 std::string shown_key(const relay::Sample& sample) {
   std::string shown;
@@ -39,6 +52,9 @@ void keep_highest(std::vector<Entry>& entries, size_t max, Rank rank) {
 void Top::KeyCount::add(const KeyCount& more) {
   uses += more.uses;
   samples += more.samples;
+  cacheable_uses += more.cacheable_uses;
+  start = more.start;
+  is_whole = more.is_whole;
   if (more.bytes <= bytes) return;
   bytes = more.bytes;
   command = more.command;
@@ -68,7 +84,11 @@ void Top::add(Period& period, const relay::Sample& sample) {
   if (sample.key_count == 0) return;
 
   // The sample has one key in the place of all keys of its command.
-  KeyCount key{.uses = uint64_t{sample.weight} * sample.key_count, .samples = 1};
+  KeyCount key{.uses = uint64_t{sample.weight} * sample.key_count,
+               .samples = 1,
+               .start = std::string(sample.key()),
+               .is_whole = sample.key_size == sample.key().size()};
+  if (is_cacheable_read(sample.name)) key.cacheable_uses = key.uses;
   const bool is_about_value = sample.command_class == link::CommandClass::kRead ||
                               sample.command_class == link::CommandClass::kWrite;
   if (sample.key_count == 1 && is_about_value) {
@@ -151,7 +171,13 @@ std::vector<Top::HotKey> Top::hot_keys(cluster::PoolId pool) const {
   for (const auto& [key, count] : keys_of(pool)) {
     if (count.samples < kSamplesOfHotKey && count.uses != count.samples) continue;
     const auto uses = static_cast<double>(count.uses);
-    hot.push_back({key, uses / seconds_from(0), uses / static_cast<double>(all_uses)});
+    const double share = uses / static_cast<double>(all_uses);
+    const bool suits_near_cache =
+        count.uses >= kUsesWorthCaching && count.samples >= kSamplesWorthCaching &&
+        share >= kShareWorthCaching && count.bytes <= kBytesWorthCaching &&
+        static_cast<double>(count.cacheable_uses) >= kCacheableShare * uses;
+    hot.push_back(
+        {key, uses / seconds_from(0), share, count.start, count.is_whole, suits_near_cache});
   }
   keep_highest(hot, kShownKeys, &HotKey::rate);
   return hot;

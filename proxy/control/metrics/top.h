@@ -34,8 +34,13 @@ class Top {
   // A `key` below is plain ASCII: other bytes are \xHH, and a long key ends in "\...".
   struct HotKey {
     std::string key;
-    double rate;   ///< uses per second
-    double share;  ///< of all uses of the pool's keys; 0 to 1
+    double rate;          ///< uses per second
+    double share;         ///< of all uses of the pool's keys; 0 to 1
+    std::string start{};  ///< the key's own bytes, as far as a sample has them
+    bool is_whole = false;
+    /// True if the key is used often, is small, and nearly all uses are reads that a near cache
+    /// answers.
+    bool suits_near_cache = false;
   };
   struct LargeKey {
     std::string key;
@@ -68,6 +73,9 @@ class Top {
     uint64_t samples = 0;
     uint64_t bytes = 0;
     std::string_view command;  ///< the one with `bytes`
+    uint64_t cacheable_uses = 0;
+    std::string start{};
+    bool is_whole = false;
 
     void add(const KeyCount& more);
   };

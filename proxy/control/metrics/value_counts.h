@@ -1,5 +1,5 @@
 // ValueCounts: what the value codec has done for one pool since the process began, in all workers.
-// The metrics and the pages have these counts only for pools with key policies. Pure.
+// The metrics and the pages have these counts only for pools that compress or encrypt. Pure.
 #pragma once
 
 #include <cstdint>

@@ -10,6 +10,7 @@
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/io/process_usage.h"
+#include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
@@ -160,6 +161,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                                              from_.progress, is_compact) +
                control::render_migration_metrics(from_.topology.map()) + incident_metrics() +
                control::render_value_metrics(from_.topology.plan(), reports) +
+               control::render_cache_metrics(from_.topology.plan(), reports) +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
                                            common::calendar_now()) +
                control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));

@@ -61,7 +61,7 @@ nlohmann::ordered_json IncidentPages::json() const {
 
 bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
   // A shard that has only one server is healthy with it. Failed commands, orphaned keys,
-  // decode errors and rollouts say nothing about copies.
+  // decode errors, rollouts, leases and the near cache say nothing about copies.
   return backends.is_healthy(pool.id) &&
          std::ranges::all_of(incidents.active, [&pool](const control::Incident& one) {
            return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
@@ -69,6 +69,9 @@ bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
                   one.kind == control::IncidentKind::kOrphans ||
                   one.kind == control::IncidentKind::kDecodeErrors ||
                   one.kind == control::IncidentKind::kRollout ||
+                  one.kind == control::IncidentKind::kUnleasedFills ||
+                  one.kind == control::IncidentKind::kShortFills ||
+                  one.kind == control::IncidentKind::kNearCacheOff ||
                   one.kind == control::IncidentKind::kServerSetup;
          });
 }

@@ -17,6 +17,7 @@
 #include "proxy/config/expiry.h"
 #include "proxy/config/policies.h"
 #include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
@@ -243,7 +244,10 @@ admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
 admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
   constexpr std::array kStates = {"adopting", "fencing", "complete", "rewritten"};
   admin::PoliciesReply reply{.rollout_epoch = pool.rollout.epoch,
-                             .rollout_state = kStates.at(static_cast<size_t>(pool.rollout.state))};
+                             .rollout_state = kStates.at(static_cast<size_t>(pool.rollout.state)),
+                             .codec_epoch = pool.rollout.codec_epoch,
+                             .lease_prefixes = pool.policies.lease_prefixes,
+                             .near_cache_prefixes = pool.policies.near_cache_prefixes};
   for (const auto& [feature, prefix, stage] : pool.policies.prefixes) {
     auto& list = feature == cluster::Feature::kEncrypt ? reply.encrypt : reply.compress;
     list.push_back({prefix, config::stage_word(feature, stage)});
@@ -303,6 +307,8 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["stats"] = control::json_of(page.recent.of_pool(pool.name));
   if (pool.has_codec())
     json["values"] = control::json_of(control::value_counts_of(page.reports, pool.id));
+  control::add_cache_counts(pool, control::cache_counts_of(page.reports, pool.id),
+                            page.recent.hit_rate_of(pool.name), json);
   for (const relay::PrefixPlan& rule : pool.prefixes) {
     json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
   }
