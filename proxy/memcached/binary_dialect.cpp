@@ -13,6 +13,13 @@ using session::LargeInput;
 using wire::BinaryOpcode;
 using wire::BinaryStatusCode;
 
+template <class Send>
+DispatchResult BinaryDialect::check_deletes(Session& session, Send send) {
+  return deletes_.run(
+      session, {&request_.key, 1}, access_of(request_), send,
+      [&](const link::Backend& backend) { return replies_.refuse(session, request_, backend); });
+}
+
 // --- framing ---
 
 relay::Consumed BinaryDialect::step(Session& session, const char* begin, const char* end) {
@@ -20,9 +27,9 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete:
-      if (codec_.is_needed(session) && session.authenticated) [[unlikely]] {
+      if (needs_filters(session) && session.authenticated) [[unlikely]] {
         const size_t size = request_.size;
-        return {filter(session, begin), size};
+        return {dispatch_slow_path(session, begin), size};
       }
       return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
@@ -58,17 +65,21 @@ DispatchResult BinaryDialect::begin_large(Session& session, const char* frame) {
   if (names_item(request_) && relay_.values.find(session, request_.key))
     return begin_listed(session, frame);
   if (codec_.delays_upload(session)) return session::Wait::kAnswered;
+  const DispatchResult progress = check_deletes(session, [&] { return begin_upload(session); });
+  if (progress.is_done() && session.large == nullptr)  // the request was refused
+    session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
+  return progress;
+}
+
+DispatchResult BinaryDialect::begin_upload(Session& session) {
+  const session::CountedBytes value{request_.value_size};
   link::Backend& backend = relay_.backends.for_client_key(session, request_.key);
   link::Link* link = nullptr;
   const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));
   const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: {
-      const DispatchResult refused = replies_.refuse(session, request_, backend);
-      session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
-      return refused;
-    }
+    case relay::Pick::kUnavailable: return replies_.refuse(session, request_, backend);
     case relay::Pick::kLink: break;
   }
   session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kLink);
@@ -133,8 +144,14 @@ relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char
 
 DispatchResult BinaryDialect::filter(Session& session, const char* frame,
                                      std::optional<link::ClientLimit> exceeded) {
-  return codec_.run(session, request_, frame, exceeded,
-                    [&](const char* changed) { return dispatch(session, changed); });
+  return codec_.run(session, request_, frame, exceeded, [&](const char* changed) {
+    return check_deletes(session, [&] { return dispatch(session, changed); });
+  });
+}
+
+DispatchResult BinaryDialect::dispatch_slow_path(Session& session, const char* frame) {
+  if (codec_.is_needed(session)) return filter(session, frame);
+  return check_deletes(session, [&] { return dispatch(session, frame); });
 }
 
 [[gnu::always_inline]] inline DispatchResult BinaryDialect::dispatch(Session& session,

@@ -13,6 +13,7 @@
 #include "proxy/memcached/binary_replies.h"
 #include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/common_dialect.h"
+#include "proxy/memcached/deletes/delete_filter.h"
 #include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
 #include "proxy/memcached/shards/cache_replicas.h"
@@ -21,8 +22,8 @@ namespace quorate::memcached {
 
 class BinaryDialect final : public CommonDialect {
  public:
-  BinaryDialect(relay::Core& relay, CacheReplicas& replicas)
-      : CommonDialect(relay), relay_(relay), replicas_(replicas) {}
+  BinaryDialect(relay::Core& relay, CacheReplicas& replicas, DeleteFilter& deletes)
+      : CommonDialect(relay), relay_(relay), replicas_(replicas), deletes_(deletes) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t) const override {
@@ -44,6 +45,8 @@ class BinaryDialect final : public CommonDialect {
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session);
   DispatchResult begin_large(Session& session, const char* frame);
+  /// Begins to stream a large value to its server.
+  DispatchResult begin_upload(Session& session);
   /// Collects the large value of a listed key, or refuses it.
   DispatchResult begin_listed(Session& session, const char* frame);
   /// Frames a request that was accepted before, up to its value.
@@ -51,6 +54,15 @@ class BinaryDialect final : public CommonDialect {
   /// Dispatches through the codec. `exceeded` is the limit that the value was dropped for.
   DispatchResult filter(Session& session, const char* frame,
                         std::optional<link::ClientLimit> exceeded = {});
+  /// Calls `send` through the DeleteFilter.
+  template <class Send>
+  DispatchResult check_deletes(Session& session, Send send);
+  /// Returns true if the codec or the DeleteFilter must see the session's requests.
+  [[gnu::always_inline]] bool needs_filters(const Session& session) const {
+    return (session.routes_keys || session.has_policies) &&
+           (deletes_.is_used() || codec_.is_needed(session));
+  }
+  DispatchResult dispatch_slow_path(Session& session, const char* frame);
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
@@ -59,6 +71,7 @@ class BinaryDialect final : public CommonDialect {
 
   relay::Core& relay_;
   CacheReplicas& replicas_;
+  DeleteFilter& deletes_;
   wire::BinaryRequest request_;  // the request being dispatched
   std::string text_;
   uint32_t last_opaque_ = 0;

@@ -17,6 +17,14 @@ namespace quorate::memcached {
 using session::LargeInput;
 using wire::TextVerb;
 
+template <class Send>
+DispatchResult TextDialect::check_deletes(Session& session, Send send) {
+  return deletes_.run(session, request_.keys, access_of(request_), send,
+                      [&](const link::Backend& backend) {
+                        return replies_.refuse(session, backend, request_.noreply);
+                      });
+}
+
 // --- framing ---
 
 relay::Consumed TextDialect::step(Session& session, const char* begin, const char* end) {
@@ -26,9 +34,9 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete:
-      if (codec_.is_needed(session)) [[unlikely]] {
+      if (needs_filters(session)) [[unlikely]] {
         const size_t size = request_.size;
-        return {filter(session, begin), size};
+        return {dispatch_slow_path(session, begin), size};
       }
       return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
@@ -111,6 +119,15 @@ DispatchResult TextDialect::begin_large(Session& session, const char* frame) {
   }
   if (relay_.values.find(session, request_.key())) return begin_listed(session, frame);
   if (codec_.delays_upload(session)) return session::Wait::kAnswered;
+  const DispatchResult progress = check_deletes(session, [&] { return begin_upload(session); });
+  if (progress.is_done() && session.large == nullptr)  // the request was refused
+    session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
+  return progress;
+}
+
+DispatchResult TextDialect::begin_upload(Session& session) {
+  const wire::TextDataScanner scanner(request_.value_size);
+  link::Backend& backend = relay_.backends.for_client_key(session, request_.key());
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag
                        ? relay::Use::kLarge
@@ -118,11 +135,7 @@ DispatchResult TextDialect::begin_large(Session& session, const char* frame) {
   const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: {
-      const DispatchResult refused = replies_.refuse(session, backend, request_.noreply);
-      session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
-      return refused;
-    }
+    case relay::Pick::kUnavailable: return replies_.refuse(session, backend, request_.noreply);
     case relay::Pick::kLink: break;
   }
   session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kLink);
@@ -216,7 +229,12 @@ DispatchResult TextDialect::step_held(Session& session) {
     key += size;
   }
   const auto large = std::move(session.large);
-  const auto send = [&](const char*) { return multi_gets_.send(session, large->head, keys_); };
+  const auto send = [&](const char*) {
+    return deletes_.run(
+        session, keys_, Access::kRead,
+        [&] { return multi_gets_.send(session, large->head, keys_); },
+        [&](const link::Backend& backend) { return replies_.refuse(session, backend, false); });
+  };
   const DispatchResult progress =
       codec_.is_needed(session) ? codec_.retrieve(session, keys_, send) : send(nullptr);
   base::release(keys_);
@@ -251,8 +269,15 @@ DispatchResult TextDialect::filter(Session& session, const char* frame,
     // MetaCommands would send a large value on a main link.
     const bool is_large = request_.verb == TextVerb::kMetaSet && !request_.has_foreign_flag &&
                           request_.size > limits::kModerateCommandBytes;
-    return is_large ? to_owner(session, changed) : dispatch(session, changed);
+    return check_deletes(session, [&] {
+      return is_large ? to_owner(session, changed) : dispatch(session, changed);
+    });
   });
+}
+
+DispatchResult TextDialect::dispatch_slow_path(Session& session, const char* frame) {
+  if (codec_.is_needed(session)) return filter(session, frame);
+  return check_deletes(session, [&] { return dispatch(session, frame); });
 }
 
 [[gnu::always_inline]] inline DispatchResult TextDialect::dispatch(Session& session,

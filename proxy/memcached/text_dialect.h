@@ -12,6 +12,7 @@
 
 #include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/common_dialect.h"
+#include "proxy/memcached/deletes/delete_filter.h"
 #include "proxy/memcached/key_dumps.h"
 #include "proxy/memcached/meta_commands.h"
 #include "proxy/memcached/multi_gets.h"
@@ -24,8 +25,8 @@ namespace quorate::memcached {
 
 class TextDialect final : public CommonDialect {
  public:
-  TextDialect(relay::Core& relay, CacheReplicas& replicas)
-      : CommonDialect(relay), relay_(relay), replicas_(replicas) {}
+  TextDialect(relay::Core& relay, CacheReplicas& replicas, DeleteFilter& deletes)
+      : CommonDialect(relay), relay_(relay), replicas_(replicas), deletes_(deletes) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t choice) const override {
@@ -48,6 +49,8 @@ class TextDialect final : public CommonDialect {
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session, const char* frame);
   DispatchResult begin_large(Session& session, const char* frame);
+  /// Begins to stream a large value to its server.
+  DispatchResult begin_upload(Session& session);
   /// Collects the large value of a listed key, or refuses it.
   DispatchResult begin_listed(Session& session, const char* frame);
   /// Frames a request that was accepted before, up to its value.
@@ -55,6 +58,15 @@ class TextDialect final : public CommonDialect {
   /// Dispatches through the codec. `exceeded` is the limit that the value was dropped for.
   DispatchResult filter(Session& session, const char* frame,
                         std::optional<link::ClientLimit> exceeded = {});
+  /// Calls `send` through the DeleteFilter.
+  template <class Send>
+  DispatchResult check_deletes(Session& session, Send send);
+  /// Returns true if the codec or the DeleteFilter must see the session's requests.
+  [[gnu::always_inline]] bool needs_filters(const Session& session) const {
+    return (session.routes_keys || session.has_policies) &&
+           (deletes_.is_used() || codec_.is_needed(session));
+  }
+  DispatchResult dispatch_slow_path(Session& session, const char* frame);
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_owner(Session& session, const char* frame);
   DispatchResult to_any(Session& session, const char* frame);
@@ -64,6 +76,7 @@ class TextDialect final : public CommonDialect {
 
   relay::Core& relay_;
   CacheReplicas& replicas_;
+  DeleteFilter& deletes_;
   wire::TextRequest request_;  // the command being dispatched
   std::string text_;
   std::vector<std::string_view> keys_;  // the keys of a large retrieval

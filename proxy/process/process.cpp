@@ -11,6 +11,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/config/load.h"
 #include "proxy/control/changes/io/orphan_counter.h"
+#include "proxy/control/deletes/io/kept_deletes_log.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/faults/running_drill.h"
 #include "proxy/control/inspection/io/first_start.h"
@@ -174,6 +175,7 @@ void Process::list_components() {
   components_.add(stats_);
   components_.emplace<control::FilePools>(settings_);
   components_.emplace<control::RemovedBackends>();
+  components_.emplace<control::KeptDeletesLog>(*facts_.kept_deletes);
   components_.emplace<control::OrphanCounter>(settings_, topology_);
   components_.add(quorum_controller_);
   components_.add(busy_scripts_);

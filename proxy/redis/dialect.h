@@ -19,7 +19,7 @@
 //   prefixes/      commands whose keys a rule puts in other pools
 //   drill/         the login and the commands of a drill's canaries
 //   codec/         the filter that compresses and encrypts values, and its hook
-//   leases/        the filter for keys with leases, and the readers that wait for a fill
+//   leases/        keys with leases: their filters, and the readers that wait for a fill
 //   filters/       the steps that a pool's features add to the dispatch
 #pragma once
 
@@ -84,6 +84,7 @@
 #include "proxy/redis/filters/slot_redirects.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/leases/delete_filter.h"
 #include "proxy/redis/leases/lease_filter.h"
 #include "proxy/redis/leases/lease_waits.h"
 #include "proxy/redis/migration/interrupter.h"
@@ -290,6 +291,7 @@ class RedisDialect final : public relay::Dialect {
   CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
 
   // The filters. A command passes them in the order of the two chains.
+  DeleteFilter delete_filter_{relay_, replies_};
   ExecHooks exec_hooks_{relay_};
   CodecFilter codec_filter_{relay_, replies_};
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
@@ -299,8 +301,8 @@ class RedisDialect final : public relay::Dialect {
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
   LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_};
-  FilterChain listener_filters_{relay_,
-                                {&exec_hooks_, &codec_filter_, &prefix_router_, &guarded_scripts_}};
+  FilterChain listener_filters_{
+      relay_, {&delete_filter_, &exec_hooks_, &codec_filter_, &prefix_router_, &guarded_scripts_}};
   FilterChain pool_filters_{
       relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &lease_filter_}};
 

@@ -131,7 +131,8 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
         core_.pools.switch_pool(session, id);
     });
   }
-  if (before != nullptr && plan.policies != before->policies) {
+  if (before != nullptr &&
+      (plan.policies != before->policies || plan.has_policies() != before->has_policies())) {
     core_.values.on_plan();
     core_.clients.for_each([&](Session& session) {
       if (session.listener_pool != id) return;

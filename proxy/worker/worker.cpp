@@ -284,6 +284,8 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
                               .alarms = redis_.quorum_driver().pools().alarms(id),
                               .owned_slots = redis_.quorum_driver().pools().owned_slots(id),
                               .sweep = redis_.quorum_driver().pools().sweep_progress(id)});
+      if (number_ == 0 && plan.pools[id]->replays_deletes())
+        report.pools.back().counters.kept_deletes = facts_.kept_deletes->count_keys(id);
     }
     if (with_clients) {
       core_.clients.for_each([&report](const Session& session) { report.add_client(session); });

@@ -186,8 +186,9 @@ class Worker {
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
   memcached::CacheReplicas memcached_replicas_{core_};
-  memcached::TextDialect memcached_text_{core_, memcached_replicas_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_};
+  memcached::DeleteFilter memcached_deletes_{core_, memcached_replicas_};
+  memcached::TextDialect memcached_text_{core_, memcached_replicas_, memcached_deletes_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_, memcached_deletes_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};

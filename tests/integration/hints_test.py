@@ -128,6 +128,19 @@ class Servers(HintsTest):
         servers[0].thaw()
         self.assert_repaired(proxy)
 
+    @covers("deletes_kept")
+    def test_a_server_that_has_refused_a_delete_accepts_writes_again(self):
+        proxy, (server,) = self.redis_pool(1, lease_prefixes=["u:"])
+        self.fill(proxy)
+        ask(server, "SET", "u:1", "old")
+        ask(server, "CONFIG", "SET", "min-replicas-to-write", 1)
+        self.answers(proxy, [("DEL", "u:1")])
+        self.assertIn("has missed 1 delete; the last attempt failed: NOREPLICAS",
+                      self.hint(proxy, "deletes_kept:p", "accept writes")["why"])
+        ask(server, "CONFIG", "SET", "min-replicas-to-write", 0)
+        wait_until(lambda: not proxy.metric("quorate_pool_incident", kind="deletes_kept"), "the replay")
+        self.assertEqual(ask(server, "DBSIZE"), len(KEYS))
+
     @slow
     @covers("writes_refused")
     def test_a_full_server_gets_more_memory(self):

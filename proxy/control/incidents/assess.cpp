@@ -9,6 +9,7 @@
 #include "consensus/base/format.h"
 #include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/stop_reasons.h"
+#include "proxy/control/deletes/delete_assessment.h"
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/policy_assessment.h"
@@ -441,6 +442,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     assess_policies(situation, *pool, findings);
     PoolAssessment(situation, *pool, shares, findings).run();
     assess_locks(situation, *pool, findings);
+    if (auto found = assess_kept_deletes(situation, *pool)) findings.push_back(std::move(*found));
     assess_scripts(situation, *pool, findings);
     const cluster::Pool* agreed = situation.map.find_pool(pool->name);
     if (agreed == nullptr) continue;

@@ -15,6 +15,7 @@
 #include "proxy/control/incidents/incident.h"
 #include "proxy/control/incidents/key_shares.h"
 #include "proxy/control/incidents/worker_symptoms.h"
+#include "proxy/relay/shared/kept_deletes.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
@@ -51,6 +52,7 @@ struct Situation {
   std::vector<std::string> drift{};       ///< one line for each difference from the file
   std::vector<std::string> expired_certificates{};
   std::vector<cluster::BusyScripts> busy_scripts{};
+  std::vector<relay::KeptDeletes::Summary> kept_deletes{};
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
   std::set<std::string> dns_pools{};                 ///< those with `resolve = "all"`
   std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked

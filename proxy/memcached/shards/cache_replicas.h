@@ -38,6 +38,8 @@ class CacheReplicas final : public relay::Receiver {
   void on_request(link::Link& link, const wire::BinaryRequest& request);
   /// Likewise for one key of a retrieval of several keys.
   void on_retrieval(link::Link& link, std::string_view key, bool touches);
+  /// Likewise for a write of the proxy itself.
+  void on_write(link::Link& link, Write write);
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending,
@@ -63,7 +65,6 @@ class CacheReplicas final : public relay::Receiver {
   void adopt_shards();
   ShardInvalidator* shard_of(cluster::BackendId server) const;
   CacheServer server_of(cluster::BackendId id, bool counts) const;
-  void on_write(link::Link& link, Write write);
   void sample(const link::Link& link, std::string_view key);
   /// Reports the writes that have ended, and removes them.
   void look_at(OpenWrites& open);

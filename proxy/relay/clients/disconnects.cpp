@@ -78,7 +78,9 @@ bool Disconnects::has_work_left(const Session& session) {
         plan.protocol == cluster::Protocol::kRedis && plan.has_shard_replicas();
     const bool may_be_retried = plan.follows_servers || is_redis_shard || session.routes_keys ||
                                 plan.migration.state.has_value();
-    if (may_be_retried && session.slots.in_flight() != 0) return true;
+    // A delete whose reply nobody sees would be replayed, and could remove a later value.
+    const bool may_delete = plan.replays_deletes() && session.hooks != nullptr;
+    if ((may_be_retried || may_delete) && session.slots.in_flight() != 0) return true;
   }
   bool has_any = false;
   session.for_each_lent([&](Link& lent) {

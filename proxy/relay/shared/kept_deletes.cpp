@@ -93,18 +93,22 @@ std::vector<cluster::PoolId> KeptDeletes::keep(const Plan& plan, const Key& key,
   return overflowed;
 }
 
-void KeptDeletes::watch(const Plan& plan, const Key& key, base::Instant until, size_t max_memory,
-                        base::Instant now) {
+void KeptDeletes::watch(const Plan& plan, const Key& key, size_t max_memory, base::Instant now) {
   const cluster::BackendId owner = owner_of(*plan->pools[key.pool], key.name);
-  std::string name = kept_name(key.database, key.name);
-  const size_t bytes = kBytesOfKeptKey + name.size();
   const std::scoped_lock lock(mutex_);
+  watch_at(server_of(plan, owner), kept_name(key.database, key.name), base::kNever, max_memory,
+           now);
+}
+
+void KeptDeletes::watch_at(Server& server, std::string name, base::Instant until, size_t max_memory,
+                           base::Instant now) {
   if (now >= next_expiry_) {
     next_expiry_ = now + std::chrono::seconds(10);
-    for (auto& [id, server] : servers_) forget_expired(server, now);
+    for (auto& [id, one] : servers_) forget_expired(one, now);
   }
+  const size_t bytes = kBytesOfKeptKey + name.size();
   if (watched_bytes_ + bytes > std::min(max_memory / kWatchedKeysDivisor, kWatchedKeyBytes)) return;
-  const auto [entry, is_new] = server_of(plan, owner).watched.try_emplace(std::move(name), until);
+  const auto [entry, is_new] = server.watched.try_emplace(std::move(name), until);
   entry->second = std::max(entry->second, until);
   if (is_new) watched_bytes_ += bytes;
 }
@@ -236,6 +240,15 @@ void KeptDeletes::move_purges(const Plan& plan, cluster::BackendId id, Server& s
 
 // --- emptying the list ---
 
+std::vector<cluster::BackendId> KeptDeletes::due_servers() const {
+  std::vector<cluster::BackendId> ids;
+  const std::scoped_lock lock(mutex_);
+  for (const auto& [id, server] : servers_) {
+    if (server.since) ids.push_back(id);
+  }
+  return ids;
+}
+
 std::optional<KeptDeletes::Batch> KeptDeletes::begin_batch(cluster::BackendId server) {
   const std::scoped_lock lock(mutex_);
   const auto found = servers_.find(server);
@@ -253,7 +266,8 @@ std::optional<KeptDeletes::Batch> KeptDeletes::begin_batch(cluster::BackendId se
   return batch;
 }
 
-void KeptDeletes::finish_batch(cluster::BackendId server, const Batch& batch) {
+void KeptDeletes::finish_batch(cluster::BackendId server, const Batch& batch,
+                               base::Instant watch_until, size_t max_memory, base::Instant now) {
   const std::scoped_lock lock(mutex_);
   in_batch_.erase(server);
   const auto found = servers_.find(server);
@@ -262,12 +276,15 @@ void KeptDeletes::finish_batch(cluster::BackendId server, const Batch& batch) {
   own.error.clear();
   for (const std::string& key : batch.keys) {
     const auto entry = own.due.find(kept_name(batch.database, key));
-    if (entry != own.due.end() && entry->second.stamp <= batch.stamp) remove(own, entry);
+    if (entry == own.due.end() || entry->second.stamp > batch.stamp) continue;
+    if (watch_until > now && entry->second.is_for_home)
+      watch_at(own, entry->first, watch_until, max_memory, now);
+    remove(own, entry);
   }
   const auto purge = own.purges.find(batch.database);
   if (batch.is_purge() && purge != own.purges.end() && purge->second <= batch.stamp)
     own.purges.erase(purge);
-  publish(server, own, {});
+  publish(server, own, now);
 }
 
 void KeptDeletes::fail_batch(cluster::BackendId server, std::string_view error) {
@@ -279,12 +296,13 @@ void KeptDeletes::fail_batch(cluster::BackendId server, std::string_view error) 
 
 // --- reports ---
 
-std::vector<KeptDeletes::Summary> KeptDeletes::summaries() const {
+std::vector<KeptDeletes::Summary> KeptDeletes::summaries(base::Instant due_by) const {
   std::vector<Summary> all;
   const std::scoped_lock lock(mutex_);
   for (const auto& [id, one] : servers_) {
-    if (one.since)
-      all.push_back({id, one.pool, one.due.size(), !one.purges.empty(), *one.since, one.error});
+    if (!one.since || *one.since > due_by) continue;
+    all.push_back(
+        {one.plan->backends[id]->label, one.pool, one.due.size(), !one.purges.empty(), one.error});
   }
   return all;
 }
@@ -300,6 +318,13 @@ void KeptDeletes::note_loss(cluster::BackendId id, const Server& server, bool is
   if (losses_.size() == kUnreportedLosses) return;
   losses_.push_back({is_overflow, server.plan->pools[server.pool]->name,
                      server.plan->backends[id]->label, server.due.size()});
+}
+
+void KeptDeletes::give_up() {
+  const std::scoped_lock lock(mutex_);
+  for (const auto& [id, server] : servers_) {
+    if (server.since) note_loss(id, server, false);
+  }
 }
 
 std::vector<KeptDeletes::Loss> KeptDeletes::take_losses() {

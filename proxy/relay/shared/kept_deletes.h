@@ -53,16 +53,15 @@ class KeptDeletes {
   };
   /// A server that has due keys or purges.
   struct Summary {
-    cluster::BackendId server{};
+    std::string server;
     cluster::PoolId pool{};
     size_t keys = 0;
     bool needs_purge = false;
-    base::Instant since{};
     std::string error{};  ///< the server's last refusal, or empty
   };
   /// Keys that the list has lost.
   struct Loss {
-    bool is_overflow = false;  ///< a purge replaces them; otherwise no server is left for them
+    bool is_overflow = false;  ///< a purge replaces them; otherwise they are given up
     std::string pool;
     std::string server;
     size_t keys = 0;
@@ -78,21 +77,26 @@ class KeptDeletes {
   /// `at_owner` also at its stand-in. REQUIRES: the plan has the pool.
   std::vector<cluster::PoolId> keep(const Plan& plan, const Key& key, bool at_owner,
                                     size_t max_memory, base::Instant now);
-  /// Watches the key at its owner until `until`. Does nothing if there is no room.
-  void watch(const Plan& plan, const Key& key, base::Instant until, size_t max_memory,
-             base::Instant now);
+  /// Watches the key at its stand-in. Does nothing if there is no room.
+  void watch(const Plan& plan, const Key& key, size_t max_memory, base::Instant now);
   /// Moves the keys of this protocol's servers to where `plan` has them. Each worker calls it, so
   /// also a key that was kept under an older plan moves.
   void adopt(const Plan& plan, cluster::Protocol protocol, base::Instant now);
 
+  std::vector<cluster::BackendId> due_servers() const;
   /// Returns nullopt if nothing is due, or if a batch of this server has not ended. Two workers
   /// must not replay one key, because the second delete could remove a newer value.
   std::optional<Batch> begin_batch(cluster::BackendId server);
-  void finish_batch(cluster::BackendId server, const Batch& batch);
+  /// The server has executed the batch. Its keys are watched until `watch_until`.
+  void finish_batch(cluster::BackendId server, const Batch& batch, base::Instant watch_until,
+                    size_t max_memory, base::Instant now);
   void fail_batch(cluster::BackendId server, std::string_view error);
 
-  std::vector<Summary> summaries() const;
+  /// Leaves out the servers for which nothing was due at `due_by`.
+  std::vector<Summary> summaries(base::Instant due_by) const;
   size_t count_keys(cluster::PoolId pool) const;
+  /// Counts all that is due as lost, because the process ends.
+  void give_up();
   std::vector<Loss> take_losses();
 
  private:
@@ -117,6 +121,8 @@ class KeptDeletes {
   Server& server_of(const Plan& plan, cluster::BackendId id);
   void add(const Plan& plan, cluster::BackendId id, const std::string& name, bool is_for_home,
            base::Instant now);
+  void watch_at(Server& server, std::string name, base::Instant until, size_t max_memory,
+                base::Instant now);
   void remove(Server& server, std::map<std::string, Due>::iterator entry);
   void overflow(cluster::BackendId id, Server& server);
   void move_keys(const Plan& plan, cluster::BackendId id, Server& server, base::Instant now);

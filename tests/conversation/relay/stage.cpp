@@ -195,6 +195,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.unfinished_timeout = duration_of(value);
   else if (name == "preconnect")
     settings_.limits.preconnect = value == "yes";
+  else if (name == "replay_deletes")
+    settings_.limits.replay_deletes = value == "yes";
   else if (name == "close_on_failure")
     settings_.closes_on_failure = value == "yes";
   else if (name == "fails_over")

@@ -144,8 +144,9 @@ class RelayLoop {
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
   memcached::CacheReplicas memcached_replicas_{core_};
-  memcached::TextDialect memcached_text_{core_, memcached_replicas_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_};
+  memcached::DeleteFilter memcached_deletes_{core_, memcached_replicas_};
+  memcached::TextDialect memcached_text_{core_, memcached_replicas_, memcached_deletes_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_, memcached_deletes_};
   size_t next_resident_ = 0;
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;

@@ -324,6 +324,9 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .drift = has_caught_up_ ? drift() : std::vector<std::string>(),
       .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
+      // A healthy server gets its kept deletes at once.
+      .kept_deletes =
+          from_.facts.kept_deletes->summaries(common::monotonic_now() - std::chrono::seconds(1)),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
       .epoch_seen_ms = epoch_seen_ms_,
       .is_overloaded =
