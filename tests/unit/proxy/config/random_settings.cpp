@@ -143,6 +143,24 @@ void Draw::draw_policies(PoolSettings& pool) {
   if (!pool.encrypt_prefixes.empty()) pool.encrypt_prefixes = {"c:", "d$${"};
   if (!pool.encrypt_prefixes.empty() || !pool.encrypt_keys.empty())
     pool.encrypt_keys = {std::string(42, coin() ? 'a' : 'b') + "A="};
+  if (pool.protocol == Protocol::kRedis) {
+    pool.limits.replay_deletes = false;
+  } else {
+    const PoolLimits defaults;
+    pool.limits.lease_wait = defaults.lease_wait;
+    pool.limits.lease_timeout = defaults.lease_timeout;
+    pool.limits.near_cache_size = defaults.near_cache_size;
+    pool.limits.near_cache_max_staleness = defaults.near_cache_max_staleness;
+    pool.limits.near_cache_admit_after = defaults.near_cache_admit_after;
+  }
+  pool.limits.lease_timeout = std::max(pool.limits.lease_timeout, 2 * pool.limits.lease_wait);
+  if (pool.protocol != Protocol::kRedis || pool.is_quorum() || pool.reads == Reads::kReplica ||
+      pool.discovery == Discovery::kCluster || pool.distribution == Distribution::kRandom) {
+    pool.lease_prefixes.clear();
+    pool.near_cache_prefixes.clear();
+  }
+  if (!pool.lease_prefixes.empty()) pool.lease_prefixes = {"e\"", "f${"};
+  if (!pool.near_cache_prefixes.empty()) pool.near_cache_prefixes = {"", "g"};
 }
 
 PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
