@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim migration-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls bench-migration bench-codec screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -36,6 +36,7 @@ make bench-upgrade  compare a quiet minute with one of ten upgrades and ten relo
 make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
 make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
 make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (4 min)
+make bench-leases   count the stale reads and database queries of a real application, with and without leases (3 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -99,7 +100,7 @@ bench: deps-bench
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
-bench-codec bench-drills bench-partitions bench-upgrade: bench-%: deps-bench
+bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-bench
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)

@@ -1,0 +1,51 @@
+"""The scenarios in which the application of tests/integration/cache_aside.py runs."""
+from random import Random
+
+from cache_aside import LEASES, PLAIN, VARIANTS, CacheAsideTest, Scenario
+
+SCENARIOS = {
+    "quick fills": Scenario(),
+    "20 % of the fills are slow": Scenario(slow_fills=.2),
+    "20 % of the misses never fill": Scenario(lost_fills=.2),
+    "20 % of the writers are killed": Scenario(killed_writers=.2),
+    "slow fills, and a failover of `all`": Scenario(slow_fills=.2, has_failover=True),
+    "slow fills, and a failover of `async`": Scenario("async", slow_fills=.2, has_failover=True),
+    "slow fills, lost fills, and lost records": Scenario(slow_fills=.2, lost_fills=.2, loses_records=True),
+}
+# The key of a scenario without a short TTL gets a write each second.
+HOT_SCENARIOS = {
+    "a DEL each second": Scenario(),
+    "a TTL of one second": Scenario(ttl=1),
+    "a DEL each second; all fills are slow": Scenario(slow_fills=1),
+    "a DEL each second; 20 % of the misses never fill": Scenario(lost_fills=.2),
+}
+HOT_READS_PER_SECOND = 400
+
+
+def run(scenario, load, variants):
+    stage = CacheAsideTest()
+    stage.setUp()
+    try:
+        return stage.run_application(scenario, load, variants)
+    finally:
+        stage.doCleanups()
+
+
+def application(count, rows):
+    """Runs the first `count` scenarios, or all for None."""
+    return {"rows": rows, "scenarios": {name: run(scenario, scenario.load(rows), VARIANTS)
+                                        for name, scenario in list(SCENARIOS.items())[:count]}}
+
+
+def hot_load(scenario, seconds):
+    random = Random(1)
+    load = [scenario.read(random, number / HOT_READS_PER_SECOND, 0) for number in range(seconds * HOT_READS_PER_SECOND)]
+    if scenario.ttl > seconds:
+        load += [scenario.write(random, second, 0) for second in range(1, seconds)]
+    return sorted(load, key=lambda operation: operation.at)
+
+
+def hot_key(count, seconds):
+    return {"seconds": seconds, "rate": HOT_READS_PER_SECOND,
+            "scenarios": {name: run(scenario, hot_load(scenario, seconds), (PLAIN, LEASES))
+                          for name, scenario in list(HOT_SCENARIOS.items())[:count]}}
