@@ -573,6 +573,8 @@ void add_playground_command(CLI::App& app, PlaygroundOptions& options, int& resu
       "playground", "try quorate: kill local servers and proxies under a checked load");
   add_time_option(*playground, "--for", options.length, "end after this time, such as 30s");
   playground->add_flag("--tour", options.tour, "press each key in turn, and then end");
+  playground->add_flag("--leases", options.leases,
+                       "count stale reads and database queries without and with leases (key l)");
   playground->add_option("--ready-file", options.ready_file,
                          "write the pids and addresses here as JSON once everything is ready");
   playground->add_flag("--json", options.json, "print only the addresses, as JSON");

@@ -2,6 +2,7 @@
 printed, and the playground leaves nothing behind: no process, and no change of the terminal.
 """
 
+import collections
 import fcntl
 import json
 import os
@@ -18,6 +19,21 @@ from harness import QUORATE, run, slow, wait_until
 
 SCORE = r"writes acknowledged ([\d,]+)   lost (\d+)   longest pause [\d,]+ ms"
 FOUND = "Every acknowledged write was looked for, and found.\n"
+COUNTS = r" +([\d,]+) +([\d,]+) +([\d,]+) +([\d,]+)\n"
+Counts = collections.namedtuple("Counts", "reads stale_reads queries errors")
+
+
+def comparison(shown):
+    """Returns the latest counts of the cache-aside load: without leases, and with them."""
+    tables = re.findall(rf"without leases{COUNTS}.* with leases{COUNTS}", shown)
+    numbers = [int(text.replace(",", "")) for text in tables[-1]] if tables else [0] * 8
+    return Counts(*numbers[:4]), Counts(*numbers[4:])
+
+
+def leases_win(shown):
+    """On a slow machine a fill can take longer than lease_wait, and then a few reads are stale."""
+    plain, leased = comparison(shown)
+    return plain.stale_reads > 5 * leased.stale_reads and plain.queries > leased.queries > 0
 
 
 def lives(pid):
@@ -74,6 +90,22 @@ class Playground(harness.Test):
         self.assertGreater(int(acknowledged.replace(",", "")), 0)
         self.assertEqual(lost, "0")
         self.assertTrue(shown.endswith(FOUND), shown)
+        self.assertTrue(leases_win(shown), shown)
+
+    @slow
+    def test_leases_save_stale_reads_and_queries_and_dead_servers_count_as_errors(self):
+        child, facts = self.playground("--leases")
+        wait_until(lambda: leases_win(child.log()), "the difference", 60)
+        for server in facts["redis_servers"]:
+            os.kill(server["pid"], signal.SIGKILL)
+        wait_until(lambda: all(counts.errors > 20 for counts in comparison(child.log())), "errors")
+        before = comparison(child.log())
+        wait_until(lambda: all(now.reads > then.reads for now, then in zip(comparison(child.log()), before)), "more reads")
+        for now, then in zip(comparison(child.log()), before):
+            self.assertEqual(now.stale_reads, then.stale_reads)
+            self.assertGreater(now.queries, then.queries)
+        child.signal(signal.SIGINT)
+        self.assertEqual(child.process.wait(60 * harness.TIME_FACTOR), 0)
 
     @slow
     def test_it_ends_by_itself(self):
@@ -120,6 +152,8 @@ class Playground(harness.Test):
             return shows(pattern)
 
         wait_until(lambda: shows(SCORE) and shows("k kill a server"), "the screen", 120)
+        os.write(ours, b"l")
+        wait_until(lambda: shows(r"with leases +[1-9]"), "the cache-aside load", 60)
         wait_until(lambda: press_until(b"k", r"\d dead"), "a dead server", 60)
         wait_until(lambda: press_until(b"k", "a majority must stay"), "a refused key", 60)
         os.write(ours, b"q")

@@ -19,6 +19,8 @@ constexpr Example kExamples[] = {
      "Start a local cluster, and kill its parts with single keys."},
     {"quorate playground --tour",
      "Go through each kind of failure, and then end."},
+    {"quorate playground --leases --for 10s",
+     "Compare a cache without and with leases."},
     {"quorate check quorate.toml",
      "List every error in the file."},
     {"quorate check quorate.toml --online",

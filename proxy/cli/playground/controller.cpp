@@ -46,12 +46,14 @@ void Controller::look() {
   scene_.has_drill = scene_.has_drill || drill_;
   scene_.headline = formatter_.with_names(scene_.headline);
   scene_.load = load_.progress();
+  if (plain_ && leased_) scene_.leases = LeaseComparison{plain_->counts(), leased_->counts()};
   for (const PolledEvent& event : poller_.recent_events()) {
     if (const std::string text = formatter_.tell(event); !text.empty()) say("  " + text);
   }
 }
 
 void Controller::press(char key) {
+  if (key == 'l') return toggle_cache_aside();
   if (std::string_view("kpznr").find(key) == std::string_view::npos) return;
   look();
   if (key == 'r') {
@@ -65,6 +67,17 @@ void Controller::press(char key) {
   formatter_.on_key(unix_ms());
   for (const size_t index : disruption.kills) local_cluster_.kill(index);
   if (disruption.cuts_off) cut_off(*disruption.cuts_off);
+}
+
+void Controller::toggle_cache_aside() {
+  if (plain_) {
+    plain_.reset();
+    leased_.reset();
+    return say("l: the cache-aside load stops");
+  }
+  plain_.emplace(local_cluster_, kPlainPrefix);
+  leased_.emplace(local_cluster_, kLeasedPrefix);
+  say("l: the same cache-aside load runs without and with leases");
 }
 
 void Controller::cut_off(size_t index) {

@@ -2,7 +2,7 @@
 // log.
 //
 // The keys k, p and z kill real processes. The key n runs `quorate drill cut`, because a real cut
-// needs root.
+// needs root. The key l starts and stops the cache-aside load.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 
 #include "proxy/cli/child.h"
 #include "proxy/cli/drill/canary/canaries.h"
+#include "proxy/cli/playground/cache_aside.h"
 #include "proxy/cli/playground/event_formatter.h"
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
@@ -35,6 +36,7 @@ class Controller {
 
  private:
   void say(const std::string& text);
+  void toggle_cache_aside();
   void cut_off(size_t index);
   /// Starts every process that has ended, and stops a drill. Returns false if nothing was down.
   bool bring_all_back();
@@ -46,7 +48,9 @@ class Controller {
   Scene scene_;
   size_t disruptions_ = 0;
   std::optional<Child> drill_;
-  std::optional<size_t> cut_off_;  ///< the victim of drill_
+  std::optional<size_t> cut_off_;    ///< the victim of drill_
+  std::optional<CacheAside> plain_;  ///< both run, or neither
+  std::optional<CacheAside> leased_;
   std::vector<std::string> event_log_;
 };
 

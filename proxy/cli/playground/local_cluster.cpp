@@ -144,6 +144,8 @@ backends = [
 [pool.cache]
 protocol = "redis"
 listen = "{cache}"
+lease_prefixes = ["{leased}"]
+lease_wait = "500ms"  # On a busy machine, a fill can take longer than the default.
 backends = [
 {cache_servers}]
 
@@ -160,7 +162,8 @@ backends = [
       fmt::arg("sessions", loopback(proxy.sessions)),
       fmt::arg("sessions_servers", backends(Role::kSessions)),
       fmt::arg("cache", loopback(proxy.cache)), fmt::arg("cache_servers", backends(Role::kCache)),
-      fmt::arg("pages", loopback(proxy.pages)), fmt::arg("pages_servers", backends(Role::kPages)));
+      fmt::arg("leased", kLeasedPrefix), fmt::arg("pages", loopback(proxy.pages)),
+      fmt::arg("pages_servers", backends(Role::kPages)));
 }
 
 std::vector<std::string> LocalCluster::command_of(const Process& process) const {

@@ -6,6 +6,7 @@
 //   server  1 4   2 5   3     pool "sessions": consistency = "quorum", three copies
 //
 // The pools "cache" (Redis) and "pages" (memcached) shard their keys over two servers each.
+// In "cache", the keys under kLeasedPrefix have leases.
 #pragma once
 
 #include <cstddef>

@@ -122,6 +122,11 @@ CanaryOptions load_for(const LocalCluster& local_cluster) {
   return load;
 }
 
+void print_comparison(const Scene& scene, std::ostream& lines) {
+  if (!scene.leases) return;
+  for (const std::string& line : comparison_lines(*scene.leases)) lines << line << std::endl;
+}
+
 /// Shows the playground on a terminal's screen, or as plain lines.
 class Display {
  public:
@@ -154,6 +159,7 @@ class Display {
     } else if (now >= next_score_) {
       next_score_ = now + kScoreInterval;
       lines_ << score_line(scene.load) << "   " << scene.headline << std::endl;
+      print_comparison(scene, lines_);
     }
   }
 
@@ -183,6 +189,7 @@ std::string play(const PlaygroundOptions& options, const LocalCluster& local_clu
   base::Instant now = common::monotonic_now();
   const base::Instant end = options.length ? now + *options.length : base::kNever;
   Tour tour(now);
+  if (options.leases || options.tour) controller.press('l');
   for (; asked_to_stop == 0 && now < end; now = common::monotonic_now()) {
     display.show(controller, poller.source(), now);
     std::optional<char> key = terminal.wait_for_key(kLookInterval);
@@ -237,6 +244,7 @@ int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ost
   Controller controller(local_cluster, poller, *load.value());
   why = play(options, local_cluster, poller, controller, lines);
   if (!why.empty()) return fail(why);
+  print_comparison(controller.scene(), lines);
   return print_result(load.value()->finish(5s), lines);
 }
 

@@ -15,6 +15,7 @@ struct PlaygroundOptions {
   std::string ready_file;                ///< written once everything answers; may be empty
   std::optional<base::Duration> length;  ///< counted from when everything answers
   bool tour = false;                     ///< the playground presses its keys itself
+  bool leases = false;                   ///< the key l is pressed at the start
   bool json = false;                     ///< standard output gets only the addresses
 };
 

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proxy/drill/canary/canary_results.h"
@@ -12,6 +14,9 @@
 namespace quorate::cli::playground {
 
 inline constexpr size_t kZones = 3;
+/// The keys of the cache-aside load, in the pool "cache".
+inline constexpr std::string_view kPlainPrefix = "plain:";
+inline constexpr std::string_view kLeasedPrefix = "leased:";
 
 /// A proxy, or a server of the quorum pool.
 struct Instance {
@@ -27,6 +32,19 @@ struct Instance {
   std::string title() const { return (is_proxy ? "proxy " : "server ") + name; }
 };
 
+/// What the cache-aside load has counted on one prefix.
+struct CacheCounts {
+  uint64_t reads = 0;
+  uint64_t stale_reads = 0;
+  uint64_t queries = 0;  ///< of the database
+  uint64_t errors = 0;
+};
+
+struct LeaseComparison {
+  CacheCounts plain;
+  CacheCounts leased;
+};
+
 struct Scene {
   std::vector<Instance> instances;  ///< in the order of LocalCluster::processes()
   std::string headline;             ///< the first line of `quorate status`
@@ -34,6 +52,7 @@ struct Scene {
   bool is_healthy = false;          ///< every key of the quorum pool has all its copies
   bool has_drill = false;
   drill::CanaryResults load;
+  std::optional<LeaseComparison> leases;  ///< set while the cache-aside load runs
 };
 
 inline std::string zone_name(size_t zone) { return "z" + std::to_string(zone + 1); }

@@ -45,6 +45,14 @@ std::string failures_text(const drill::CanaryResults& load) {
                      with_commas(load.unknown));
 }
 
+constexpr std::string_view kComparisonLine = "{:<25}{:>10}{:>14}{:>19}{:>9}";
+
+std::string counts_line(std::string_view prefix, std::string_view kind, const CacheCounts& counts) {
+  return fmt::format(kComparisonLine, fmt::format("{:<9} {}", fmt::format("{}*", prefix), kind),
+                     with_commas(counts.reads), with_commas(counts.stale_reads),
+                     with_commas(counts.queries), with_commas(counts.errors));
+}
+
 /// Splits `text` at the last blank that fits into the first line.
 std::pair<std::string, std::string> two_lines(const std::string& text) {
   const size_t blank = text.size() > kColumns ? text.rfind(' ', kColumns) : std::string::npos;
@@ -81,6 +89,13 @@ std::string score_line(const drill::CanaryResults& load) {
   return writes_text(load) + "   " + failures_text(load);
 }
 
+std::vector<std::string> comparison_lines(const LeaseComparison& comparison) {
+  return {fmt::format(kComparisonLine, "cache-aside load", "reads", "stale reads",
+                      "database queries", "errors"),
+          counts_line(kPlainPrefix, "without leases", comparison.plain),
+          counts_line(kLeasedPrefix, "with leases", comparison.leased)};
+}
+
 std::vector<std::string> hint_lines(const std::vector<Hint>& hints) {
   std::vector<std::string> lines;
   lines.reserve(hints.size());
@@ -114,6 +129,10 @@ std::vector<std::string> render_screen(const ScreenText& text, size_t rows, bool
       pen(kBold, kKeysLine),
       pen(kBold, kOtherKeysLine),
       ""};
+  if (scene.leases) {
+    const std::vector<std::string> table = comparison_lines(*scene.leases);
+    lines.insert(lines.end(), {pen(kFaint, table[0]), table[1], table[2], ""});
+  }
   std::vector<std::string> foot;
   if (rows > lines.size() + kLeastStoryRows + text.hints.size()) {
     foot.emplace_back();

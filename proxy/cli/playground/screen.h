@@ -18,10 +18,12 @@ struct Hint {
 
 inline constexpr const char* kKeysLine =
     "k kill a server   p kill the leader proxy   z kill a zone   n cut the network";
-inline constexpr const char* kOtherKeysLine = "r bring all back  q quit";
+inline constexpr const char* kOtherKeysLine = "r bring all back  l compare leases          q quit";
 
 /// Returns "writes acknowledged 18,204   lost 0   longest pause 41 ms   errors 0   …".
 std::string score_line(const drill::CanaryResults& load);
+/// Returns a table: its heading, and a line for each prefix.
+std::vector<std::string> comparison_lines(const LeaseComparison& comparison);
 std::vector<std::string> hint_lines(const std::vector<Hint>& hints);
 
 struct ScreenText {

@@ -85,7 +85,9 @@ TEST_CASE("the playground tells an event once, with the time since the key") {
 }
 
 TEST_CASE("the playground's screen has as many lines as the terminal") {
-  const Scene scene = healthy_scene(1);
+  Scene scene = healthy_scene(1);
+  SUBCASE("without the cache-aside load") {}
+  SUBCASE("with it") { scene.leases = LeaseComparison{}; }
   const std::deque<std::string> event_log(50, "a line");
   for (size_t rows = 0; rows < 80; ++rows) {
     CHECK(render_screen({scene, "http://x/", {{"ls", ""}}, event_log}, rows, true).size() == rows);
