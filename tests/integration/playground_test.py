@@ -84,13 +84,13 @@ class Playground(harness.Test):
         child, _ = self.playground("--tour")
         self.assertEqual(child.process.wait(600 * harness.TIME_FACTOR), 0, child.log())
         shown = child.log()
-        for told in (r"server \d is out", r"server \d is in use again", r"k: ", r"p: ", r"z: ", r"n: "):
+        for told in (r"server \d is out", r"server \d is in use again", r"k: ", r"p: ", r"z: ", r"l: ", r"n: "):
             self.assertRegex(shown, told)
         acknowledged, lost = re.findall(SCORE, shown)[-1]
         self.assertGreater(int(acknowledged.replace(",", "")), 0)
         self.assertEqual(lost, "0")
         self.assertTrue(shown.endswith(FOUND), shown)
-        self.assertTrue(leases_win(shown), shown)
+        self.assertTrue(all(counts.reads for counts in comparison(shown)), shown)
 
     @slow
     def test_leases_save_stale_reads_and_queries_and_dead_servers_count_as_errors(self):

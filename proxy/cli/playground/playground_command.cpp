@@ -189,7 +189,7 @@ std::string play(const PlaygroundOptions& options, const LocalCluster& local_clu
   base::Instant now = common::monotonic_now();
   const base::Instant end = options.length ? now + *options.length : base::kNever;
   Tour tour(now);
-  if (options.leases || options.tour) controller.press('l');
+  if (options.leases) controller.press('l');
   for (; asked_to_stop == 0 && now < end; now = common::monotonic_now()) {
     display.show(controller, poller.source(), now);
     std::optional<char> key = terminal.wait_for_key(kLookInterval);

@@ -21,6 +21,7 @@ class Tour {
 
   /// Returns the key to press now, if there is one. The tour ends with 'q'.
   std::optional<char> next_key(const Scene& scene, base::Instant now) {
+    if (kKeys[next_] == 'l' && scene.leases) ++next_;  // the key would stop the load
     const char key = kKeys[next_];
     const bool is_well = scene.is_healthy && !scene.has_drill &&
                          std::ranges::all_of(scene.instances, &Instance::is_well);
@@ -31,7 +32,7 @@ class Tour {
   }
 
  private:
-  static constexpr std::string_view kKeys = "krprzrnq";
+  static constexpr std::string_view kKeys = "krprzrlnq";
   static constexpr base::Duration kPause = std::chrono::seconds(3);
 
   size_t next_ = 0;
