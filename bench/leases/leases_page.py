@@ -27,7 +27,7 @@ def application(values):
         "[The application](../../tests/integration/cache_aside.py) is an unmodified redis-py with connection pools, and its database is SQLite. "
         "Each command goes to either of two proxies of one cluster. The pool has a primary and a replica. It is `all`, unless the row says `async`.",
         f"The four variants run the same seeded load at the same time: {next(iter(scenarios.values()))[PLAIN]['reads']:,} reads of {rows} keys. "
-        "Each key gets 24 reads within 2 s, and 2 writes within the first 0.8 s. Such close writes make races frequent; most applications have fewer.", "",
+        "Each key gets 14 reads within 1.2 s, and 2 writes within the first 0.5 s. Such close writes make races frequent; most applications have fewer.", "",
         f"- A quick fill takes {span(QUICK_FILL)}, and a slow one {span(SLOW_FILL)}. `lease_wait` is 100 ms, and `lease_timeout` 10 s.",
         f"- The second DEL comes after {1000 * SECOND_DEL_DELAY:.0f} ms. PREPARE locks a key for {1000 * LOCK_TIME:.0f} ms.",
         "- A killed writer is a process that gets SIGKILL between its commit and its DEL or RELEASE.",
@@ -38,7 +38,8 @@ def application(values):
         "| scenario | variant | stale reads | keys that end stale | database queries | errors | keys inside the promise | of these, with only quick fills |",
         "|---|---|--:|--:|--:|--:|--:|--:|", *application_rows(scenarios), "",
         "The benchmark fails if a key inside the promise ends stale, or if such a key with only quick fills has a stale read. "
-        "Here a fill counts as quick if the application has measured less than `lease_wait` from its miss to the reply to its SET.",
+        "Here a fill counts as quick if the application has measured less than `lease_wait` from its miss to the reply to its SET. "
+        "If few keys of the first scenario have only quick fills, the machine was overloaded.",
         "A key is outside the promise if one of its writers was killed without a lock, or if its record may have been lost. "
         "The other columns count all keys, also those outside.", ""]
 

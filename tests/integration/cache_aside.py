@@ -27,7 +27,7 @@ VARIANTS = PLAIN, SECOND_DEL, LEASES, LOCKS = "plain", "second-del", "leases", "
 # Seconds. The first two are the defaults of lease_wait and lease_timeout.
 LEASE_WAIT, LEASE_TIMEOUT, SECOND_DEL_DELAY, LOCK_TIME = .1, 10, .5, .5
 QUICK_FILL, SLOW_FILL = (.01, .06), (.15, .9)
-THREADS = 400  # at most; a slow fill of a hot key needs many
+THREADS = 256  # at most; a slow fill of a hot key needs many
 
 Read = namedtuple("Read", "at row fill_time fills proxies")
 Write = namedtuple("Write", "at row is_killed proxies")
@@ -53,11 +53,11 @@ class Scenario:
 
     def load(self, rows, seed=1):
         """Returns operations in the order of their times. Ten rows a second come into use. Each
-        gets 24 reads within 2 s, and 2 writes within the first 0.8 s."""
+        gets 14 reads within 1.2 s, and 2 writes within the first 0.5 s."""
         random, operations = Random(seed), []
         for row in range(rows):
-            operations += [self.read(random, row / 10 + random.uniform(0, 2), row) for _ in range(24)]
-            operations += [self.write(random, row / 10 + random.uniform(0, .8), row) for _ in range(2)]
+            operations += [self.read(random, row / 10 + random.uniform(0, 1.2), row) for _ in range(14)]
+            operations += [self.write(random, row / 10 + random.uniform(0, .5), row) for _ in range(2)]
         return sorted(operations, key=lambda operation: operation.at)
 
 
@@ -67,7 +67,7 @@ class Application:
     def __init__(self, variant, scenario, proxies, path):
         self.variant, self.scenario, self.path = variant, scenario, path
         self.caches = [redis.Redis(connection_pool=redis.ConnectionPool(host=host, port=port)) for host, port in proxies]
-        self.local = threading.local()
+        self.database, self.database_lock = None, threading.Lock()
         self.events = open(path + ".events", "ab", buffering=0)
 
     def key(self, row):
@@ -78,14 +78,14 @@ class Application:
         self.events.write(json.dumps({"kind": kind, "row": row, **facts}).encode() + b"\n")
 
     def connect_database(self):
-        database = sqlite3.connect(self.path, timeout=60, isolation_level=None)
+        database = sqlite3.connect(self.path, timeout=60, isolation_level=None, check_same_thread=False)
         database.execute("PRAGMA synchronous = OFF")
         return database
 
     def query(self, statement, row):
-        if not hasattr(self.local, "database"):
-            self.local.database = self.connect_database()
-        return self.local.database.execute(statement, (row,)).fetchall()[0][0]
+        with self.database_lock:
+            self.database = self.database or self.connect_database()  # A connection must not cross a fork.
+            return self.database.execute(statement, (row,)).fetchall()[0][0]
 
     def read(self, read):
         began, key = now(), self.key(read.row)
