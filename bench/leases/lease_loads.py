@@ -12,12 +12,13 @@ SCENARIOS = {
     "slow fills, and a failover of `async`": Scenario("async", slow_fills=.2, has_failover=True),
     "slow fills, lost fills, and lost records": Scenario(slow_fills=.2, lost_fills=.2, loses_records=True),
 }
+AFTER_LOST_FILL = "a DEL each second; one earlier miss never fills"
 # The key of a scenario without a short TTL gets a write each second.
 HOT_SCENARIOS = {
-    "a DEL each second": Scenario(),
-    "a TTL of one second": Scenario(ttl=1),
-    "a DEL each second; all fills are slow": Scenario(slow_fills=1),
-    "a DEL each second; 20 % of the misses never fill": Scenario(lost_fills=.2),
+    "a DEL each second": Scenario(threads=64),
+    "a TTL of one second": Scenario(ttl=1, threads=64),
+    "a DEL each second; all fills are slow": Scenario(slow_fills=1, threads=256),
+    AFTER_LOST_FILL: Scenario(threads=64),
 }
 HOT_READS_PER_SECOND = 400
 
@@ -37,15 +38,17 @@ def application(count, rows):
                                         for name, scenario in list(SCENARIOS.items())[:count]}}
 
 
-def hot_load(scenario, seconds):
-    random = Random(1)
+def hot_load(name, seconds):
+    scenario, random = HOT_SCENARIOS[name], Random(1)
     load = [scenario.read(random, number / HOT_READS_PER_SECOND, 0) for number in range(seconds * HOT_READS_PER_SECOND)]
     if scenario.ttl > seconds:
         load += [scenario.write(random, second, 0) for second in range(1, seconds)]
+    if name == AFTER_LOST_FILL:
+        load.append(scenario.read(random, -.15, 0)._replace(fills=False))
     return sorted(load, key=lambda operation: operation.at)
 
 
 def hot_key(count, seconds):
     return {"seconds": seconds, "rate": HOT_READS_PER_SECOND,
-            "scenarios": {name: run(scenario, hot_load(scenario, seconds), (PLAIN, LEASES))
+            "scenarios": {name: run(scenario, hot_load(name, seconds), (PLAIN, LEASES))
                           for name, scenario in list(HOT_SCENARIOS.items())[:count]}}

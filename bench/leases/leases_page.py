@@ -41,7 +41,8 @@ def application(values):
         "Here a fill counts as quick if the application has measured less than `lease_wait` from its miss to the reply to its SET. "
         "If few keys of the first scenario have only quick fills, the machine was overloaded.",
         "A key is outside the promise if one of its writers was killed without a lock, or if its record may have been lost. "
-        "The other columns count all keys, also those outside.", ""]
+        "The other columns count all keys, also those outside.",
+        "A second DEL does not protect against a killed writer either. In this load, the key's other writer often deletes it later.", ""]
 
 
 def hot(values):

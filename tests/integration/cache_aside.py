@@ -27,7 +27,6 @@ VARIANTS = PLAIN, SECOND_DEL, LEASES, LOCKS = "plain", "second-del", "leases", "
 # Seconds. The first two are the defaults of lease_wait and lease_timeout.
 LEASE_WAIT, LEASE_TIMEOUT, SECOND_DEL_DELAY, LOCK_TIME = .1, 10, .5, .5
 QUICK_FILL, SLOW_FILL = (.01, .06), (.15, .9)
-THREADS = 256  # at most; a slow fill of a hot key needs many
 
 Read = namedtuple("Read", "at row fill_time fills proxies")
 Write = namedtuple("Write", "at row is_killed proxies")
@@ -43,6 +42,7 @@ class Scenario:
     has_failover: bool = False
     loses_records: bool = False
     ttl: float = 3600
+    threads: int = 32           # On a busy machine, many more would spend their time on Python's lock.
 
     def read(self, random, at, row):
         fill_time = random.uniform(*(SLOW_FILL if random.random() < self.slow_fills else QUICK_FILL))
@@ -137,8 +137,8 @@ class Application:
             self.insist(row, first, "DEL", key)
 
     def serve(self, operations):
-        """Starts each operation at its time, even if earlier ones still run."""
-        with ThreadPoolExecutor(THREADS) as threads:
+        """Starts each operation at its time, if a thread is free."""
+        with ThreadPoolExecutor(self.scenario.threads) as threads:
             started = [threads.submit(self.read if isinstance(one, Read) else self.write, one) for one in operations]
         for one in started:
             one.result()
