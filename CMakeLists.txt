@@ -106,8 +106,12 @@ quorate_library(quorate_hiredis backends/wire/hiredis_reader)
 target_link_libraries(quorate_hiredis PUBLIC quorate_base PRIVATE PkgConfig::HIREDIS)
 quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
 target_link_libraries(quorate_quorum PUBLIC quorate_backends)
-quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached HEADERS relay)
-target_link_libraries(quorate_relay PUBLIC quorate_quorum fmt::fmt)
+quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached EXCEPT near_cache
+  HEADERS relay)
+target_link_libraries(quorate_relay PUBLIC quorate_near_cache quorate_quorum fmt::fmt)
+# A part of the relay. As a library, it can be replaced by a build with planted faults.
+quorate_library(quorate_near_cache proxy/redis/near_cache HEADERS relay)
+target_link_libraries(quorate_near_cache PUBLIC quorate_relay)
 quorate_library(quorate_control proxy/control EXCEPT io HEADERS json)
 target_link_libraries(quorate_control PUBLIC quorate_relay quorate_config)
 quorate_library(quorate_canary proxy/drill/canary HEADERS cluster)
@@ -149,7 +153,7 @@ target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP})
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_cli)
 
-set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay)
+set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay quorate_near_cache)
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
     quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process

@@ -29,33 +29,57 @@ RedisDialect::RedisDialect(Core& relay)
                      std::bind_front(&KeyChecks::on_answer, &key_checks_)),
       rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
 
+[[gnu::always_inline]] inline bool RedisDialect::forward_at_once(Session& session,
+                                                                 const CommandSpec& spec,
+                                                                 std::string_view raw) {
+  const uint8_t key = wire::lone_key_of(spec.id);
+  const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
+  // A key that begins with '~' may be a shard's own. An empty key is followed by its line end.
+  if (key != 0 && form.is_known && *request_.arguments[key].data() != '~') [[likely]] {
+    link::Backend& backend =
+        relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
+    link::Link* link = backend.plain_link(session.flavor, session.id.place);
+    if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
+        [[likely]] {
+      session.last_command = static_cast<uint16_t>(spec.id);
+      relay_.requests.forward(session, *link, raw.data(), raw.size(),
+                              {.is_write = !spec.flags.has(CommandFlag::kReadonly),
+                               .detail = session.database,
+                               .wrong_types = form.wrong_types});
+      return true;
+    }
+  }
+  return false;
+}
+
 [[gnu::always_inline]] inline DispatchResult RedisDialect::dispatch(Session& session,
                                                                     std::string_view raw) {
   const auto lookup = wire::look_up_command(request_.arguments);
   const bool is_ordinary = lookup.error == wire::CommandError::kNone &&
                            !session.needs_slow_path() && !relay_.pauses.any() &&
                            raw.size() <= limits::kReadBytes;
-  if (is_ordinary) [[likely]] {
-    const CommandSpec& spec = *lookup.spec;
-    const uint8_t key = wire::lone_key_of(spec.id);
-    const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
-    // A key that begins with '~' may be a shard's own. An empty key is followed by its line end.
-    if (key != 0 && form.is_known && *request_.arguments[key].data() != '~') [[likely]] {
-      link::Backend& backend =
-          relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
-      link::Link* link = backend.plain_link(session.flavor, session.id.place);
-      if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
-          [[likely]] {
-        session.last_command = static_cast<uint16_t>(spec.id);
-        relay_.requests.forward(session, *link, raw.data(), raw.size(),
-                                {.is_write = !spec.flags.has(CommandFlag::kReadonly),
-                                 .detail = session.database,
-                                 .wrong_types = form.wrong_types});
-        return kDone;
-      }
-    }
-  }
+  if (is_ordinary && forward_at_once(session, *lookup.spec, raw)) [[likely]]
+    return kDone;
   return dispatch_slow_path(session, lookup, raw);
+}
+
+[[gnu::noinline]] bool RedisDialect::dispatch_with_near_cache(Session& session,
+                                                              const wire::CommandLookup& lookup,
+                                                              std::string_view raw) {
+  if (!near_cache_.is_only_filter(session) || lookup.error != wire::CommandError::kNone ||
+      relay_.pauses.any() || raw.size() > limits::kReadBytes) {
+    return false;
+  }
+  const Command command{session, *lookup.spec, request_.arguments, raw};
+  if (near_cache_.answer(command)) return true;
+  const uint32_t slot = session.slots.next();
+  if (!forward_at_once(session, command.spec, raw)) return false;
+  if (command.spec.flags.has(CommandFlag::kReadonly)) {
+    near_cache_.on_passed(command);
+  } else {
+    write_filter_.on_sent(command, slot);
+  }
+  return true;
 }
 
 [[gnu::always_inline]] inline void RedisDialect::drop_answers(const Session& session) {
@@ -212,6 +236,7 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
 [[gnu::noinline]] DispatchResult RedisDialect::dispatch_slow_path(Session& session,
                                                                   const wire::CommandLookup& lookup,
                                                                   std::string_view raw) {
+  if (session.has_policies && dispatch_with_near_cache(session, lookup, raw)) return kDone;
   const DispatchResult progress =
       lookup.error == wire::CommandError::kNone
           ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})

@@ -20,6 +20,7 @@
 //   drill/         the login and the commands of a drill's canaries
 //   codec/         the filter that compresses and encrypts values, and its hook
 //   leases/        keys with leases: their filters, and the readers that wait for a fill
+//   near_cache/    the replies of hot keys that the worker keeps, and the writes that end them
 //   filters/       the steps that a pool's features add to the dispatch
 #pragma once
 
@@ -89,6 +90,8 @@
 #include "proxy/redis/leases/lease_waits.h"
 #include "proxy/redis/migration/interrupter.h"
 #include "proxy/redis/migration/rerouter.h"
+#include "proxy/redis/near_cache/near_cache.h"
+#include "proxy/redis/near_cache/write_filter.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
@@ -194,6 +197,12 @@ class RedisDialect final : public relay::Dialect {
   /// Dispatches request_. Most commands have one key at a fixed position and an ordinary session:
   /// this function is their whole path.
   DispatchResult dispatch(Session& session, std::string_view raw);
+  /// Returns false unless request_ has one key and a known form, and its main link takes it now.
+  bool forward_at_once(Session& session, const wire::CommandSpec& spec, std::string_view raw);
+  /// Returns false if the command needs the Dispatcher. This is the fast path of a pool whose only
+  /// key policy is the near cache.
+  bool dispatch_with_near_cache(Session& session, const wire::CommandLookup& lookup,
+                                std::string_view raw);
   DispatchResult dispatch_slow_path(Session& session, const wire::CommandLookup& lookup,
                                     std::string_view raw);
   /// Encodes an inline command as an array and dispatches that, so that the families see only
@@ -292,6 +301,7 @@ class RedisDialect final : public relay::Dialect {
 
   // The filters. A command passes them in the order of the two chains.
   DeleteFilter delete_filter_{relay_, replies_};
+  WriteFilter write_filter_{relay_};
   ExecHooks exec_hooks_{relay_};
   CodecFilter codec_filter_{relay_, replies_};
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
@@ -300,18 +310,21 @@ class RedisDialect final : public relay::Dialect {
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
+  NearCache near_cache_{relay_};
   LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_};
-  FilterChain listener_filters_{
-      relay_, {&delete_filter_, &exec_hooks_, &codec_filter_, &prefix_router_, &guarded_scripts_}};
+  FilterChain listener_filters_{relay_,
+                                {&delete_filter_, &write_filter_, &exec_hooks_, &codec_filter_,
+                                 &prefix_router_, &guarded_scripts_}};
   FilterChain pool_filters_{
-      relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &lease_filter_}};
+      relay_,
+      {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &near_cache_, &lease_filter_}};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
   LeaseWaits lease_waits_{relay_, invalidations_};
   ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
-  LargeCommands large_{relay_, replies_, databases_, users_, split_};
+  LargeCommands large_{relay_, replies_, databases_, users_, split_, write_filter_};
   Router router_{relay_,    replies_,    forwarder_, scripts_,      keyed_,
                  split_,    broadcasts_, admin_,     scans_,        pubsub_,
                  tracking_, blocking_,   local_,     transactions_, script_kills_};

@@ -120,10 +120,12 @@ DispatchResult LargeCommands::stream_held(Session& session) {
 
 void LargeCommands::upload(const Command& command, link::Link& link) {
   Session& session = command.session;
+  const uint32_t slot = session.slots.next();
   relay_.uploads.begin(session, link, command.raw,
                        {.is_write = may_write(command.spec),
                         .detail = session.database,
                         .runs_script = runs_script(command.spec)});
+  if (session.restricted) write_filter_.on_upload(command, slot);
   // Other commands may have further keys in the bytes that are still to come.
   if (link.is_lent() && command.spec.single_key != 0) {
     link.pendings().back().needs_no_acks =

@@ -13,14 +13,20 @@
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/split_commands.h"
+#include "proxy/redis/near_cache/write_filter.h"
 
 namespace quorate::redis {
 
 class LargeCommands {
  public:
   LargeCommands(Core& relay, OwnReplies& replies, Databases& databases, Users& users,
-                SplitCommands& split)
-      : relay_(relay), replies_(replies), databases_(databases), users_(users), split_(split) {}
+                SplitCommands& split, WriteFilter& write_filter)
+      : relay_(relay),
+        replies_(replies),
+        databases_(databases),
+        users_(users),
+        split_(split),
+        write_filter_(write_filter) {}
 
   /// `start` is the framed beginning of the command, and `raw` has the bytes of that beginning.
   /// `rest` has the bytes that have arrived behind `raw`.
@@ -55,6 +61,7 @@ class LargeCommands {
   Databases& databases_;
   Users& users_;
   SplitCommands& split_;
+  WriteFilter& write_filter_;
 };
 
 }  // namespace quorate::redis

@@ -57,7 +57,7 @@ if(QUORATE_FUZZ)
   target_sources(relay_fuzz PRIVATE ../simulation/relay/relay_loop.cpp ../simulation/relay/plans.cpp)
   set_target_properties(relay_fuzz PROPERTIES UNITY_BUILD ON)
   # With the fuzzer's instrumentation, optimizing these targets takes much longer than the short runs.
-  foreach(target quorate_consensus quorate_quorum quorate_relay relay_fuzz)
+  foreach(target quorate_consensus quorate_quorum quorate_relay quorate_near_cache relay_fuzz)
     target_compile_options(${target} PRIVATE -O0)
   endforeach()
 else()

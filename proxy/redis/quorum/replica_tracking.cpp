@@ -126,6 +126,7 @@ void ReplicaTracking::judge(Check& check) {
 bool ReplicaTracking::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (link.kind() != link::LinkKind::kTracking || !link.framer.piece_is_push()) return false;
   const cluster::PoolId pool = relay_.backends.of(link).pool();
+  if (!relay_.pools[pool].plan->is_quorum()) return false;
   std::string_view message = piece.view();
   if (!piece.first || !message.starts_with(kInvalidate)) return true;
   message.remove_prefix(kInvalidate.size());
@@ -143,7 +144,7 @@ bool ReplicaTracking::on_push(link::Link& link, const link::ReplyPiece& piece) {
 }
 
 void ReplicaTracking::on_tracking_link_lost(link::Backend& backend) {
-  invalidate_all(backend.pool());
+  if (relay_.pools[backend.pool()].plan->is_quorum()) invalidate_all(backend.pool());
 }
 
 void ReplicaTracking::on_plan() {

@@ -7,6 +7,7 @@
 #include "backends/redis/handshake.h"
 #include "backends/redis/shard_poll.h"
 #include "consensus/base/text.h"
+#include "proxy/relay/backends/near_cache_link.h"
 
 namespace quorate::relay {
 
@@ -24,8 +25,9 @@ constexpr const char* kFencedOut =
 }  // namespace
 
 bool Handshakes::has_fence(const Link& link) const {
-  const bool carries_commands =
-      link.kind() == link::LinkKind::kMain || (link.is_lent() && !link.framer.expects_lines());
+  const bool carries_commands = link.kind() == link::LinkKind::kMain ||
+                                is_for_near_cache(link, *backends_.pool_of(link).plan) ||
+                                (link.is_lent() && !link.framer.expects_lines());
   return carries_commands && !backends_.migration_of(backends_.of(link)).fence_name.empty();
 }
 
@@ -160,7 +162,8 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     return;
   }
   if (!verdict.refusal.empty()) {
-    backend.last_refusal = verdict.refusal;
+    if (!is_for_near_cache(link, *backends_.pool_of(link).plan))
+      backend.last_refusal = verdict.refusal;
     return losses_.drop(link, LinkLoss::kGreeting);
   }
   backend.learn(verdict, turn_.now());

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/relay/backends/near_cache_link.h"
+
 namespace quorate::relay {
 
 using link::Backend;
@@ -70,7 +72,8 @@ void Losses::record(Link& link, LinkLoss loss, bool served) {
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
     link.times.not_before = turn_.now() + backend.limits().reconnect_backoff_max;
-  } else if (loss != LinkLoss::kUnwanted) {
+  } else if (loss != LinkLoss::kUnwanted &&
+             !is_for_near_cache(link, *backends_.pool_of(link).plan)) {
     ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
     // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
     // if the next connection may end as quickly.

@@ -35,6 +35,10 @@ bool Shedding::run() {
   const size_t bearable = target + (is_full ? 0 : budget_.leaving.load());
   if (!is_full) waiting_since_ = base::kNever;
   if (use <= std::max(budget_.tight_mark(), bearable)) return false;
+  if (core_.receivers.drop_caches() != 0) {
+    core_.memory.measure_at(core_.turn.now());  // that may be enough
+    return true;
+  }
 
   const Others others = read_other_surveys();
   const size_t clients = std::max<size_t>(others.clients + core_.clients.count(), 1);

@@ -1,0 +1,215 @@
+#include "proxy/redis/near_cache/tracking_links.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "backends/redis/server_release.h"
+#include "backends/redis/shard_poll.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/near_cache/mutation.h"
+#include "proxy/redis/pushes/invalidation_queue.h"
+#include "proxy/relay/backends/near_cache_link.h"
+#include "proxy/relay/shared/write_counters.h"
+
+namespace quorate::redis {
+
+using wire::RedisCommand;
+
+namespace {
+
+constexpr size_t kLargestCachedReply = 64 * limits::kKiB + 16;  // with its framing
+constexpr uint32_t kMaxTrackingRequests = 2048;
+/// A server does not report SWAPDB, so no entry lasts longer without being read again.
+constexpr base::Duration kEntryLifetime = std::chrono::seconds(10);
+/// A server that saw no reads of a busy key would evict it.
+constexpr base::Duration kRenewBusyEntryAfter = std::chrono::seconds(1);
+constexpr base::Duration kFirstTrackingBackoff = std::chrono::milliseconds(50);
+constexpr base::Duration kLastTrackingBackoff = std::chrono::seconds(5);
+/// A link that has lasted so long resets the backoff.
+constexpr base::Duration kUsefulTrackingLink = std::chrono::seconds(1);
+
+/// PTTL does not show when a field expires, and the server reports that only later.
+bool has_expiring_fields(const link::Backend& backend) {
+  const auto release = ServerRelease::of(backend.description.name, backend.server_version);
+  return release.redis >= 704 || release.valkey >= 900;
+}
+
+}  // namespace
+
+bool TrackingLinks::prepare(link::Backend& backend) {
+  link::Link& link = backend.tracking_link();
+  if (link.state() == link::LinkState::kClosed) {
+    if (!backend.available() || relay_.turn.now() < states_[backend.number()].not_before ||
+        !relay_.backends.ensure_open(link)) {
+      return false;
+    }
+    request_.clear();
+    wire::append_command(
+        request_,
+        {"CLIENT", "TRACKING", base::mutated(NearMutation::kLinkWithoutTracking) ? "OFF" : "ON"});
+    send(backend, Request::kTracking, wire::kStatusReply, {});
+  }
+  return link.takes_requests() && link.takes_commands() &&
+         link.pendings().size() < kMaxTrackingRequests;
+}
+
+void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
+  entry.renew_if_busy = entry.renew_if_used = base::kNever;
+  request_.clear();
+  wire::append_command(request_, {"PTTL", entry.key});
+  send(backend, Request::kTtl, wire::kIntegerReply, entry.id);
+
+  const bool is_all = entry.command == RedisCommand::kHgetall;
+  request_.clear();
+  if (entry.command == RedisCommand::kHget) {
+    wire::append_command(request_, {"HGET", entry.key, entry.field});
+  } else {
+    wire::append_command(request_, {is_all ? "HGETALL" : "GET", entry.key});
+  }
+  send(backend, Request::kValue, is_all ? wire::kAggregateReply : wire::kStringReply, entry.id);
+}
+
+bool TrackingLinks::is_confirmed(const link::Backend& backend) const {
+  return is_confirmed_within(backend, base::mutated(NearMutation::kTrustFrozenServer)
+                                          ? kEntryLifetime
+                                          : backend.limits().near_cache_max_staleness);
+}
+
+bool TrackingLinks::is_confirmed_within(const link::Backend& backend, base::Duration age) const {
+  const State& state = states_[backend.number()];
+  return relay_.turn.now() < state.confirmed_at + age &&
+         state.confirmed_writes == relay_.facts.writes->of_pool(backend.pool());
+}
+
+void TrackingLinks::keep_confirmed(link::Backend& backend) {
+  State& state = states_[backend.number()];
+  if (is_confirmed_within(backend, backend.limits().near_cache_max_staleness / 2) ||
+      state.is_pinged || !prepare(backend)) {
+    return;
+  }
+  state.is_pinged = true;
+  request_.clear();
+  wire::append_command(request_, {"Ping"});  // MONITOR hides this spelling
+  send(backend, Request::kPing, wire::kStatusReply, {});
+}
+
+void TrackingLinks::send(link::Backend& backend, Request request, wire::ReplyTypes types,
+                         base::SlabId entry) {
+  relay_.requests.send(backend.tracking_link(), request_, *this,
+                       {.owner = entry,
+                        .slot = relay_.facts.writes->of_pool(backend.pool()),
+                        .arrival = relay_.turn.now(),
+                        .opcode = static_cast<uint16_t>(request),
+                        .wrong_types = static_cast<wire::ReplyTypes>(~types)});
+}
+
+void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
+                             const link::ReplyPiece& piece) {
+  if (!piece.first) return;
+  const link::Backend& backend = relay_.backends.of(link);
+  State& state = states_[backend.number()];
+  const auto request = static_cast<Request>(pending.opcode);
+  const std::string_view reply = piece.view();
+  const bool is_error = reply.starts_with('-') || reply.starts_with('!');
+  if (request == Request::kPing) state.is_pinged = false;
+  if (!is_error) {
+    state.confirmed_at = pending.arrival;
+    state.confirmed_writes = pending.slot;
+  } else if (request == Request::kTracking || request == Request::kPing) {
+    if (!is_transient_error(reply)) count_refusal(backend);
+    return relay_.losses.give_up(link);
+  }
+
+  PoolCache& cache = *caches_[backend.pool()];
+  CacheEntry* entry = cache.entries.find(pending.owner);
+  if (entry == nullptr) return;
+  if (!piece.last || reply.size() > kLargestCachedReply) return cache.reject(*entry);
+  if (is_error) return cache.end(*entry);
+  if (request == Request::kValue) return on_value(backend, *entry, pending.arrival, reply);
+  const auto ttl = base::parse_integer<int64_t>(reply.substr(1, reply.size() - 3));
+  if (!ttl) return cache.end(*entry);
+  const bool expires_soon = *ttl >= 0 && *ttl < kEntryLifetime / std::chrono::milliseconds(1) &&
+                            !base::mutated(NearMutation::kIgnoreTtl);
+  entry->next_expires =
+      expires_soon ? pending.arrival + std::chrono::milliseconds(*ttl) : base::kNever;
+}
+
+void TrackingLinks::on_value(const link::Backend& backend, CacheEntry& entry, base::Instant sent,
+                             std::string_view reply) {
+  PoolCache& cache = *caches_[backend.pool()];
+  const bool is_nil = reply == "_\r\n";
+  const bool fits = entry.command == RedisCommand::kHgetall
+                        ? reply.starts_with('%')
+                        : is_nil || (reply.starts_with('$') && reply[1] != '-');
+  // The script of leases must count each miss.
+  if (!fits || (is_nil && relay_.pools[backend.pool()].plan->has_lease(entry.key)))
+    return cache.end(entry);
+
+  const base::Duration lifetime =
+      entry.command != RedisCommand::kGet && has_expiring_fields(backend)
+          ? backend.limits().near_cache_max_staleness
+          : kEntryLifetime;
+  entry.expires = std::min(entry.next_expires, sent + lifetime);
+  entry.renew_if_used = sent + lifetime * 3 / 4;
+  entry.renew_if_busy = std::min(entry.renew_if_used, sent + kRenewBusyEntryAfter);
+  entry.recent_hits = 0;
+  if (base::mutated(NearMutation::kNoteCounterLate))
+    entry.writes = relay_.facts.writes->of_key(entry.key_hash);
+  cache.store(entry, reply);
+}
+
+void TrackingLinks::on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd) {
+  Entries& entries = caches_[backend.pool()]->entries;
+  if (CacheEntry* entry = entries.find(pending.owner)) entries.erase(*entry);
+}
+
+void TrackingLinks::count_refusal(const link::Backend& backend) {
+  ++relay_.pools[backend.pool()].counters.near_cache.tracking_refusals;
+}
+
+bool TrackingLinks::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  PoolCache* cache = cache_of(link);
+  if (cache == nullptr || !link.framer.piece_is_push()) return false;
+  if (!piece.first || !piece.view().starts_with(kInvalidate)) return true;
+  wire::RespCursor cursor(piece.view().substr(kInvalidate.size()));
+  wire::RespElement element;
+  if (!piece.last || !cursor.read(element) || !element.is_array()) {
+    if (!base::mutated(NearMutation::kNullDropsNothing)) cache->invalidate_backend(link.backend());
+    return true;
+  }
+  while (cursor.read(element) && !base::mutated(NearMutation::kIgnoreInvalidations))
+    cache->invalidate_key(element.text);
+  return true;
+}
+
+void TrackingLinks::on_link_closing(const link::Link& link, relay::LinkLoss loss) {
+  PoolCache* cache = cache_of(link);
+  if (cache == nullptr) return;
+  if (!base::mutated(NearMutation::kEntriesOutliveLink)) cache->invalidate_backend(link.backend());
+  // The server has accepted another handshake, so it refuses RESP3.
+  const link::Backend& backend = relay_.backends.of(link);
+  if (loss == relay::LinkLoss::kGreeting && backend.counters.connected != 0) count_refusal(backend);
+  State& state = states_[link.backend()];
+  if (relay_.turn.now() - link.times.opened > kUsefulTrackingLink) state.backoff = {};
+  const auto backoff = std::clamp(2 * state.backoff, kFirstTrackingBackoff, kLastTrackingBackoff);
+  state = {.backoff = backoff, .not_before = relay_.turn.now() + backoff};
+}
+
+void TrackingLinks::on_plan() {
+  states_.resize(relay_.backends.size());
+  relay_.backends.for_each([this](link::Backend& backend) {
+    if (backend.pool() >= caches_.size() || caches_[backend.pool()] == nullptr) return;
+    if (caches_[backend.pool()]->is_on() || cache_of(backend.tracking_link()) == nullptr) return;
+    relay_.losses.give_up(backend.tracking_link());
+    states_[backend.number()] = {};
+  });
+}
+
+PoolCache* TrackingLinks::cache_of(const link::Link& link) const {
+  if (!relay::is_for_near_cache(link, *relay_.backends.pool_of(link).plan)) return nullptr;
+  return caches_[relay_.backends.of(link).pool()].get();
+}
+
+}  // namespace quorate::redis

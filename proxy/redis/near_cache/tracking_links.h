@@ -1,0 +1,70 @@
+// TrackingLinks: the near cache's requests to servers. They all use Backend::tracking_link(), on
+// which the server reports the next change of each key that was read there.
+//
+//   CLIENT TRACKING ON     first, once
+//   PTTL key, GET key      a fill; an invalidation before the second reply ends the entry
+//   PING                   only while there are reads, and no fill does the same
+//
+// A server sends an invalidation before its replies to later requests. So each reply *confirms* the
+// link: all writes that had ended before its request was sent are reported. No client waits for
+// these requests, and a failure of the link is no failure of the backend.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/near_cache/pool_cache.h"
+
+namespace quorate::redis {
+
+class TrackingLinks final : public Receiver {
+ public:
+  TrackingLinks(Core& relay, PoolCaches& caches)
+      : Receiver(relay.receivers), relay_(relay), caches_(caches) {}
+
+  /// Returns false if the backend's tracking link takes no request now. Opens a closed link.
+  bool prepare(link::Backend& backend);
+  /// Reads the entry's reply from the server. REQUIRES: prepare() has returned true.
+  void fill(link::Backend& backend, CacheEntry& entry);
+  /// Returns true if the link was confirmed within near_cache_max_staleness, and after the last
+  /// write whose keys are unknown.
+  bool is_confirmed(const link::Backend& backend) const;
+  /// Sends PING if the link is not confirmed, or soon will not be.
+  void keep_confirmed(link::Backend& backend);
+
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd) override;
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_link_closing(const link::Link& link, relay::LinkLoss loss) override;
+  void on_plan() override;
+
+ private:
+  enum class Request : uint8_t { kTracking, kPing, kTtl, kValue };
+
+  struct State {
+    base::Instant confirmed_at{};
+    uint32_t confirmed_writes = 0;  ///< WriteCounters::of_pool() at that time
+    bool is_pinged = false;
+    base::Duration backoff{};
+    base::Instant not_before{};
+  };
+
+  /// Returns nullptr unless the link is the tracking link of a near cache.
+  PoolCache* cache_of(const link::Link& link) const;
+  bool is_confirmed_within(const link::Backend& backend, base::Duration age) const;
+  /// Sends request_.
+  void send(link::Backend& backend, Request request, wire::ReplyTypes types, base::SlabId entry);
+  void on_value(const link::Backend& backend, CacheEntry& entry, base::Instant sent,
+                std::string_view reply);
+  void count_refusal(const link::Backend& backend);
+
+  Core& relay_;
+  PoolCaches& caches_;
+  std::vector<State> states_;  // by BackendId
+  std::string request_;        // scratch buffer
+};
+
+}  // namespace quorate::redis
