@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
-  memcached-sim shards-sim migration-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  memcached-sim shards-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+  bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -20,12 +20,13 @@ make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, quor
 make memcached-sim SEED=n  replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
 make migration-sim SEED=n   replay one simulation of migrations (VERBOSE=1)
+make near-cache-sim SEED=n   replay one simulation of the near cache (VERBOSE=1)
 make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
 make mutations      plant bugs in Raft, storage, replication, shards and migrations, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
-make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
+make bench          compare with nutcracker and haproxy (18 min; BENCH=quick: 3 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a quorum pool: cost, failover times, lost writes, steady states (150 min)
@@ -37,6 +38,7 @@ make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min
 make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
 make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (4 min)
 make bench-leases   count the stale reads and database queries of a real application, with and without leases (3 min)
+make bench-near-cache  the part of make bench with a Zipf load, with and without the near cache (3 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -45,6 +47,7 @@ PYTHON := /usr/bin/python3 -B
 RELEASE := cmake --preset release > /dev/null && cmake --build build --target
 SIMULATE := --seed $(or $(SEED),1) $(if $(MIX),--mix $(MIX)) $(if $(VERBOSE),--verbose)
 MEASURE := --build build --mode $(or $(BENCH),full)
+NEAR_CACHE_BENCH := $(RELEASE) quorate zipf_load && $(PYTHON) bench/near_cache $(MEASURE)
 # With PROGRAM=path, the packages take that program and nothing is compiled.
 PROGRAM := build/quorate
 BUILT := $(if $(filter build/quorate,$(PROGRAM)),build)
@@ -81,11 +84,14 @@ sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
 group-sim quorum-sim memcached-sim shards-sim migration-sim partitions-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
+near-cache-sim:
+	@$(RELEASE) near_cache_simulation >&2 && build/near_cache_simulation $(SIMULATE)
 mutations: deps-test
 	$(RELEASE) mutations quorum_mutations && build/mutations && build/quorum_mutations
 	$(RELEASE) memcached_mutations && build/memcached_mutations
 	$(RELEASE) shards_mutations && build/shards_mutations
 	$(RELEASE) migration_mutations && build/migration_mutations
+	$(RELEASE) near_cache_mutations && build/near_cache_mutations
 suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
@@ -98,6 +104,9 @@ record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-bench
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
+	$(if $(filter check,$(BENCH)),,$(NEAR_CACHE_BENCH))
+bench-near-cache: deps-bench
+	$(NEAR_CACHE_BENCH)
 bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
 bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench

@@ -2,7 +2,10 @@
 table of the files for each run, and each test whose result differs through quorate. Fails if a
 difference is not in redis_py_suite_expected.txt.
 
-    redis_py_suite.py --sources FOLDER [--run NAME …] [--file NAME …] [--target direct one three]
+    redis_py_suite.py --sources FOLDER [--run NAME …] [--file NAME …] [--target direct one three near]
+
+The target "near" has one backend, and the near cache for all keys from their first miss on. It must
+give the results of "one".
 
 Tests of Redis Cluster, Sentinel, Redis Stack, TLS and replicas are skipped, as are files that use
 no server or need Azure's library. The newest tests in Debian are those of 6.4.0. conda-forge has a
@@ -30,12 +33,13 @@ asyncio/test_vsets asyncio/test_pipeline asyncio/test_pubsub asyncio/test_lock a
 asyncio/test_encoding asyncio/test_connection asyncio/test_connection_pool asyncio/test_monitor
 asyncio/test_retry asyncio/test_cwe_404""".split()
 HAS_FIXED_PORT = {"asyncio/test_cwe_404"}  # the other files run against all targets at once
-BACKENDS = {"direct": 0, "one": 1, "three": 3}
+BACKENDS = {"direct": 0, "one": 1, "three": 3, "near": 1}
+NEAR_CACHE = {"near_cache_prefixes": [""], "near_cache_admit_after": 1}
 # By name: a function that returns the server's program, the version of RESP, and the targets.
 RUNS = {
-    "redis-7.0": (lambda: "redis-server", 2, ["direct", "one", "three"]),
+    "redis-7.0": (lambda: "redis-server", 2, ["direct", "one", "three", "near"]),
     "redis-8.8": (lambda: harness.newer_redis("8.8"), 2, ["direct", "one"]),
-    "redis-8.8-resp3": (lambda: harness.newer_redis("8.8"), 3, ["direct", "one"]),
+    "redis-8.8-resp3": (lambda: harness.newer_redis("8.8"), 3, ["direct", "one", "near"]),
     "valkey-9.1": (harness.valkey, 2, ["direct", "one"]),
     "valkey-9.1-resp3": (harness.valkey, 3, ["direct", "one"]),
 }
@@ -62,6 +66,7 @@ class Stage(harness.Test):
 
 def run_file(tests, library, name, program, protocol, target, log):
     """Returns {test: (result, message)}. Writes the transcript to `log`."""
+    harness.HOST = harness.new_host()  # the targets run at the same time, in forked processes
     stage = Stage()
     stage.setUp()
     try:
@@ -72,8 +77,8 @@ def run_file(tests, library, name, program, protocol, target, log):
             users = "user default on nopass ~* &* +@all"
             # Fixed backend names put each key on the same server in every run.
             backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
-            address = stage.quorate({"p": {"backends": backends, "users": users}},
-                                    workers=2).address()
+            pool = {"backends": backends, "users": users, **(NEAR_CACHE if target == "near" else {})}
+            address = stage.quorate({"p": pool}, workers=2).address()
         found = stage.path("found.xml")
         tree = stage.path("tree")  # has no library beside the tests
         shutil.copytree(tests, os.path.join(tree, "tests"))

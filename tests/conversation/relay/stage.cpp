@@ -231,6 +231,10 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.policies.lease_prefixes = list_of(value);
   else if (name == "near_cache")
     settings_.policies.near_cache_prefixes = list_of(value);
+  else if (name == "admit_after")
+    settings_.limits.near_cache_admit_after = number();
+  else if (name == "max_staleness")
+    settings_.limits.near_cache_max_staleness = duration_of(value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "migration")

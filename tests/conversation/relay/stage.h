@@ -9,6 +9,7 @@
 //                                 or the last. The keys have the ids "key2" and "key1"; ? is
 //                                 missing
 //   pool redis A leases=u:,v: near_cache=*    lists of prefixes; * means all keys
+//   pool redis A admit_after=1 max_staleness=10s    settings of the near cache
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
 //                                 states: copying, paused, cleaning, none
 //   pool redis A rollout=3 fencing=4    the epochs of a change of the policies, and of its fencing

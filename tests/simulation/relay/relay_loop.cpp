@@ -38,10 +38,16 @@ std::vector<Socket::Span> spans_of(const link::Link& link, size_t max) {
   return spans;
 }
 
+std::shared_ptr<relay::ProcessFacts> with_fixed_nonces(std::shared_ptr<relay::ProcessFacts> facts) {
+  facts->nonces = [](std::span<char> bytes) { std::ranges::fill(bytes, 'n'); };
+  return facts;
+}
+
 }  // namespace
 
-RelayLoop::RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan)
-    : relay_(0, seed, facts_) {
+RelayLoop::RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan,
+                     std::shared_ptr<relay::ProcessFacts> facts, uint32_t worker)
+    : shared_facts_(with_fixed_nonces(std::move(facts))), relay_(worker, seed, facts_) {
   facts_.version = "0.0.0";
   facts_.run_id = std::string(40, 'f');
   facts_.os = "none";

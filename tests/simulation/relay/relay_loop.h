@@ -71,7 +71,10 @@ struct LoopCounters {
 
 class RelayLoop {
  public:
-  RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan);
+  /// The loops of one process share `facts`.
+  RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan,
+            std::shared_ptr<relay::ProcessFacts> facts = std::make_shared<relay::ProcessFacts>(),
+            uint32_t worker = 0);
   ~RelayLoop();
   RelayLoop(const RelayLoop&) = delete;
   RelayLoop& operator=(const RelayLoop&) = delete;
@@ -137,8 +140,8 @@ class RelayLoop {
   Socket& add_socket();
   static Socket& socket_of(link::Channel& channel) { return *static_cast<Socket*>(channel.io); }
 
-  relay::ProcessFacts facts_{
-      .nonces = [](std::span<char> bytes) { std::ranges::fill(bytes, 'n'); }};
+  const std::shared_ptr<relay::ProcessFacts> shared_facts_;
+  relay::ProcessFacts& facts_ = *shared_facts_;
   base::Instant now_{std::chrono::seconds(1000)};
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
