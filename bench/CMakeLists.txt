@@ -5,6 +5,7 @@
 #   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench-shards`
 #   migration_load    checked GET and SET, for `make bench-migration` (bench/migration)
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
+#   zipf_load         GET and SET of Zipf-distributed keys, for `make bench-near-cache`
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
 if(QUORATE_LTO)
@@ -18,6 +19,8 @@ add_executable(quorum_load quorum_load.cpp)
 add_executable(commands_load commands_load.cpp)
 
 add_executable(migration_load migration_load.cpp)
+
+add_executable(zipf_load zipf_load.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)

@@ -37,7 +37,7 @@ class Proxy:
         self.socket_path = socket_path
 
 
-def _quorate(folder, name, protocol, servers, port, socket_path, program):
+def _quorate(folder, name, protocol, servers, port, socket_path, program, settings=""):
     path = os.path.join(folder, name + ".toml")
     backends = ", ".join(f'"127.0.0.1:{server.port}"' for server in servers)
     _write(path, f"""workers = 1
@@ -48,7 +48,7 @@ protocol = "{protocol}"
 listen = ["127.0.0.1:{port}", "unix:{socket_path}"]
 backends = [{backends}]
 max_clients = {MAX_CLIENTS}
-""")
+{settings}""")
     return [program, "run", "--config", path]
 
 
@@ -100,12 +100,13 @@ def _write(path, text):
 PROXIES = {"haproxy": _haproxy, "nutcracker": _nutcracker, "quorate": _quorate}
 
 
-def start_proxy(kind, folder, protocol, servers, program, wrapper=()):
-    """Starts a proxy, under the command line `wrapper` if one is given."""
+def start_proxy(kind, folder, protocol, servers, program, wrapper=(), **more):
+    """Starts a proxy, under the command line `wrapper` if one is given. quorate also takes
+    `settings`: more lines for its pool."""
     port = free_port()
     name = f"{kind}-{protocol}-{len(servers)}-{port}"
     socket_path = os.path.join(folder, f"{port}.sock")
-    command = PROXIES[kind](folder, name, protocol, servers, port, socket_path, program)
+    command = PROXIES[kind](folder, name, protocol, servers, port, socket_path, program, **more)
     child = Child(folder, name, [*wrapper, *command])
     child.wait_until_listening(port)
     return Proxy(kind, child, port, socket_path)

@@ -1,0 +1,30 @@
+"""`make bench-near-cache`, also a part of `make bench`: a Zipf load through nutcracker, and through
+quorate without and with the near cache; and the instructions of a hit.
+
+    near_cache --build build                 writes bench/results/near_cache.md (3 minutes)
+    near_cache --build build --mode quick    few keys and requests, into BUILD/bench-results
+    near_cache --build build zipf            repeats this part and keeps the other results
+
+The parts are zipf and instructions. Everything runs on loopback of this machine, and ends with this
+program.
+"""
+import os
+import sys
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "common"))
+from parts import Run  # noqa: E402
+
+
+def main():
+    run = Run("near_cache", __doc__, uses=("side_by_side",))
+    import near_cost
+    import near_page
+
+    bench = near_cost.Bench(run.build)
+    effort = ({"keys": 1_000_000, "warm_up": 4_000_000, "requests": 150_000, "rounds": 5} if run.full
+              else {"keys": 10_000, "warm_up": 100_000, "requests": 10_000, "rounds": 1})
+    run.measure({"zipf": lambda: bench.zipf(**effort),
+                 "instructions": lambda: bench.instructions(16_000 if run.full else 1600)}, near_page.write)
+
+
+main()
