@@ -62,7 +62,9 @@ class Layers(unittest.TestCase):
     def test_no_library_is_too_large_for_a_quick_edit(self):
         for name, arguments in re.findall(r"^quorate_library\((\w+)(.*?)\)", (ROOT / "CMakeLists.txt").read_text(), re.M | re.S):
             folders = tuple(f"{word}/" for word in arguments.split())
-            lines = sum((ROOT / source).read_text().count("\n") for source in SOURCES if source.startswith(folders))
+            excepted = re.search(r'EXCEPT "?([\w|]+)', arguments)
+            lines = sum((ROOT / source).read_text().count("\n") for source in SOURCES if source.startswith(folders)
+                        and not (excepted and re.search(f"/({excepted[1]})/", source)))
             self.assertLessEqual(lines, MAX_LINES_IN_LIBRARY, name)
 
 
