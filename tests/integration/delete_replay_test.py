@@ -122,6 +122,15 @@ class Redis(ReplayTest):
         self.assertEqual(self.read(readers[1], "EXISTS", "u:1"), 0)
         self.assertGreater(int(ask(server, "HGET", "~q:lease:u:3", "doubt")), 0, "the lease is revoked")
 
+    def test_the_near_cache_neither_keeps_nor_fetches_a_key_whose_delete_is_kept(self):
+        proxy, (server,) = self.redis_pool(1, request_timeout="300ms", near_cache_prefixes=["u:"],
+                                           near_cache_admit_after=1, **LEASES, **STAYS)
+        ask(server, "SET", "u:1", "old")
+        reader = self.client(proxy)
+        wait_until(lambda: reader.ask("GET", "u:1") and proxy.metric("quorate_near_cache_hits_total"), "a hit")
+        ask(server, "CONFIG", "SET", "min-replicas-to-write", 1)
+        self.assert_fail([self.client(proxy).ask("DEL", "u:1")] + [reader.ask("GET", "u:1") for _ in range(3)])
+
     def test_a_transaction_deletes_later_only_if_its_server_has_failed(self):
         server = self.redis()
         cable = Cable(self, server)
