@@ -12,7 +12,7 @@ from resp import Resp
 class Shown(IncidentTest):
     def test_all_show_the_fills_and_the_hit_rate(self):
         proxy, _ = self.redis_pool(1, lease_prefixes=["a:", 'b"'], lease_wait="10ms",
-                                   near_cache_prefixes=["n:"], near_cache_admit_after=1)
+                                   near_cache_prefixes=["n:"], near_cache_admit_after=1, near_cache_max_staleness="10s")
         with Resp(proxy.address()) as client:
             for command in [("GET", "a:1"), ("SET", "a:1", 1), ("GET", "a:2"), ("GET", "a:2"), ("SET", 'b"1', 1), ("SET", "n:1", 1)]:
                 client.ask(*command)

@@ -318,10 +318,9 @@ class Caches(HintsTest):
         miss_and_fill(keys[20:])
         self.wait_until_well(proxy)
 
-    @slow
     @covers("near_cache_off")
     def test_a_client_turns_its_own_cache_off(self):
-        proxy, _ = self.redis_pool(1, near_cache_prefixes=["k"], near_cache_admit_after=1)
+        proxy, _ = self.redis_pool(1, near_cache_prefixes=["k"], near_cache_admit_after=1, near_cache_max_staleness="10s")
         self.fill(proxy)
         reads = [("GET", "k1")] * 10
         with Resp(proxy.address()) as tracking:
@@ -332,6 +331,13 @@ class Caches(HintsTest):
             tracking.ask("CLIENT", "TRACKING", "OFF")
             wait_until(lambda: self.answers(proxy, reads) and proxy.metric("quorate_near_cache_hits_total"), "a hit")
             self.assert_repaired(proxy)
+
+    def test_a_server_that_refuses_client_tracking_is_reported(self):
+        proxy, (server,) = self.redis_pool(1, near_cache_prefixes=["k"], near_cache_admit_after=1)
+        ask(server, "ACL", "SETUSER", "default", "-client|tracking")
+        self.assertEqual(self.answers(proxy, [("GET", "k1")] * 3), [None] * 3)
+        self.assertIn("a server refuses", self.hint(proxy, "near_cache_off:p", "allow these commands")["why"])
+        self.assertEqual(proxy.get("/readyz")[0], 200)
 
 
 class Copies(HintsTest):

@@ -120,7 +120,8 @@ class PageTest(ClusterTest):
 
     @slow
     def test_the_hit_rate_is_shown_and_with_the_token_the_line_for_a_hot_key(self):
-        proxy, (server,) = self.redis_pool(1, lease_prefixes=["l:"], near_cache_prefixes=["n:"], near_cache_admit_after=1)
+        proxy, (server,) = self.redis_pool(1, lease_prefixes=["l:"], near_cache_prefixes=["n:"], near_cache_admit_after=1,
+                                           near_cache_max_staleness="10s")
         with Resp(proxy.address()) as client:
             client.ask_all([("MGET", "l:1"), ("SET", "l:1", 1), ("SET", MARKUP, 1), *[("GET", MARKUP)] * 500])
             wait_until(lambda: client.ask("GET", "n:1") or proxy.metric("quorate_near_cache_hits_total"), "a hit")
@@ -131,7 +132,7 @@ class PageTest(ClusterTest):
         tab.press("Enter")
         tab.type("#token", proxy.token())
         tab.press("Enter")
-        tab.wait_for("#keys-view", server.address, 'near_cache_prefixes = ["n:", "', "up to 100ms old")
+        tab.wait_for("#keys-view", server.address, 'near_cache_prefixes = ["n:", "', "up to 10s old")
         self.check_sound(tab)
 
     def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
