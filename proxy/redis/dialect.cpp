@@ -71,14 +71,15 @@ RedisDialect::RedisDialect(Core& relay)
     return false;
   }
   const Command command{session, *lookup.spec, request_.arguments, raw};
-  if (near_cache_.answer(command)) return true;
+  const bool is_read = command.spec.flags.has(CommandFlag::kReadonly);
+  const bool is_listed_read =
+      is_read && command.arguments.size() > 1 &&
+      relay_.pools[session.pool].plan->policies.is_in_near_cache_list(command.arguments[1]);
+  if (is_listed_read && near_cache_.answer(command)) return true;
   const uint32_t slot = session.slots.next();
   if (!forward_at_once(session, command.spec, raw)) return false;
-  if (command.spec.flags.has(CommandFlag::kReadonly)) {
-    near_cache_.on_passed(command);
-  } else {
-    write_filter_.on_sent(command, slot);
-  }
+  if (is_listed_read) near_cache_.on_passed(command);
+  if (!is_read) write_filter_.on_sent(command, slot);
   return true;
 }
 
