@@ -215,7 +215,7 @@ Pipeline list_trial_commands(const cluster::KeyPolicies& policies) {
   // A user may have rights to some keys only. Each write is invalid, or deletes a missing record.
   for (const std::string& prefix : policies.lease_prefixes) {
     const std::string record = std::string(kLeaseRecordPrefix) + prefix + "~q:trial";
-    for (const std::string_view name : {"HGETALL", "PTTL", "DEL", "UNLINK"})
+    for (const std::string_view name : {"HGETALL", "EXISTS", "PTTL", "DEL", "UNLINK"})
       commands.add({name, record});
     for (const std::string_view name : {"HGET", "HDEL", "PEXPIREAT"})
       commands.add({name, record, "no-time"});
@@ -241,7 +241,7 @@ std::string read_list_trial(const Pipeline& commands, std::span<const std::strin
                               : name) +
            " (" + error_in(replies[i]) + "): " +
            (is_for_leases ? "lease_prefixes needs EVAL, TIME, HGET, HGETALL, HSET, HDEL, DEL, "
-                            "UNLINK, PTTL, PEXPIREAT, and the keys ~q:lease:*"
+                            "UNLINK, EXISTS, PTTL, PEXPIREAT, and the ACL rule ~~q:lease:*"
                           : "near_cache_prefixes needs HELLO 3, CLIENT TRACKING and PTTL");
   }
   return {};

@@ -311,7 +311,8 @@ class RedisDialect final : public relay::Dialect {
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
   NearCache near_cache_{relay_};
-  LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_};
+  LeaseWaits lease_waits_{relay_, invalidations_};
+  LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_, lease_waits_};
   FilterChain listener_filters_{relay_,
                                 {&delete_filter_, &write_filter_, &exec_hooks_, &codec_filter_,
                                  &prefix_router_, &guarded_scripts_}};
@@ -321,7 +322,6 @@ class RedisDialect final : public relay::Dialect {
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
-  LeaseWaits lease_waits_{relay_, invalidations_};
   ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_, split_, write_filter_};

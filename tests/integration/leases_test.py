@@ -199,6 +199,41 @@ class Commands(LeasesTest):
         self.assertEqual([client.ask("GET", "u:1") for _ in range(3)], [None] * 3)
         self.assertEqual(client.ask_all([("SET", "u:1", n) for n in range(3)] + [("GET", "u:1")])[-1], b"2")
 
+    def test_a_burst_of_misses_waits_for_room_on_the_link(self):
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [server.address], **LEASES}}, workers=1, top={"max_memory": "256MiB"})
+        clients = [self.client(proxy.address()) for _ in range(6)]
+        for number, client in enumerate(clients):
+            client.send_raw(b"".join(encode("GET", f"u:{number}:{n}") for n in range(1000)))
+        self.assertEqual({client.read() for client in clients for _ in range(1000)}, {None})
+        self.assertEqual(self.client(server.address).ask("DBSIZE"), 6000)
+
+    def test_an_expiry_that_does_not_apply_deletes_nothing(self):
+        proxy, _ = self.redis_pool(1, **LEASES)
+        client = self.client(proxy.address())
+        self.assertIsNone(client.ask("GET", "u:1"))
+        self.assertEqual(client.ask_all([("SET", "u:1", 1), ("EXPIRE", "u:1", 0, "GT"), ("GET", "u:1")]), [OK, 0, b"1"])
+
+    def test_a_server_that_forbids_the_script_is_reported_and_gets_its_deletes_later(self):
+        for program in ("redis-server", harness.newer_redis("8.8"), harness.valkey()):
+            server = self.redis(program=program)
+            proxy = self.quorate({"p": {"backends": [server.address], **LEASES}}, workers=1)
+            client, direct = self.client(proxy.address()), self.client(server.address)
+            for rule in ("-eval", "-time", "-hgetall"):
+                direct.ask_all([("SET", "u:1", "old"), ("ACL", "SETUSER", "default", rule)])
+                self.assert_error(client.ask("GET", "u:2"), b"MISCONF backend")
+                self.assertIsInstance(client.ask("DEL", "u:1"), Error)
+                direct.ask("ACL", "SETUSER", "default", "+@all")
+                self.assertEqual(client.ask("EXISTS", "u:1"), 0)
+
+    def test_a_delete_that_is_refused_inside_a_large_reply_of_exec_is_replayed(self):
+        proxy, (server,) = self.redis_pool(1, **LEASES)
+        client, direct = self.client(proxy.address()), self.client(server.address)
+        direct.ask_all([("MSET", "u:1", "old", "large", "x" * 300_000), ("CONFIG", "SET", "min-replicas-to-write", 1)])
+        self.assert_error(client.ask_all([("MULTI",), ("DEL", "u:1"), ("GET", "large"), ("EXEC",)])[-1][0], b"NOREPLICAS")
+        direct.ask("CONFIG", "SET", "min-replicas-to-write", 0)
+        self.assertEqual(client.ask("EXISTS", "u:1"), 0)
+
     def test_a_tracking_client_is_told_to_keep_no_miss(self):
         proxy, _ = self.redis_pool(1, **LEASES)
         client = self.client(proxy.address(), 3)
@@ -211,7 +246,8 @@ class Commands(LeasesTest):
         client = self.client(proxy.address())
         for words in [("SET", "u:1", 1, "NX"), ("SET", "u:1", 1, "EX", 5, "GET"), ("INCR", "u:1"), ("GETDEL", "u:1"),
                       ("HSET", "u:1", "f", 1), ("RENAME", "p", "u:1"), ("EVAL", "return 1", 1, "u:1"),
-                      ("MSETNX", "p", 1, "u:1", 1), ("APPEND", "u:1", "x" * 200_000), ("QUORATE", "PREPARE", "p")]:
+                      ("MSETNX", "p", 1, "u:1", 1), ("APPEND", "u:1", "x" * 200_000), ("QUORATE", "PREPARE", "p"),
+                      ("DEL", *(f"u:{n}" for n in range(10_001)))]:
             self.assert_error(client.ask(*words), b"lease_prefixes")
         self.assert_error(client.ask_all([("MULTI",), ("INCR", "u:1"), ("EXEC",)])[-1], b"EXECABORT")
         self.assert_error(client.ask("QUORATE", "PREPARE", "u:1", 0), b"1 to 300000")

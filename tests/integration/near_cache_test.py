@@ -110,6 +110,20 @@ class Hits(Caching, harness.Test):
             self.assertFalse(any(self.is_hit(client, *read) for _ in range(5)), read)
         self.assertGreater(self.counted("hits_total"), 0)
 
+    def test_the_cache_follows_an_address_that_leads_to_another_server(self):
+        former, present = self.redis(), self.redis()
+        tap = Tap(self, former)
+        client = self.client(self.quorate({"p": {"backends": [tap.address], **CACHE}}, 1).address())
+        direct = self.watch(former, present)
+        client.ask("SET", "n:k", "old")
+        self.cached(client, "GET", "n:k")
+        tap.server = present
+        for line in direct.ask("CLIENT", "LIST").splitlines():  # as an idle timeout would
+            if b"flags=t" not in line:
+                direct.ask("CLIENT", "KILL", "ID", line.split()[0][len("id="):])
+        wait_until(lambda: client.ask("SET", "n:k", "new") == b"OK", "a new connection")
+        self.assertEqual(self.cached(client, "GET", "n:k"), b"$3\r\nnew\r\n")
+
     def test_the_server_and_the_clock_end_entries(self):
         client, direct = self.pool("--enable-debug-command", "yes")
         direct.ask("DEBUG", "SET-ACTIVE-EXPIRE", 0)

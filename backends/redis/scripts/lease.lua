@@ -129,7 +129,8 @@ local function run()
   if not reply then return grant() end
   -- An expiry that is not in the future is a delete, also if the key has no value.
   local unit, start = name:find('^p') and 1 or 1000, name:find('at$') and now or 0
-  if name:find('expire') and ARGV[6] * unit <= start then invalidate() else shorten() end
+  local deletes = name:find('expire') and ARGV[6] * unit <= start and call('EXISTS', key) == 0
+  if deletes then invalidate() else shorten() end
   return reply
 end
 

@@ -186,6 +186,18 @@ void check_leases(const Settings& settings, const PoolSettings& pool, const Tabl
   }
 }
 
+void check_delete_replay(const Settings& settings, const PoolSettings& pool,
+                         const TableFindings& table) {
+  if (pool.protocol != Protocol::kMemcached || !pool.limits.replay_deletes) return;
+  for (const PoolSettings& other : settings.pools) {
+    if (other.name == pool.name || !share_a_database(pool, other)) continue;
+    return table.warning(
+        "replay_deletes",
+        "replay_deletes: the pool " + other.name +
+            " uses the same server; too many kept deletes end in a flush_all there");
+  }
+}
+
 void check_leases_and_near_cache(const Settings& settings, const PoolSettings& pool,
                                  const TableFindings& table) {
   if (pool.protocol != Protocol::kRedis ||
@@ -222,6 +234,7 @@ void check_leases_and_near_cache(const Settings& settings, const PoolSettings& p
 void check_policies(const Settings& settings, Scope scope, const PoolSettings& pool,
                     const TableFindings& table) {
   check_leases_and_near_cache(settings, pool, table);
+  check_delete_replay(settings, pool, table);
   if (!table.are_valid({"protocol", "compress_prefixes", "encrypt_prefixes", "encrypt_keys"}))
     return;
   check_prefix_list("compress_prefixes", pool.compress_prefixes, pool, table);

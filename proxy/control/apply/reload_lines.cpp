@@ -141,6 +141,19 @@ PolicyReplacement replacement_by_reload(const config::Settings& running,
   return judge_replacement(pool.name, old->policies(), pool.policies());
 }
 
+/// Returns true if the reload itself gives more keys of a running pool leases.
+bool adds_lease_prefix(const config::Settings& running, const config::PoolSettings& pool) {
+  const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+  if (old == running.pools.end() ||
+      (running.cluster.grouped() && pool.discovery == config::Discovery::kNone)) {
+    return false;
+  }
+  const cluster::KeyPolicies before = old->policies();
+  return std::ranges::any_of(pool.lease_prefixes, [&](const std::string& prefix) {
+    return before.lease_prefix_number(prefix) == 0;
+  });
+}
+
 void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolicies& agreed,
                        config::PoolSettings& next) {
   const std::vector<cluster::KeyId> kept = config::ids_of_entries(next.encrypt_keys);
@@ -194,6 +207,13 @@ std::vector<std::string> reload_lines(const config::Settings& running,
     if (policies.needs_rewrite) lines.push_back(rewrite_line(pool.name));
     if (policies.stores_plaintext)
       lines.push_back(fmt::format("pool.{}: ends encryption{}", pool.name, kStoresPlaintext));
+    if (adds_lease_prefix(running, pool)) {
+      lines.push_back(
+          fmt::format("pool.{}: under lease_prefixes, A SET WITHOUT A MISS BEFORE IT STORES "
+                      "NOTHING, and deletes "
+                      "the key: list only cache-aside keys",
+                      pool.name));
+    }
   }
   if (!is_grouped) return lines;
   config::Settings next = wanted;

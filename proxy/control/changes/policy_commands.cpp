@@ -144,6 +144,10 @@ class RolloutPlanner {
     std::set<std::string> entries(list.in(before_).begin(), list.in(before_).end());
     std::vector<std::string> changed;
     for (const std::string& prefix : prefixes) {
+      if (!is_on && !entries.contains(prefix) && list.covers(before_, prefix)) {
+        return fmt::format("{} is no entry of {}, but a shorter entry covers it: name that entry",
+                           config::toml_string(prefix), list.key);
+      }
       if (is_on ? entries.insert(prefix).second : entries.erase(prefix) != 0)
         changed.push_back(config::toml_string(prefix));
     }
@@ -217,7 +221,8 @@ class RolloutPlanner {
     parts_ = {request_.force ? "end the rollout by force" : "wait for the rollout that runs"};
     if (!request_.force) return {};
     command_.consequences.emplace_back(
-        before_.has_same_codec(pool_.rollout.former)
+        before_.lease_prefixes != pool_.rollout.former.lease_prefixes &&
+                before_.has_same_codec(pool_.rollout.former)
             ? "stop the proxies that lack the change first: with the former lists, they break the "
               "promise of leases"
             : "stop the proxies that lack the change first: after the next stage, they would store "

@@ -31,7 +31,7 @@ void CacheSymptoms::on_counts(CacheCounts counts, uint64_t now_ms) {
   if (is.hits > was.hits || elapsed_ms(tracking_client_ms_, now_ms) > kTrackingKeptMs)
     tracking_client_ms_ = 0;
   if (is.tracking_bypasses > was.tracking_bypasses) tracking_client_ms_ = now_ms;
-  // A worker asks a server that has refused only every 10 s.
+  // A worker asks a server that has refused only every 5 s.
   if (elapsed_ms(tracking_refused_ms_, now_ms) > 3 * kTrackingKeptMs) tracking_refused_ms_ = 0;
   if (is.tracking_refusals > was.tracking_refusals) tracking_refused_ms_ = now_ms;
 

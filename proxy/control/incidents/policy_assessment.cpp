@@ -149,8 +149,8 @@ void assess_leases(const Situation& situation, const relay::PoolPlan& pool,
                findings);
 }
 
-void assess_near_cache(const relay::PoolPlan& pool, const CacheSymptoms& symptoms,
-                       std::vector<Finding>& findings) {
+void assess_near_cache(const Situation& situation, const relay::PoolPlan& pool,
+                       const CacheSymptoms& symptoms, std::vector<Finding>& findings) {
   Finding finding{{.kind = IncidentKind::kNearCacheOff, .pool = pool.name}};
   Incident& incident = finding.incident;
   if (symptoms.tracking_client_ms() != 0) {
@@ -162,10 +162,11 @@ void assess_near_cache(const relay::PoolPlan& pool, const CacheSymptoms& symptom
     finding.last_sign_ms = symptoms.tracking_client_ms();
   } else if (symptoms.tracking_refused_ms() != 0) {
     incident.what = "does not use its near cache for some keys";
-    incident.why = "a server refuses HELLO 3 or CLIENT TRACKING";
+    incident.why = "a server refuses HELLO 3, CLIENT TRACKING or PTTL";
     incident.advice =
-        "allow these commands to the proxy's user, or empty near_cache_prefixes; `quorate check "
-        "--online` names the server";
+        "allow these commands to the proxy's user, or empty near_cache_prefixes; to find the "
+        "server";
+    incident.command = "quorate check --online " + situation.config_file;
     finding.last_sign_ms = symptoms.tracking_refused_ms();
   } else {
     return;
@@ -183,7 +184,7 @@ void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
   const CacheSymptoms* symptoms = situation.workers.of_caches(pool.id);
   if (symptoms == nullptr) return;
   if (pool.has_leases()) assess_leases(situation, pool, *symptoms, findings);
-  if (pool.has_near_cache()) assess_near_cache(pool, *symptoms, findings);
+  if (pool.has_near_cache()) assess_near_cache(situation, pool, *symptoms, findings);
 }
 
 }  // namespace quorate::control

@@ -52,7 +52,8 @@ std::vector<NearCacheAdvice> advise_on_near_cache(const relay::ServingPlan& plan
   size_t added = 0;
   for (const Top::HotKey& hot : hot_keys) {
     const relay::PoolPlan* holder = pool_with_key(plan, pool, hot.start);
-    if (!hot.suits_near_cache || holder == nullptr || !may_add_to_near_cache(*holder, hot.start) ||
+    if (!hot.suits_near_cache || !hot.is_whole || holder == nullptr ||
+        !may_add_to_near_cache(*holder, hot.start) ||
         holder->policies.near_cache_prefixes.size() + added >= cluster::kMaxListedPrefixes) {
       continue;
     }

@@ -9,6 +9,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/leases/lease_classes.h"
 #include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
@@ -118,18 +119,22 @@ DispatchResult DeleteFilter::run_exec(const Command& command, const Next& next) 
 
 void DeleteFilter::on_link_closing(const link::Link& link, relay::LinkLoss) {
   const Session* owner = link.is_lent() ? relay_.clients.find_live(link.owner) : nullptr;
-  if (owner != nullptr && in_multi(*owner)) link_lost_at_ = relay_.turn.now();
+  if (owner != nullptr && in_multi(*owner)) link_lost_at_[link.backend()] = relay_.turn.now();
 }
 
 void DeleteFilter::on_failure(std::string_view note, link::Failure failure) {
   if (failure != link::Failure::kClientExecabort) return DeleteReplay::on_failure(note, failure);
   // EXECABORT does not tell whether a server or the client was at fault.
+  keep_after_trouble(note);
+}
+
+void DeleteFilter::keep_after_trouble(std::string_view note) {
   while (!note.empty()) {
     const Key key = take_from_note(note);
     PoolRuntime& pool = relay_.pools[key.pool];
     if (pool.is_gone) continue;
     const link::Backend& owner = relay_.backends.for_only_key(pool, key.name);
-    const base::Instant trouble = std::max(owner.refused_at, link_lost_at_);
+    const base::Instant trouble = std::max(owner.refused_at, link_lost_at_[owner.number()]);
     if (!owner.available() || kept_.may_have(owner.number()) ||
         relay_.turn.now() < trouble + owner.limits().wait_limit()) {
       keep(key, true);
@@ -139,14 +144,18 @@ void DeleteFilter::on_failure(std::string_view note, link::Failure failure) {
 
 std::string_view DeleteFilter::on_reply(Session&, std::string_view note, std::string_view reply) {
   // A server may refuse a script only inside the reply to EXEC.
-  if (reply.starts_with('*') &&
-      std::ranges::any_of(link::inner_errors(reply), link::is_about_server)) {
+  if (refuses_lease_call(reply) ||
+      (reply.starts_with('*') &&
+       std::ranges::any_of(link::inner_errors(reply), link::is_about_server))) {
     on_failure(note, link::Failure::kRefused);
+  } else if (reply.empty()) {  // the client wants no reply, so nobody has looked into it
+    keep_after_trouble(note);
   }
   return reply;
 }
 
-std::string_view DeleteFilter::on_too_large(Session&, std::string_view, link::ClientLimit) {
+std::string_view DeleteFilter::on_too_large(Session&, std::string_view note, link::ClientLimit) {
+  keep_after_trouble(note);
   return "-ERR the reply to a delete under lease_prefixes is too large; the command was "
          "executed\r\n";
 }

@@ -5,6 +5,7 @@
 // SCAN and such a call. It also finds the keys that have only a lease record.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -39,6 +40,8 @@ class DeleteFilter final : public Filter, public relay::DeleteReplay {
   void for_each_key(const Command& command, Visit visit);
   DispatchResult run_delete(const Command& command, const Next& next);
   DispatchResult run_exec(const Command& command, const Next& next);
+  /// Keeps the deletes whose servers have failed lately. This is for replies that do not tell.
+  void keep_after_trouble(std::string_view note);
 
   void begin(link::Link& link, Replay& replay) override;
   void on_answer(link::Link* link, Replay& replay, std::string_view reply) override;
@@ -46,7 +49,7 @@ class DeleteFilter final : public Filter, public relay::DeleteReplay {
                  std::span<const std::string_view> keys = {});
 
   OwnReplies& replies_;
-  base::Instant link_lost_at_{};
+  std::map<cluster::BackendId, base::Instant> link_lost_at_;  // the link of a transaction
 };
 
 }  // namespace quorate::redis

@@ -1,6 +1,7 @@
 #include "proxy/redis/leases/lease_classes.h"
 
 #include <algorithm>
+#include <array>
 
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
@@ -78,6 +79,22 @@ bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
     if (pool.has_lease(words[i])) return true;
   }
   return false;
+}
+
+std::optional<std::string_view> refusal_of_size(wire::RedisCommand id, size_t words) {
+  constexpr size_t kMaxKeysOfCall = 10'000;
+  if (words <= kMaxKeysOfCall * (id == wire::RedisCommand::kMset ? 2 : 1)) return std::nullopt;
+  return "ERR a command with keys under lease_prefixes may have at most 10000 keys";
+}
+
+bool refuses_lease_call(std::string_view reply) {
+  // The words differ between the releases of Redis and Valkey.
+  constexpr auto kSigns = std::to_array<std::string_view>(
+      {"-NOPERM ", "-ERR unknown command", "-ERR ACL failure", "-ERR The user executing the script",
+       "-ERR Unknown Redis command", "-ERR Unknown command"});
+  return reply.starts_with('-') && std::ranges::any_of(kSigns, [reply](std::string_view sign) {
+           return reply.starts_with(sign);
+         });
 }
 
 }  // namespace quorate::redis

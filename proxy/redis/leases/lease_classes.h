@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -26,5 +27,13 @@ LeaseClass lease_class_of(const Command& command);
 /// `words` are the part's keys, each with its value for MSET.
 bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
                       std::span<const std::string_view> words);
+
+/// Returns the client's error if a script with so many words behind the command's name would stop
+/// its server for too long.
+std::optional<std::string_view> refusal_of_size(wire::RedisCommand id, size_t words);
+
+/// Returns true if the reply says that the proxy's user may not run the script, or one of its
+/// commands.
+bool refuses_lease_call(std::string_view reply);
 
 }  // namespace quorate::redis

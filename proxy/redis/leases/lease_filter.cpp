@@ -72,6 +72,12 @@ DispatchResult LeaseFilter::run(const Command& command, const Next& next) {
         fmt::format("ERR '{}' is not available {}on a key under lease_prefixes", command.spec.name,
                     command.spec.id == wire::RedisCommand::kSet ? "with these options " : ""));
   }
+  if (kind == LeaseClass::kGet && waits_.is_full()) {
+    relay_.primaries.resume_soon();
+    return Wait::kPrimary;
+  }
+  if (const auto refusal = refusal_of_size(command.spec.id, command.arguments.size() - 1))
+    return replies_.refuse_and_abort(session, *refusal);
   const DispatchResult progress =
       in_multi(session) ? queue(command, kind, next) : send(command, kind, keys);
   trim_scratch(call_);

@@ -14,6 +14,7 @@
 #include "proxy/redis/filters/filter.h"
 #include "proxy/redis/leases/fill_counter.h"
 #include "proxy/redis/leases/lease_classes.h"
+#include "proxy/redis/leases/lease_waits.h"
 #include "proxy/redis/prefixes/cross_pool_commands.h"
 
 namespace quorate::redis {
@@ -26,11 +27,13 @@ std::optional<std::string> refusal_of_lock(const Core& relay, const Session& ses
 
 class LeaseFilter final : public Filter {
  public:
-  LeaseFilter(Core& relay, OwnReplies& replies, Databases& databases, CrossPoolCommands& splitter)
+  LeaseFilter(Core& relay, OwnReplies& replies, Databases& databases, CrossPoolCommands& splitter,
+              const LeaseWaits& waits)
       : relay_(relay),
         replies_(replies),
         databases_(databases),
         splitter_(splitter),
+        waits_(waits),
         fill_counter_(relay) {}
 
   bool is_needed(const PoolPlan& pool) const override { return pool.has_leases(); }
@@ -47,6 +50,7 @@ class LeaseFilter final : public Filter {
   OwnReplies& replies_;
   Databases& databases_;
   CrossPoolCommands& splitter_;
+  const LeaseWaits& waits_;
   FillCounter fill_counter_;
   std::string call_;
 };

@@ -7,6 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/leases/lease_classes.h"
 
 namespace quorate::redis {
 
@@ -15,14 +16,20 @@ namespace {
 constexpr base::Duration kLeasePollInterval = std::chrono::milliseconds(2);
 /// With many keys the interval grows, so that a worker sends at most one poll in this time.
 constexpr base::Duration kLeasePollSpacing = std::chrono::microseconds(50);
-/// The waiting readers take at most max_memory divided by this. Further readers do not wait.
-constexpr size_t kLeaseWaitsDivisor = 64;
+/// The waiting readers take about max_memory divided by this. Half of that is for the backlogs.
+constexpr size_t kLeaseWaitsDivisor = 32;
+/// A link with so many unanswered bytes is busy. More scripts would delay the other clients.
+constexpr size_t kBusyLeaseLinkBytes = 256 * limits::kKiB;
+/// The readers of a backlog that each poll sends to a busy link, so that they cannot starve.
+constexpr size_t kDueLeaseReaders = 4;
 
 }  // namespace
 
 bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view reply) {
+  if (!backlogs_.empty()) relay_.receivers.call_after_event(*this);
   const bool is_nil = reply == "$-1\r\n" || reply == "_\r\n";
-  if (!is_nil && !reply.starts_with(':')) return false;
+  const bool is_refusal = refuses_lease_call(reply);
+  if (!is_nil && !is_refusal && !reply.starts_with(':')) return false;
 
   const link::Pending pending = link.pendings().front();
   std::string request;
@@ -33,9 +40,16 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
     return true;
   }
   const auto call = command_in_lease_call(framed.arguments);
-  if (call && is_nil) return false;
+  if (call ? is_nil : !is_nil) return false;
 
   link::Backend& backend = relay_.backends.of(link);
+  if (is_refusal) {  // this is no fault of the client, and the status must show it
+    relay_.output.answer(
+        session, pending.slot,
+        "-MISCONF backend " + backend.label() +
+            " refuses the script of lease_prefixes: " + std::string(reply.substr(1)));
+    return true;
+  }
   const Name name{backend.pool(), static_cast<link::Selection>(pending.detail),
                   std::string((call ? *call : Arguments(framed.arguments))[1])};
   Reader reader{
@@ -62,24 +76,45 @@ bool LeaseWaits::may_wait(const Reader& reader) {
          relay_.turn.now() < reader.deadline;
 }
 
+bool LeaseWaits::is_full() const { return bytes_ > relay_.memory.share(kLeaseWaitsDivisor); }
+
 void LeaseWaits::ask(const Name& name, const Reader& reader) {
-  Session* session = relay_.clients.find_live(reader.session);
-  if (session == nullptr) return;
-  PoolRuntime& pool = relay_.pools[name.pool];
-  if (!pool.plan->has_lease(name.key)) {  // the list has changed since the GET
-    request_.clear();
-    wire::append_null(request_, reader.flavor == link::Flavor::kResp3);
-    return relay_.output.answer(*session, reader.slot, request_);
+  const cluster::BackendId owner =
+      relay_.backends.for_only_key(relay_.pools[name.pool], name.key).number();
+  if (!backlogs_.contains(owner) && try_to_send(name, reader, false)) return;
+  backlogs_[owner].emplace_back(name, reader);
+  bytes_ += bytes_of(name);
+  arm_timer();
+}
+
+void LeaseWaits::send_backlogs(size_t due) {
+  for (auto& [id, backlog] : backlogs_) {
+    for (size_t sent = 0; !backlog.empty(); ++sent, backlog.pop_front()) {
+      const auto& [name, reader] = backlog.front();
+      if (!try_to_send(name, reader, sent < due)) break;
+      bytes_ -= bytes_of(name);
+    }
   }
-  const std::string deadline = std::to_string(reader.deadline.time_since_epoch().count());
-  const bool waits = may_wait(reader) && bytes_ < relay_.memory.share(kLeaseWaitsDivisor);
-  const std::array<std::string_view, 3> words{waits                                   ? "miss"
-                                              : session->has_write_after(reader.slot) ? "count"
-                                                                                      : "get",
-                                              name.key, deadline};
-  std::string request;
-  append_lease_call(request, pool.plan->policies, pool.plan->limits,
-                    std::span(words).first(waits ? 3 : 2));
+  std::erase_if(backlogs_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+bool LeaseWaits::after_event() {
+  send_backlogs(0);
+  return false;
+}
+
+bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due) {
+  Session* session = relay_.clients.find_live(reader.session);
+  if (session == nullptr) return true;
+  PoolRuntime& pool = relay_.pools[name.pool];
+  request_.clear();
+  if (!pool.plan->has_lease(name.key)) {  // the list has changed since the GET
+    wire::append_null(request_, reader.flavor == link::Flavor::kResp3);
+    relay_.output.answer(*session, reader.slot, request_);
+    return true;
+  }
+  link::Backend& backend = relay_.backends.for_only_key(pool, name.key);
+  if (relay_.primaries.holds_commands(backend)) return false;
 
   // A repeated call counts a miss twice, which is safe. So the request is no write.
   const link::Pending pending{.owner = reader.session,
@@ -88,20 +123,31 @@ void LeaseWaits::ask(const Name& name, const Reader& reader) {
                               .arrival = relay_.turn.now(),
                               .kind = link::PendingKind::kClient,
                               .shape = relay::kLeasedGet};
+  const bool is_hopeless = backend.counters.failures_in_a_row != 0 &&
+                           relay_.turn.now() > reader.deadline + backend.limits().wait_limit();
+  link::Link* link = backend.available() && !backend.is_paused() && !is_hopeless
+                         ? &backend.main_link(reader.flavor, reader.session.place)
+                         : nullptr;
+  if (link == nullptr || !relay_.backends.ensure_open(*link)) {
+    relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
+    return true;
+  }
+  if (!link->has_room() || (!is_due && link->requests().size() > kBusyLeaseLinkBytes)) return false;
+
+  const bool waits = may_wait(reader) && 2 * bytes_ < relay_.memory.share(kLeaseWaitsDivisor);
+  const std::string_view without_wait = session->has_write_after(reader.slot) ? "count" : "get";
+  const std::string deadline = std::to_string(reader.deadline.time_since_epoch().count());
+  const std::array<std::string_view, 3> words{waits ? "miss" : without_wait, name.key, deadline};
+  append_lease_call(request_, pool.plan->policies, pool.plan->limits,
+                    std::span(words).first(waits ? 3 : 2));
   if (session->has_lent || session->bulky > 0) session->keeps_order = true;
-  link::Backend& backend = relay_.backends.for_only_key(pool, name.key);
-  if (relay_.primaries.holds_commands(backend) || backend.is_paused())
-    return relay_.held.hold_unexecuted(backend, pending, request, false);
-  link::Link* link =
-      backend.available() ? &backend.main_link(reader.flavor, reader.session.place) : nullptr;
-  if (link == nullptr || !relay_.backends.ensure_open(*link))
-    return relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
-  if (!link->has_room()) return relay_.held.hold_unexecuted(backend, pending, request, false);
   relay_.requests.select_database(*link, name.database);
-  relay_.requests.append(*link, request);
+  relay_.requests.append(*link, request_);
   relay_.requests.expect(*link, pending);
   ++backend.counters.requests;
-  backend.counters.request_bytes += request.size();
+  backend.counters.request_bytes += request_.size();
+  trim_scratch(request_);
+  return true;
 }
 
 size_t LeaseWaits::bytes_of(const Name& name) { return 2 * sizeof(Awaited) + name.key.size(); }
@@ -118,6 +164,10 @@ void LeaseWaits::wait(const Name& name, const Reader& reader, base::Duration lef
   awaited.until = relay_.turn.now() + left;
   bytes_ += sizeof reader;
   ++relay_.pools[name.pool].counters.lease_waits;
+  arm_timer();
+}
+
+void LeaseWaits::arm_timer() {
   next_poll_ = std::min(next_poll_, relay_.turn.now() + kLeasePollInterval);
   relay_.turn.wake_at(next_poll_);
 }
@@ -173,7 +223,8 @@ void LeaseWaits::on_time() {
   if (next_poll_ <= now) {
     awaited_.for_each(
         [&](Awaited& awaited) { wake(awaited, awaited.until <= now || !poll(awaited)); });
-    next_poll_ = ids_.empty()
+    send_backlogs(kDueLeaseReaders);
+    next_poll_ = ids_.empty() && backlogs_.empty()
                      ? base::kNever
                      : now + std::max(kLeasePollInterval, kLeasePollSpacing * awaited_.size());
   }
@@ -190,7 +241,10 @@ void LeaseWaits::on_plan() {
 
 bool LeaseWaits::needs(uint32_t pool) {
   const auto first = ids_.lower_bound({.pool = pool, .key = {}});
-  return first != ids_.end() && first->first.pool == pool;
+  return (first != ids_.end() && first->first.pool == pool) ||
+         std::ranges::any_of(backlogs_, [pool](const auto& entry) {
+           return entry.second.front().first.pool == pool;
+         });
 }
 
 }  // namespace quorate::redis

@@ -7,12 +7,17 @@
 //
 // The readers of one key share one poll of its record. Later commands of their sessions go on. If
 // one of these writes, the reader gets a lease at once, because it must not see that write.
+//
+// The script is far larger than a GET. So after a burst of misses, and during a failover, the
+// readers wait in a backlog until their link has room.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "consensus/base/slab.h"
@@ -28,10 +33,13 @@ class LeaseWaits final : public Receiver {
 
   /// Returns false if the client gets `reply`. The link's oldest request has the shape kLeasedGet.
   bool take_reply(Session& session, link::Link& link, std::string_view reply);
+  /// Returns true if so many readers wait that no further GET must begin.
+  bool is_full() const;
 
   void on_reply(link::Link& link, link::Pending& poll, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& poll, RequestEnd end) override;
   void on_time() override;
+  bool after_event() override;
   void on_plan() override;
   bool needs(uint32_t pool) override;
 
@@ -62,8 +70,15 @@ class LeaseWaits final : public Receiver {
     bool is_polled = false;
   };
 
-  /// Sends the script in the reader's slot.
+  using Backlog = std::deque<std::pair<Name, Reader>>;
+
+  /// Sends the script in the reader's slot, now or from the backlog.
   void ask(const Name& name, const Reader& reader);
+  /// Returns false if the reader must stay in the backlog. With `is_due`, it may use a busy link.
+  bool try_to_send(const Name& name, const Reader& reader, bool is_due);
+  /// Sends while links have room. The first `due` readers of a backlog may use a busy link.
+  void send_backlogs(size_t due);
+  void arm_timer();
   void wait(const Name& name, const Reader& reader, base::Duration left);
   bool may_wait(const Reader& reader);
   /// Returns false if the key's server takes no poll now.
@@ -76,6 +91,7 @@ class LeaseWaits final : public Receiver {
   Invalidations& invalidations_;
   base::Slab<Awaited> awaited_;
   std::map<Name, base::SlabId> ids_;
+  std::map<cluster::BackendId, Backlog> backlogs_;
   size_t bytes_ = 0;
   base::Instant next_poll_ = base::kNever;
   std::string request_;  // scratch buffer

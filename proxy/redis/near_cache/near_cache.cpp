@@ -26,7 +26,7 @@ constexpr uint32_t kHitsOfUsedEntry = 2;
 constexpr uint32_t kHitsOfBusyEntry = 16;
 
 bool may_have_near_cache(const PoolPlan& pool) {
-  return pool.has_near_cache() && !pool.is_quorum() && !pool.by_slot && !pool.reads_from_replicas;
+  return pool.has_near_cache() && !pool.is_quorum() && !pool.by_slot;
 }
 
 CachedRead read_of(const Command& command) {
@@ -133,7 +133,9 @@ CacheEntry* NearCache::find_hit(PoolCache& cache, const Session& session, const 
   CacheEntry* entry = find_valid(cache, relay_.pools[session.pool], read);
   if (entry == nullptr || !entry->is_filled()) return nullptr;
   link::Backend& backend = relay_.backends[entry->backend];
-  const bool is_served = backend.plain_link(session.flavor, session.id.place) != nullptr;
+  // A link that connects again may reach another server.
+  const link::Link* main = backend.plain_link(session.flavor, session.id.place);
+  const bool is_served = main != nullptr && main->state() == link::LinkState::kReady;
   return is_served && links_.is_confirmed(backend) ? entry : nullptr;
 }
 

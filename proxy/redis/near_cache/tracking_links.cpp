@@ -122,6 +122,7 @@ void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
     return relay_.losses.give_up(link);
   }
 
+  if (request == Request::kTtl && reply.starts_with("-NOPERM")) count_refusal(backend);
   PoolCache& cache = *caches_[backend.pool()];
   CacheEntry* entry = cache.entries.find(pending.owner);
   if (entry == nullptr) return;
@@ -195,6 +196,16 @@ void TrackingLinks::on_link_closing(const link::Link& link, relay::LinkLoss loss
   if (relay_.turn.now() - link.times.opened > kUsefulTrackingLink) state.backoff = {};
   const auto backoff = std::clamp(2 * state.backoff, kFirstTrackingBackoff, kLastTrackingBackoff);
   state = {.backoff = backoff, .not_before = relay_.turn.now() + backoff};
+}
+
+void TrackingLinks::on_backend_ready(link::Backend& backend, const link::Link& link) {
+  if (link.kind() != link::LinkKind::kMain || backend.pool() >= caches_.size() ||
+      caches_[backend.pool()] == nullptr || cache_of(backend.tracking_link()) == nullptr) {
+    return;
+  }
+  // The address may lead to another server now, which gets the writes of this link.
+  if (link.opening() > backend.tracking_link().opening())
+    relay_.losses.give_up(backend.tracking_link());
 }
 
 void TrackingLinks::on_plan() {

@@ -39,6 +39,7 @@ class TrackingLinks final : public Receiver {
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd) override;
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_link_closing(const link::Link& link, relay::LinkLoss loss) override;
+  void on_backend_ready(link::Backend& backend, const link::Link& link) override;
   void on_plan() override;
 
  private:

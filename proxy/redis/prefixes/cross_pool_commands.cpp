@@ -171,6 +171,10 @@ Stop CrossPoolCommands::prepare(const Command& command, Part& part) {
       return replies_.refuse(session, kReservedKey);
     }
   }
+  if (const auto refusal = refusal_of_size(command.spec.id, part.words.size());
+      refusal && needs_lease_call(plan, command.spec.id, part.words)) {
+    return replies_.refuse(session, *refusal);
+  }
   if (part.backend != nullptr) {
     return databases_.pick(session, *part.backend, Use::kShared, part.link);
   }

@@ -35,7 +35,6 @@ class DeleteReplay : public Receiver, public session::ReplyHandler {
   std::string_view on_reply(Session&, std::string_view /*note*/, std::string_view reply) override {
     return reply;
   }
-  bool needs_reply(std::string_view /*note*/, std::string_view /*start*/) final { return false; }
   void on_failure(std::string_view note, link::Failure failure) override;
 
  protected:
