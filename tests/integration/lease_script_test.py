@@ -349,7 +349,7 @@ FAULTS = {
     "EXPIRE lengthens a short TTL": ("else shorten() end", "end", SLOW, "short TTL"),
     "PERSIST lengthens a short TTL": ("left == -1 or now", "name ~= 'persist' and left == -1 or now", SLOW, "short TTL"),
     "the record ends before a short TTL": (", locked, r.short + wait)", ", locked)", SLOW, "short TTL"),
-    "EXPIRE 0 is no delete": ("<= start then invalidate()", "<= start then shorten()", QUICK, "old value"),
+    "EXPIRE 0 is no delete": ("if deletes then invalidate()", "if deletes then shorten()", QUICK, "old value"),
     "a record does not expire": ("call('PEXPIREAT', record, last)", "", QUICK, "outlives"),
     "the last fill leaves the record": ("if r.count == 0 then r.ends = 0 end", "", QUICK, "outlives"),
     "a short lock leaves its record": ("save()\n    return ARGV[6]", "return ARGV[6]", LOCKS, "outlives"),

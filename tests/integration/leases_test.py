@@ -214,6 +214,7 @@ class Commands(LeasesTest):
         self.assertIsNone(client.ask("GET", "u:1"))
         self.assertEqual(client.ask_all([("SET", "u:1", 1), ("EXPIRE", "u:1", 0, "GT"), ("GET", "u:1")]), [OK, 0, b"1"])
 
+    @slow
     def test_a_server_that_forbids_the_script_is_reported_and_gets_its_deletes_later(self):
         for program in ("redis-server", harness.newer_redis("8.8"), harness.valkey()):
             server = self.redis(program=program)
