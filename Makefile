@@ -26,7 +26,7 @@ make mutations      plant bugs in Raft, storage, replication, shards and migrati
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
-make bench          compare with nutcracker and haproxy (18 min; BENCH=quick: 3 min;
+make bench          compare with nutcracker and haproxy (20 min; BENCH=quick: 3 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a quorum pool: cost, failover times, lost writes, steady states (150 min)
@@ -38,7 +38,7 @@ make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min
 make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
 make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (4 min)
 make bench-leases   count the stale reads and database queries of a real application, with and without leases (3 min)
-make bench-near-cache  the part of make bench with a Zipf load, with and without the near cache (3 min)
+make bench-near-cache  the part of make bench with a Zipf load, with and without the near cache (5 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef

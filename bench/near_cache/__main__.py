@@ -1,7 +1,7 @@
 """`make bench-near-cache`, also a part of `make bench`: a Zipf load through nutcracker, and through
 quorate without and with the near cache; and the instructions of a hit.
 
-    near_cache --build build                 writes bench/results/near_cache.md (3 minutes)
+    near_cache --build build                 writes bench/results/near_cache.md (5 minutes)
     near_cache --build build --mode quick    few keys and requests, into BUILD/bench-results
     near_cache --build build zipf            repeats this part and keeps the other results
 
