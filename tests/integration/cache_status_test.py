@@ -52,7 +52,7 @@ class Shown(IncidentTest):
                                   "lease_prefixes": ["a:"], "near_cache_prefixes": ["n:"]}})
         with Resp(server.address) as direct:
             for rights, state in [("~* -eval", "refuses EVAL .* lease_prefixes needs"), ("~* -hset", "refuses HSET"),
-                                  ("~a:* ~n:*", r"refuses HGETALL .* the keys ~q:lease:\*"),
+                                  ("~a:* ~n:*", r"refuses HGETALL .* the ACL rule ~~q:lease:\*"),
                                   ("~* -client|tracking", "refuses CLIENT TRACKING .* near_cache_prefixes needs"),
                                   ("~a:* ~n:* ~~q:lease:a:*", "\tok$")]:
                 direct.ask("ACL", "SETUSER", "proxy", "reset", "on", ">hush", "+@all", *rights.split())
