@@ -208,11 +208,9 @@ std::vector<std::string> reload_lines(const config::Settings& running,
     if (policies.stores_plaintext)
       lines.push_back(fmt::format("pool.{}: ends encryption{}", pool.name, kStoresPlaintext));
     if (adds_lease_prefix(running, pool)) {
-      lines.push_back(
-          fmt::format("pool.{}: under lease_prefixes, A SET WITHOUT A MISS BEFORE IT STORES "
-                      "NOTHING, and deletes "
-                      "the key: list only cache-aside keys",
-                      pool.name));
+      lines.push_back("pool." + pool.name +
+                      ": under lease_prefixes, A SET WITHOUT A MISS BEFORE IT STORES NOTHING, and "
+                      "deletes the key: list only cache-aside keys");
     }
   }
   if (!is_grouped) return lines;

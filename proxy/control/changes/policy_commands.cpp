@@ -221,10 +221,9 @@ class RolloutPlanner {
     parts_ = {request_.force ? "end the rollout by force" : "wait for the rollout that runs"};
     if (!request_.force) return {};
     command_.consequences.emplace_back(
-        before_.lease_prefixes != pool_.rollout.former.lease_prefixes &&
-                before_.has_same_codec(pool_.rollout.former)
-            ? "stop the proxies that lack the change first: with the former lists, they break the "
-              "promise of leases"
+        before_ != pool_.rollout.former && before_.has_same_codec(pool_.rollout.former)
+            ? "stop the proxies that lack the change first: they keep the former lists, and a DEL "
+              "without lease_prefixes revokes no lease"
             : "stop the proxies that lack the change first: after the next stage, they would store "
               "plaintext or hand out stored bytes");
     return add_step(command_, map,

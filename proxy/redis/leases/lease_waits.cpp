@@ -16,7 +16,8 @@ namespace {
 constexpr base::Duration kLeasePollInterval = std::chrono::milliseconds(2);
 /// With many keys the interval grows, so that a worker sends at most one poll in this time.
 constexpr base::Duration kLeasePollSpacing = std::chrono::microseconds(50);
-/// The waiting readers take about max_memory divided by this. Half of that is for the backlogs.
+/// The waiting readers take about max_memory divided by this. Above half of that, no further reader
+/// waits for a fill.
 constexpr size_t kLeaseWaitsDivisor = 32;
 /// A link with so many unanswered bytes is busy. More scripts would delay the other clients.
 constexpr size_t kBusyLeaseLinkBytes = 256 * limits::kKiB;
