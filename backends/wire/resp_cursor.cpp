@@ -90,4 +90,15 @@ std::string_view RespCursor::skip() {
   return whole;
 }
 
+std::optional<std::string_view> text_of_bulk(std::string_view reply) {
+  RespCursor cursor(reply);
+  RespElement element;
+  if (!cursor.read(element) || !element.is_bulk() || !cursor.at_end()) return std::nullopt;
+  constexpr size_t kFrameBytes = 5;  // '$' and two line ends
+  size_t digits = 1;
+  for (size_t rest = element.text.size(); rest >= 10; rest /= 10) ++digits;
+  if (reply.size() != kFrameBytes + digits + element.text.size()) return std::nullopt;
+  return element.text;
+}
+
 }  // namespace quorate::wire

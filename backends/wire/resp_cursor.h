@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 namespace quorate::wire {
@@ -37,5 +38,8 @@ class RespCursor {
 
   std::string_view rest_;
 };
+
+/// Returns nullopt unless `reply` is exactly one bulk string, with its length in canonical form.
+std::optional<std::string_view> text_of_bulk(std::string_view reply);
 
 }  // namespace quorate::wire

@@ -75,7 +75,10 @@ struct Format {
   static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
-    if (io.version() >= 3) io(m.bounded_loss, m.prefixes, m.policies);
+    if (io.version() >= 3) io(m.bounded_loss, m.prefixes, m.policies, m.mac_key_id);
+  }
+  static void fields(auto& io, Is<base::Version> auto& m) {
+    io(m.term.number, m.term.session, m.counter);
   }
   static void fields(auto& io, Is<SlotRun> auto& m) {
     io(m.first, m.count, m.configuration, m.owner, m.phase, m.replica_set, m.next, m.only_onward);
@@ -148,6 +151,7 @@ struct Format {
     if (io.version() >= 3) io(m.shards, m.losses);
     if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release, m.rollout);
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
+    if (io.version() >= 3) io(m.gc_watermarks);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);

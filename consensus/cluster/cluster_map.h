@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "consensus/base/version.h"
 #include "consensus/cluster/busy_scripts.h"
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
@@ -149,6 +150,7 @@ struct PoolSpec {
   bool bounded_loss = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
   KeyPolicies policies{};
+  KeyId mac_key_id{};  ///< with kByzantine: the key that every serving proxy must have
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   bool has_redis_cluster_slots() const { return placement.hash == ring::HashKind::kRedisCluster; }
@@ -234,6 +236,8 @@ struct Pool {
   Orphans orphans{};
   ReleaseStage release = ReleaseStage::kManaged;
   Rollout rollout{};
+  /// With kByzantine, by slot: no value is left at or below this version. Empty while all are zero.
+  std::vector<base::Version> gc_watermarks{};
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;

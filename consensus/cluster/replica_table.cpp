@@ -42,6 +42,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   if (pool.spec.has_redis_cluster_slots()) table->hash_ = ring::HashKind::kRedisCluster;
   table->hash_tag_ = pool.spec.placement.hash_tag;
   table->replicas_ = pool.spec.replicas;
+  table->gc_watermarks_ = pool.gc_watermarks;
   table->has_transactions_ = map.cluster_version >= 3;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.spec.spare) continue;
@@ -114,7 +115,7 @@ bool ReplicaTable::says_the_same_as(const ReplicaTable& other) const {
   return cluster_ == other.cluster_ && pool_ == other.pool_ && pool_name_ == other.pool_name_ &&
          hash_ == other.hash_ && hash_tag_ == other.hash_tag_ && replicas_ == other.replicas_ &&
          slots_ == other.slots_ && backends_ == other.backends_ && sessions_ == other.sessions_ &&
-         has_transactions_ == other.has_transactions_;
+         has_transactions_ == other.has_transactions_ && gc_watermarks_ == other.gc_watermarks_;
 }
 
 }  // namespace quorate::cluster

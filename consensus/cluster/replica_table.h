@@ -94,6 +94,10 @@ class ReplicaTable {
   uint16_t slot_of(std::string_view key) const;
   /// REQUIRES: slot < kSlots.
   const SlotView& slot(uint16_t slot) const { return slots_[slot]; }
+  /// Returns the slot's entry in Pool::gc_watermarks.
+  base::Version gc_watermark(uint16_t slot) const {
+    return gc_watermarks_.empty() ? base::Version{} : gc_watermarks_[slot];
+  }
 
   /// Returns the backends by ascending serial, without spares and removed backends.
   std::span<const ReplicaBackend> backends() const { return backends_; }
@@ -122,6 +126,7 @@ class ReplicaTable {
   uint32_t replicas_ = 0;
   bool has_transactions_ = false;
   std::vector<SlotView> slots_;
+  std::vector<base::Version> gc_watermarks_;
   std::vector<ReplicaBackend> backends_;
   std::vector<ReplicaSession> sessions_;
 };

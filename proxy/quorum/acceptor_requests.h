@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -33,6 +34,7 @@ struct AcceptorRequest {
     kPurge,
     kWatermark,  ///< the last step of a move
     kCollect,    ///< drops tombstones
+    kDrop,       ///< drops one tombstone of a byzantine pool
     kPart,       ///< reads one part of a large state
     kStage,      ///< writes one part of a large state
     kUnawaited,  ///< nothing waits for the answer
@@ -40,6 +42,7 @@ struct AcceptorRequest {
   About about = About::kFree;
   uint8_t replica = 0;
   bool is_copy = false;  ///< the request carries a state, or a part of a state
+  std::optional<acceptor::ReadForm> read_form{};  ///< set if the request reads a key
   uint16_t slot = 0;
   uint32_t generation = 0;
   uint32_t step = 0;  ///< the operation's step, or the number of the copy or of the bulk request
@@ -87,9 +90,12 @@ class AcceptorRequests {
     const bool is_copy =
         kIsFull || about == About::kFetch || about == About::kPart || about == About::kStage;
     if constexpr (kIsWrite) writes_.on_sent(operation.write);
+    std::optional<acceptor::ReadForm> read_form;
+    if constexpr (std::is_same_v<Kind, acceptor::Read>) read_form = what.form;
     send({.about = about,
           .replica = replica,
           .is_copy = is_copy,
+          .read_form = read_form,
           .slot = key.slot,
           .step = step,
           .operation = operation.ref(),

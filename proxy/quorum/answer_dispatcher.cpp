@@ -1,5 +1,6 @@
 #include "proxy/quorum/answer_dispatcher.h"
 
+#include "proxy/quorum/byzantine/byzantine_validator.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
@@ -17,20 +18,21 @@
 
 namespace quorate::quorum {
 
-AnswerDispatcher::AnswerDispatcher(Counters& counters, Operations& operations,
-                                   AcceptorRequests& requests, Servers& servers,
-                                   SlotOwnership& slots, CopyErrorTracker& copy_errors,
-                                   ReplyValidator& validator, DirectReader& direct_reader,
-                                   LargeValueCopier& copier, ProposalSender& sender,
-                                   Proposer& proposer, OwnerReader& owner_reader, Sweeper& sweeper,
-                                   WriteTracker& writes, Tombstones& tombstones)
-    : counters_(counters),
+AnswerDispatcher::AnswerDispatcher(
+    const Context& context, Counters& counters, Operations& operations, AcceptorRequests& requests,
+    Servers& servers, SlotOwnership& slots, CopyErrorTracker& copy_errors,
+    ReplyValidator& validator, ByzantineValidator& byzantine_validator, DirectReader& direct_reader,
+    LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer, OwnerReader& owner_reader,
+    Sweeper& sweeper, WriteTracker& writes, Tombstones& tombstones)
+    : context_(context),
+      counters_(counters),
       operations_(operations),
       requests_(requests),
       servers_(servers),
       slots_(slots),
       copy_errors_(copy_errors),
       validator_(validator),
+      byzantine_validator_(byzantine_validator),
       direct_reader_(direct_reader),
       copier_(copier),
       sender_(sender),
@@ -43,6 +45,12 @@ AnswerDispatcher::AnswerDispatcher(Counters& counters, Operations& operations,
 void AnswerDispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
   AcceptorRequest request;
   if (!requests_.take(id, request)) return;
+  if (context_.faults().mac() == nullptr) return on_answer(request, answer, false);
+  on_answer(request, byzantine_validator_.validate(request, answer), true);
+}
+
+void AnswerDispatcher::on_answer(const AcceptorRequest& request, const acceptor::Answer& answer,
+                                 bool is_validated) {
   if (answer.kind == acceptor::AnswerKind::kBroken) {
     // Only a damaged fence can break an install. Clients' input can break the other scripts, too.
     if (request.about == About::kInstall)
@@ -54,7 +62,9 @@ void AnswerDispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
     copy_errors_.note_error(request, answer.reply);
   }
   if (servers_.note_answer(request.backend)) sweeper_.on_server_back(request.backend);
-  if (validator_.is_plausible(request, answer)) return dispatch(request, &answer, false);
+  if (is_validated || validator_.is_plausible(request, answer)) {
+    return dispatch(request, &answer, false);
+  }
   acceptor::Answer refusal;
   refusal.kind = acceptor::AnswerKind::kNoFence;
   dispatch(request, &refusal, false);
@@ -85,6 +95,9 @@ void AnswerDispatcher::dispatch(const AcceptorRequest& request, const acceptor::
     case About::kPurge:
     case About::kWatermark: return sweeper_.on_answer(request, answer);
     case About::kCollect: return tombstones_.on_answer(request, answer);
+    case About::kDrop:
+      if (is_applied(answer) && answer->elements != 0) ++counters_.tombstones_dropped;
+      return;
     case About::kPart: return copier_.on_part_answer(request, answer);
     case About::kStage: return copier_.on_stage_answer(request, answer);
     case About::kUnawaited:

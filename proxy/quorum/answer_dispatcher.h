@@ -10,6 +10,7 @@
 
 namespace quorate::quorum {
 
+class ByzantineValidator;
 class LargeValueCopier;
 class CopyErrorTracker;
 class DirectReader;
@@ -26,16 +27,19 @@ class Tombstones;
 
 class AnswerDispatcher {
  public:
-  AnswerDispatcher(Counters& counters, Operations& operations, AcceptorRequests& requests,
-                   Servers& servers, SlotOwnership& slots, CopyErrorTracker& copy_errors,
-                   ReplyValidator& validator, DirectReader& direct_reader, LargeValueCopier& copier,
-                   ProposalSender& sender, Proposer& proposer, OwnerReader& owner_reader,
-                   Sweeper& sweeper, WriteTracker& writes, Tombstones& tombstones);
+  AnswerDispatcher(const Context& context, Counters& counters, Operations& operations,
+                   AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
+                   CopyErrorTracker& copy_errors, ReplyValidator& validator,
+                   ByzantineValidator& byzantine_validator, DirectReader& direct_reader,
+                   LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
+                   OwnerReader& owner_reader, Sweeper& sweeper, WriteTracker& writes,
+                   Tombstones& tombstones);
 
   void on_answer(RequestId id, const acceptor::Answer& answer);
   void on_request_lost(RequestId id, bool certainly_not_sent);
 
  private:
+  void on_answer(const AcceptorRequest& request, const acceptor::Answer& answer, bool is_validated);
   void on_no_answer(const AcceptorRequest& request, bool certainly_not_sent);
   void dispatch(const AcceptorRequest& request, const acceptor::Answer* answer,
                 bool certainly_not_sent);
@@ -44,6 +48,7 @@ class AnswerDispatcher {
   /// Repeats the request that a lagging fence refused, if the fence is now raised.
   void on_lazy_install(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
 
+  const Context& context_;
   Counters& counters_;
   Operations& operations_;
   AcceptorRequests& requests_;
@@ -51,6 +56,7 @@ class AnswerDispatcher {
   SlotOwnership& slots_;
   CopyErrorTracker& copy_errors_;
   ReplyValidator& validator_;
+  ByzantineValidator& byzantine_validator_;
   DirectReader& direct_reader_;
   LargeValueCopier& copier_;
   ProposalSender& sender_;

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/byzantine/fault_model.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/ownership/drain_stage.h"
 
@@ -30,6 +32,7 @@ struct Options {
   size_t expiry_bytes = SIZE_MAX;  ///< the bound of the expiry index
   /// The approximate bound of the values that reads keep until a quorum has confirmed them.
   size_t value_bytes = SIZE_MAX;
+  std::optional<codec::Key> mac_key{};  ///< set if, and only if, the pool is byzantine
 
   /// Returns the size above which neither a dump nor a part is read in one reply, or 0 for no
   /// limit.
@@ -47,9 +50,10 @@ struct Now {
 
 class Context {
  public:
-  explicit Context(const Options& options) : options_(options) {}
+  explicit Context(const Options& options) : options_(options), faults_(options.mac_key) {}
 
   const Options& options() const { return options_; }
+  const FaultModel& faults() const { return faults_; }
   void set_sweep_rate(uint32_t rate) { options_.sweep_rate = rate; }
   /// Returns true if the slot belongs to this worker whenever this process owns it.
   bool is_for_this_worker(uint16_t slot) const {
@@ -88,6 +92,7 @@ class Context {
 
  private:
   Options options_;
+  FaultModel faults_;
   Now now_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   cluster::SessionId self_{};

@@ -6,6 +6,12 @@
 #include "consensus/base/assert.h"
 
 namespace quorate::quorum {
+namespace {
+
+constexpr std::string_view kNotServed =
+    "-ERR the command is not supported in a pool whose consistency is \"byzantine\"\r\n";
+
+}  // namespace
 
 Coordinator::Coordinator(const Options& options)
     : context_(options),
@@ -30,6 +36,10 @@ Coordinator::Coordinator(const Options& options)
       bulk_(context_, counters_, requests_, servers_, schedule_, sweep_state_, checks_, expirer_,
             tombstones_, copy_errors_),
       scanner_(context_, counters_, requests_, slots_, schedule_, sweep_state_, bulk_, checks_),
+      terms_(context_, slots_, suspects_),
+      evidence_(context_, servers_, slots_, schedule_, sweep_state_, writes_, suspects_),
+      byzantine_validator_(context_, operations_, terms_, evidence_),
+      renewal_(context_, output_, requests_, slots_, schedule_, sweep_state_),
       direct_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                      router_),
       copier_(context_, counters_, operations_, requests_, slots_, checks_, proposer_),
@@ -41,19 +51,20 @@ Coordinator::Coordinator(const Options& options)
                   proposer_),
       checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, sweep_state_,
                checks_, tombstones_, copier_, proposer_, reconciler_, transactions_.lock_waits(),
-               copy_errors_, expirer_),
+               copy_errors_, expirer_, requests_, renewal_),
       owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
-                    proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
+                    proposer_, reconciler_, checker_, executor_, transactions_.lock_waits(),
+                    evidence_),
       executor_(context_, output_, counters_, operations_, servers_, slots_, router_, copy_errors_,
                 repairer_, proposer_, owner_reader_, transactions_.lock_waits(), expirer_,
                 tombstones_),
       sweeper_(context_, output_, counters_, writes_, slots_, schedule_, sweep_state_, copy_errors_,
-               scanner_, bulk_, requests_, copier_),
+               scanner_, bulk_, requests_, copier_, renewal_, terms_),
       scheduler_(counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
-                 proposer_, checker_, owner_reader_, transactions_),
-      dispatcher_(counters_, operations_, requests_, servers_, slots_, copy_errors_, validator_,
-                  direct_reader_, copier_, sender_, proposer_, owner_reader_, sweeper_, writes_,
-                  tombstones_) {
+                 proposer_, checker_, owner_reader_, transactions_, terms_),
+      dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, copy_errors_,
+                  validator_, byzantine_validator_, direct_reader_, copier_, sender_, proposer_,
+                  owner_reader_, sweeper_, writes_, tombstones_) {
   ASSERT(options.workers > 0 && options.worker < options.workers);
 }
 
@@ -73,6 +84,8 @@ void Coordinator::adopt(std::shared_ptr<const cluster::ReplicaTable> table, clus
 void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, Now now) {
   begin_event(now);
   ASSERT(context_.has_table() && has_room() && !command.empty());
+  if (!context_.faults().serves(command)) [[unlikely]]
+    return output_.ended.push_back({id, End::kFailed, kNotServed});
   const Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
   timers_.arm(Timer::kClientDeadline, operation, context_.options().request_timeout);
   finish_event();
@@ -81,6 +94,8 @@ void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, No
 void Coordinator::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
                              base::Term seen, Now now) {
   begin_event(now);
+  if (!context_.faults().serves(command)) [[unlikely]]
+    return output_.forwarded_commands_ended.push_back({id, End::kFailed, kNotServed});
   router_.on_forward(id, command, seen);
   finish_event();
 }

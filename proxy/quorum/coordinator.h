@@ -28,6 +28,10 @@
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/answer_dispatcher.h"
+#include "proxy/quorum/byzantine/byzantine_validator.h"
+#include "proxy/quorum/byzantine/evidence.h"
+#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/executor.h"
 #include "proxy/quorum/gc/expirer.h"
@@ -175,6 +179,12 @@ class Coordinator final : private Operations::Listener,
   CheckQueue checks_;
   BulkChecker bulk_;
   SweepScanner scanner_;
+
+  // These parts rest unless the pool is byzantine.
+  UnconfirmedTerms terms_;
+  Evidence evidence_;
+  ByzantineValidator byzantine_validator_;
+  Renewal renewal_;
 
   // The steps of an operation. They pass the operation to each other (executor.h).
   DirectReader direct_reader_;

@@ -135,7 +135,8 @@ void Executor::on_chosen(Operation& operation) {
   } else {
     key.is_known = false;
   }
-  const ReplicaMask lagging = operation.behind();
+  const ReplicaMask lagging =
+      context_.faults().waits_for_every_replica() ? operation.behind() : ReplicaMask{};
   if (operation.is_sweep()) return repairer_.start(operation, lagging);
   if (proposal.purpose != Purpose::kClient) {
     if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
@@ -143,6 +144,7 @@ void Executor::on_chosen(Operation& operation) {
     if (operation.caller.is_answered) return operations_.finish(operation);
     if (slots_.is_term_over(operation)) return give_up(operation);
     operation.attempt.has_owner_read = true;
+    if (!context_.faults().trusts_values()) return go_on_from_result(operation);
     if (operation.command.is_read()) return owner_reader_.start(operation);
     operation.attempt.is_plan_made = false;
     return make_plan(operation);
@@ -193,6 +195,16 @@ void Executor::withdraw(Operation& operation, ReplicaMask full) {
   if (std::exchange(operation.attempt.has_withdrawn, true)) return reroute(operation);
   ++counters_.withdrawals;
   owner_reader_.withdraw(operation, full);
+}
+
+void Executor::go_on_from_result(Operation& operation) {
+  const redis::BaseState& state = operation.result;
+  if (state.present() && context_.has_expired(state.expires_at_ms)) {
+    return proposer_.propose_deleted(operation, Purpose::kExpire);
+  }
+  const std::string_view value = state.present() ? operation.read_reply : std::string_view();
+  if (!operation.command.is_read()) return make_plan(operation, value);
+  reply_to_read(operation, {state.version, state.type, state.expires_at_ms}, value);
 }
 
 void Executor::on_withdrawn(Operation& operation) {

@@ -54,6 +54,8 @@ class Executor {
 
  private:
   static bool is_base_cached(const Operation& operation);
+  /// Runs the command on the whole state that was just chosen. A further read could differ again.
+  void go_on_from_result(Operation& operation);
   void on_withdrawn(Operation& operation);
   /// Answers the caller if the withdrawal of its write has begun, but will not succeed.
   void abandon_withdrawal(Operation& operation);

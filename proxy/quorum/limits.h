@@ -181,4 +181,26 @@ inline constexpr size_t kDropBytes = size_t{256} * 1024;
 /// The bound of the tombstones that wait. Each takes 16 bytes and its name.
 inline constexpr size_t kTombstoneBytes = size_t{128} << 20;
 
+// ---- Byzantine pools.
+
+/// The largest value of a client, and the largest command, which has room for a key, for options
+/// and for encryption.
+inline constexpr size_t kLargestByzantineValue = size_t{1} << 20;
+inline constexpr size_t kLargestByzantineCommand = kLargestByzantineValue + size_t{128} * 1024;
+/// A sweep begins this soon after a server was found faulty, unless the sweeper rests.
+inline constexpr base::Duration kRepairDelay = std::chrono::seconds(1);
+/// The pause before an unconfirmed term is outbid. It doubles at most kLargestOutbidShift times.
+inline constexpr base::Duration kOutbidPause = std::chrono::seconds(1);
+inline constexpr uint8_t kLargestOutbidShift = 6;
+/// One such bid uses so many bumps at most, so that a server cannot use them up at once.
+inline constexpr uint64_t kLargestOutbidStep = 16;
+/// The last server of a sweep gets at least this long to end its list.
+inline constexpr base::Duration kLastListTime = std::chrono::seconds(1);
+/// A slot is renewed if it has a tombstone for about so many values.
+inline constexpr uint32_t kValuesPerTombstone = 4;
+/// The shortest time between two renewals of a slot, as a multiple of Options::sweep_pause.
+inline constexpr int kRenewalPause = 6;
+/// The most slots that end their renewal at a time. Each of them needs a new term.
+inline constexpr uint32_t kRenewalsAtOnce = 256;
+
 }  // namespace quorate::quorum::limits

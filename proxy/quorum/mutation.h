@@ -92,6 +92,22 @@ enum class Mutation : uint8_t {
   kOldWriteUnchecked,
   kLoneWritesNotCounted,
   kWriteBeforeNewGeneration,
+  // Byzantine pools.
+  kNoMac,
+  kNoMacOnTombstones,
+  kMacWithoutKey,
+  kMacWithoutVersion,
+  kTypeNotCompared,
+  kBelieveWatermarks,
+  kBelieveRefusals,
+  kBelieveOneStale,
+  kOwnerReadsTwo,
+  kDirectReadOfTwo,
+  kTwoAccept,
+  kNamesFromTwo,
+  kMoveEndsThoughKeyFailed,
+  kDropTombstonesEarly,
+  kSkipRenewal,
   // The acceptor (in the simulator's model).
   kNoFenceCheck,        // M2
   kNoBaseCheck,         // M3

@@ -52,6 +52,7 @@ Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumComman
   operation.command_room = std::max(operation.command_room, command.size());
   if (++operation.generation == 0) operation.generation = 1;
   operation.begin(origin, id, command);
+  if (!context_.faults().trusts_values()) operation.command.run_in_proxy();
   ++counts_[static_cast<size_t>(origin)];
   const std::string_view name = operation.command.key();
   enqueue(operation, command.is_coordinated()
@@ -116,11 +117,12 @@ void Operations::fail(Operation& operation, std::string_view why) {
   answer(operation, End::kFailed);
 }
 
-void Operations::answer_unknown(Operation& operation) {
+void Operations::answer_unknown(Operation& operation, std::string_view why) {
   operation.reply = "-INDETERMINATE write outcome unknown";
   if (!operation.proposal.version.is_zero()) {
     operation.reply += " " + base::to_string(operation.proposal.version);
   }
+  if (!why.empty()) operation.reply.append(": ").append(why);
   operation.reply += "\r\n";
   answer(operation, End::kUnknown);
 }

@@ -67,7 +67,7 @@ class Operations {
   void succeed_direct_read(Operation& operation);
   /// Replies that the command was certainly not applied.
   void fail(Operation& operation, std::string_view why);
-  void answer_unknown(Operation& operation);
+  void answer_unknown(Operation& operation, std::string_view why = {});
   /// Lets the operation leave its queue when its turn comes. REQUIRES: it has been answered.
   void finish(Operation& operation);
   /// Sends `reply` to the caller, and finishes the operation.

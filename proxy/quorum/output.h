@@ -15,6 +15,7 @@
 #include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/repair/copy_problems.h"
 
@@ -78,11 +79,13 @@ struct Output {
       kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
       kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
       kEndMove,             ///< the slot's new replicas have all its keys: EndMove
+      kRaiseWatermark,      ///< the slot is renewed (byzantine/renewal.h): RaiseGcWatermarks
     };
     Kind kind{};
     uint16_t slot = 0;
     cluster::SessionId owner{};
     uint32_t configuration = 0;  ///< kEndMove: the joint configuration whose keys were copied
+    base::Version watermark{};   ///< kRaiseWatermark: valid only in its own configuration
   };
 
   std::vector<Asked> asked;
@@ -147,13 +150,17 @@ struct ServerDamage {
   cluster::BackendSerial backend{};
   uint16_t slot = 0;
   std::string_view what;  ///< a string literal, for the operator
+  std::string key{};      ///< printable; only in a byzantine pool, where each damage is evidence
+
+  /// Returns true if a drill may have injected the damage, so that the server may be correct.
+  bool is_of_drill() const { return cluster::is_canary_key(key); }
 };
 
 /// One worker's alarms for the operator.
 struct Alarms {
   /// Slots that this worker does not hold, although no other proxy is their recorded owner.
   uint32_t unowned_slots = 0;
-  std::vector<ServerDamage> damage;  ///< at most one entry per server
+  std::vector<ServerDamage> damage;  ///< for each server the last one, and then that of a drill
   /// A key that a committed transaction cannot write, and the reason, as printable text; or empty.
   std::string locked_key{};
   /// The longest time for which an expired key or a tombstone has been waiting to be freed.

@@ -1,6 +1,7 @@
 #include "proxy/quorum/proposer.h"
 
 #include <algorithm>
+#include <bit>
 #include <string>
 #include <string_view>
 
@@ -114,6 +115,13 @@ void Proposer::propose_full(Operation& operation, Purpose purpose) {
   proposal.kind = Proposal::Kind::kState;
   proposal.is_state_known = true;
   begin_proposal(operation, purpose);
+  if (const StateMac* mac = context_.faults().mac()) {
+    StateCopy& state = operation.state;
+    const StateMac::Text text =
+        mac->of(context_.table(), operation.key->name,
+                {proposal.version, state.type, state.expires_at_ms}, state.payload);
+    state.recorded.assign(text.data(), text.size());
+  }
   expect_state(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
   judge(operation);
@@ -178,6 +186,7 @@ void Proposer::on_answer(Operation& operation, uint8_t replica, const acceptor::
     vote.may_have_accepted |= !certainly_not_sent;
     if (mutated(Mutation::kCountMissingAsAccepted)) vote.kind = Vote::Kind::kAccepted;
   } else {
+    vote.may_have_accepted |= !context_.faults().trusts_refusals();
     switch (answer->kind) {
       case acceptor::AnswerKind::kOk:
       case acceptor::AnswerKind::kDuplicate: on_accepted(operation, replica, *answer); break;
@@ -231,7 +240,8 @@ void Proposer::judge(Operation& operation) {
   if (operation.is<Repairing>()) return repairer_.judge(operation);
   const ReplicaMask accepted = operation.voted(Vote::Kind::kAccepted);
   if (operation.set.is_write_quorum(accepted) ||
-      (accepted != 0 && mutated(Mutation::kAckBeforeMajority))) {
+      (accepted != 0 && mutated(Mutation::kAckBeforeMajority)) ||
+      (mutated(Mutation::kTwoAccept) && std::popcount(accepted) >= 2)) {
     return executor_.on_chosen(operation);
   }
   const ReplicaMask errored = operation.voted(Vote::Kind::kErrored);
@@ -254,6 +264,10 @@ void Proposer::judge(Operation& operation) {
     if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
     return operations_.finish(operation);
   }
+  if (is_refused_in_doubt(operation) && proposal.purpose == Purpose::kClient &&
+      !operation.caller.is_answered) {
+    operations_.answer_unknown(operation, operation.refusal);
+  }
   const ReplicaMask outstanding = operation.outstanding();
   if (slots_.is_term_over(operation)) {
     if (outstanding == 0) executor_.give_up(operation);
@@ -266,7 +280,9 @@ void Proposer::judge(Operation& operation) {
   if (has_run_in_vain && outstanding == 0 && sender_.run_elsewhere(operation)) return;
   const auto lagging =
       static_cast<ReplicaMask>(operation.voted(Vote::Kind::kLagging) & ~proposal.copied_to);
-  const ReplicaMask outran = operation.voted(Vote::Kind::kOutran);
+  const ReplicaMask outran = context_.faults().waits_for_every_replica()
+                                 ? operation.voted(Vote::Kind::kOutran)
+                                 : ReplicaMask{};  // retry() handles them
   if (proposal.is_state_known && outran != 0) return propose_again(operation);
   if (proposal.is_state_known && lagging != 0) return sender_.transfer(operation, lagging);
   if ((lagging | outran) != 0 && accepted != 0) {
@@ -297,11 +313,14 @@ void Proposer::retry(Operation& operation) {
   const bool is_stuck =
       !is_waited_for && proposal.copied_to == 0 &&
       (operation.set.is_read_quorum(static_cast<ReplicaMask>(accepted | behind)) ||
-       operation.set.is_read_quorum(full_replicas(operation))) &&
+       operation.set.is_read_quorum(full_replicas(operation)) || is_refused_in_doubt(operation)) &&
       proposal.attempts >= limits::kAttemptsBeforeTermBump;
   if (is_stuck) {
     slots_.bump_term(operation.key->slot);
     return executor_.give_up(operation);
+  }
+  if (!context_.faults().waits_for_every_replica() && operation.voted(Vote::Kind::kOutran) != 0) {
+    return propose_again(operation);
   }
   operation.fetch().tried = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -312,6 +331,13 @@ void Proposer::retry(Operation& operation) {
     }
   }
   judge(operation);
+}
+
+bool Proposer::is_refused_in_doubt(const Operation& operation) const {
+  const ReplicaMask refused_by = operation.proposal.refused_by;
+  return refused_by != 0 && !context_.faults().trusts_refusals() &&
+         !operation.set.is_write_quorum(
+             static_cast<ReplicaMask>(operation.set.all() & ~refused_by));
 }
 
 void Proposer::begin_proposal(Operation& operation, Purpose purpose) {

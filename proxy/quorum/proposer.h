@@ -59,6 +59,8 @@ class Proposer {
   void retry(Operation& operation);
 
  private:
+  /// Returns true if lasting refusals leave no quorum, but a server may have kept the state.
+  bool is_refused_in_doubt(const Operation& operation) const;
   void begin_proposal(Operation& operation, Purpose purpose);
   void on_accepted(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
   void propose_again(Operation& operation);

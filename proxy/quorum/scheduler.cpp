@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/version.h"
+#include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/owner_router.h"
@@ -20,7 +21,8 @@ namespace quorate::quorum {
 Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers,
                      const SlotOwnership& slots, SlotHandover& handover, OwnerRouter& router,
                      DirectReader& direct_reader, Proposer& proposer, KeyChecker& checker,
-                     OwnerReader& owner_reader, TwoPhaseCommit& transactions)
+                     OwnerReader& owner_reader, TwoPhaseCommit& transactions,
+                     UnconfirmedTerms& terms)
     : counters_(counters),
       operations_(operations),
       timers_(timers),
@@ -31,7 +33,8 @@ Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers,
       proposer_(proposer),
       checker_(checker),
       owner_reader_(owner_reader),
-      transactions_(transactions) {}
+      transactions_(transactions),
+      terms_(terms) {}
 
 void Scheduler::run_queues() {
   do {
@@ -131,6 +134,9 @@ void Scheduler::on_hedge(Operation& operation) {
 
 void Scheduler::on_retry(Operation& operation) {
   operation.is_retry_armed = false;
+  if (operation.is<Proposing>() || operation.is<OwnerReading>()) {
+    terms_.outbid(operation.key->slot, true);
+  }
   if (operation.is<Proposing>()) return proposer_.retry(operation);
   if (operation.is<Blocked>()) return transactions_.lock_waits().on_retry(operation);
   if (operation.is<OwnerReading>() && !operation.is_sweep()) return router_.run_here(operation);

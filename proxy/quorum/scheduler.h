@@ -20,13 +20,14 @@ class OwnerRouter;
 class SlotOwnership;
 class Timers;
 class TwoPhaseCommit;
+class UnconfirmedTerms;
 
 class Scheduler {
  public:
   Scheduler(Counters& counters, Operations& operations, Timers& timers, const SlotOwnership& slots,
             SlotHandover& handover, OwnerRouter& router, DirectReader& direct_reader,
             Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader,
-            TwoPhaseCommit& transactions);
+            TwoPhaseCommit& transactions, UnconfirmedTerms& terms);
 
   /// Advances the queues that have changed. Called after every event.
   void run_queues();
@@ -55,6 +56,7 @@ class Scheduler {
   KeyChecker& checker_;
   OwnerReader& owner_reader_;
   TwoPhaseCommit& transactions_;
+  UnconfirmedTerms& terms_;
 };
 
 }  // namespace quorate::quorum

@@ -6,6 +6,7 @@
 #include "backends/redis/quorum/dump_format.h"
 #include "consensus/base/assert.h"
 #include "proxy/quorum/limits.h"
+#include "proxy/quorum/suspect_servers.h"
 
 namespace quorate::quorum {
 
@@ -19,6 +20,7 @@ void Servers::adopt() {
            backends.end();
   };
   std::erase_if(silent_since_, is_removed);
+  std::erase_if(faulty_until_, is_removed);
   std::erase_if(releases_, is_removed);
 }
 
@@ -34,6 +36,15 @@ void Servers::note_lost_request(cluster::BackendSerial backend) {
 
 bool Servers::is_avoided(const ReplicaSet::Replica& replica) const {
   return replica.index < avoided_until_.size() && avoided_until_[replica.index] > context_.now();
+}
+
+void Servers::note_faulty(cluster::BackendSerial backend) {
+  faulty_until_[backend] = context_.now() + SuspectServers::kMemory;
+}
+
+bool Servers::is_read_last(const ReplicaSet::Replica& replica) const {
+  const auto faulty = faulty_until_.find(replica.serial);
+  return is_avoided(replica) || (faulty != faulty_until_.end() && faulty->second > context_.now());
 }
 
 bool Servers::is_gone(cluster::BackendSerial serial) const {

@@ -29,6 +29,9 @@ class Servers {
   void note_lost_request(cluster::BackendSerial backend);
   /// Returns true if the server has lost a request recently.
   bool is_avoided(const ReplicaSet::Replica& replica) const;
+  void note_faulty(cluster::BackendSerial backend);
+  /// Returns true if the server is avoided, or was found faulty recently.
+  bool is_read_last(const ReplicaSet::Replica& replica) const;
   /// Returns true if the server loses all requests, and is ejected or has done so for a whole
   /// request timeout. A short silence may only mean a slow server or a reconnect.
   bool is_gone(cluster::BackendSerial serial) const;
@@ -55,6 +58,7 @@ class Servers {
 
   std::vector<base::Instant> avoided_until_;  // by BackendIndex
   std::map<cluster::BackendSerial, base::Instant> silent_since_;
+  std::map<cluster::BackendSerial, base::Instant> faulty_until_;
   std::map<cluster::BackendSerial, uint32_t> releases_;
   uint32_t turn_ = 0;
 };

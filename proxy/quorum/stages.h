@@ -27,6 +27,7 @@ struct ReadRound {
   ReplicaMask value_from = 0;    ///< replicas that were asked for the value
   uint8_t value_replica = 0;     ///< the replica whose value Operation::read_reply holds or awaits
   bool has_value = false;        ///< Operation::read_reply is valid
+  bool keeps_newest = false;     ///< all replicas send the value, and the newest one is kept
   bool is_judged_later = false;  ///< Timers::judge_later() is pending
 };
 
@@ -34,6 +35,13 @@ struct ReadRound {
 struct Fetch {
   bool is_outstanding = false;
   ReplicaMask tried = 0;  ///< replicas that were asked and have not delivered the state
+};
+
+/// What the replicas had acknowledged when an owner's read began (byzantine/evidence.h).
+struct Acknowledged {
+  ReplicaMask up_to_date = 0;  ///< replicas that have every write up to `closed_through`
+  ReplicaMask proposal = 0;    ///< replicas that have the operation's own proposal
+  base::Version closed_through{};
 };
 
 /// The operation has ended, or was never started.
@@ -59,6 +67,7 @@ struct WaitingForSlot {};
 /// The owner reads a quorum under its term.
 struct OwnerReading {
   ReadRound round;
+  Acknowledged acknowledged;
   bool waits_for_slow = true;      ///< the owner waits for slow replicas before it reconciles
   bool is_for_withdrawal = false;  ///< see OwnerReader::withdraw()
 };

@@ -35,13 +35,14 @@ void SuspectServers::note_denial(uint16_t slot, cluster::BackendSerial backend) 
 }
 
 void SuspectServers::report_damage(const ServerDamage& damage, base::Instant now) {
-  damage_entries_[damage.backend] = {damage, now};
+  damage_entries_[{damage.backend, damage.is_of_drill()}] = {damage, now};
 }
 
 std::vector<ServerDamage> SuspectServers::damage(base::Instant now) const {
   std::vector<ServerDamage> all;
   for (const auto& [backend, damage_entry] : damage_entries_) {
-    if (now - damage_entry.at < kMemory) all.push_back(damage_entry.damage);
+    const base::Duration memory = damage_entry.damage.is_of_drill() ? kMemoryOfDrill : kMemory;
+    if (now - damage_entry.at < memory) all.push_back(damage_entry.damage);
   }
   return all;
 }
@@ -53,7 +54,7 @@ void SuspectServers::adopt(const cluster::ReplicaTable& before,
     const cluster::ReplicaBackend* is = after.find_backend(serial);
     return was == nullptr || is == nullptr || was->incarnation != is->incarnation;
   };
-  std::erase_if(damage_entries_, [&](const auto& one) { return is_gone(one.first); });
+  std::erase_if(damage_entries_, [&](const auto& one) { return is_gone(one.first.first); });
   std::erase_if(unconfirmed_terms_, [&](const auto& one) {
     return is_gone(one.second.backend) ||
            before.slot(one.first).configuration != after.slot(one.first).configuration;

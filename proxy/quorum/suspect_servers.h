@@ -4,7 +4,7 @@
 //                         table is old, false if the server is damaged. A second server decides.
 //   damage                is an answer that no correct server can give. The operator is told.
 //
-// The class holds at most one unconfirmed term per slot and one damage per server. See
+// The class holds at most one unconfirmed term per slot and two damages per server. See
 // reply_validator.h.
 #pragma once
 
@@ -26,6 +26,8 @@ class SuspectServers {
   /// Damage that does not recur is forgotten after this time, which exceeds the pause between
   /// sweeps.
   static constexpr base::Duration kMemory = std::chrono::minutes(10);
+  /// The same for damage in the keys of a drill.
+  static constexpr base::Duration kMemoryOfDrill = std::chrono::seconds(5);
 
   struct Verdict {
     std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have reported
@@ -60,7 +62,7 @@ class SuspectServers {
   };
 
   std::map<uint16_t, UnconfirmedTerm> unconfirmed_terms_;
-  std::map<cluster::BackendSerial, DamageEntry> damage_entries_;
+  std::map<std::pair<cluster::BackendSerial, bool>, DamageEntry> damage_entries_;  // is_of_drill()
 };
 
 }  // namespace quorate::quorum

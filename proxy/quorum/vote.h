@@ -28,6 +28,8 @@ struct Vote {
   bool may_have_accepted = false;  ///< an earlier request for this version was lost
   bool is_blank = false;           ///< the replica has neither a value nor a tombstone
   bool has_mark = false;           ///< Operation::marks holds the mark of the replica's meta
+  bool is_forged = false;          ///< the replica's state is not authentic (byzantine_validator.h)
+  bool has_new_fence = false;      ///< its lagging fence was raised for this request
   acceptor::Type type = acceptor::Type::kNone;
   int64_t expires_at_ms = 0;
   base::Version version;       ///< zero if the replica is blank

@@ -9,6 +9,7 @@
 #include "backends/redis/quorum/script_effects.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/fields.h"
 #include "consensus/base/saturating.h"
@@ -227,6 +228,15 @@ acceptor::ReplyFrom reply_from(RedisCommand id) {
   return acceptor::ReplyFrom::kCommand;
 }
 
+bool is_string_command(RedisCommand id) {
+  using enum RedisCommand;
+  constexpr std::array kCommands = {
+      kGet,     kSet,      kSetex,     kPsetex,  kSetnx, kGetset, kGetdel,     kGetex,      kIncr,
+      kIncrby,  kDecr,     kDecrby,    kStrlen,  kType,  kExists, kDel,        kUnlink,     kExpire,
+      kPexpire, kExpireat, kPexpireat, kPersist, kTtl,   kPttl,   kExpiretime, kPexpiretime};
+  return std::ranges::find(kCommands, id) != kCommands.end();
+}
+
 // ---- Building.
 
 void QuorumCommand::clear() {
@@ -236,7 +246,7 @@ void QuorumCommand::clear() {
   key_part_ = shown_keys_ = 0;
   script_key_.clear();
   watched_.reset();
-  has_several_keys_ = false;
+  has_several_keys_ = runs_in_proxy_ = false;
   watched_keys_.clear();
   step_ = {};
   reading_ = {};
@@ -507,6 +517,7 @@ bool QuorumCommand::decode(std::string_view bytes) {
 acceptor::ReadForm QuorumCommand::read_form() const {
   if (id_ == RedisCommand::kGet) return acceptor::ReadForm::kString;
   if (reading_.is_read) return reading_.form;
+  if (runs_in_proxy_ && id_ == RedisCommand::kStrlen) return acceptor::ReadForm::kString;
   return has_trait(id_, CommandTrait::kMetaOnly) ? acceptor::ReadForm::kMeta
                                                  : acceptor::ReadForm::kCommand;
 }
@@ -565,6 +576,10 @@ void QuorumCommand::finish_read(const acceptor::Meta& meta, std::string_view rep
     case RedisCommand::kExpiretime: return time(base::saturating_add<int64_t>(expires, 500) / 1000);
     case RedisCommand::kPexpiretime: return time(expires);
     case RedisCommand::kExec: return finish_queued_reads(meta, reply, now_ms, out);
+    case RedisCommand::kStrlen:
+      if (!runs_in_proxy_) break;
+      return wire::append_integer(
+          out, meta.present() ? std::ssize(wire::text_of_bulk(reply).value_or("")) : 0);
     default: break;
   }
   if (id_ == RedisCommand::kGet && meta.type != acceptor::Type::kString) {

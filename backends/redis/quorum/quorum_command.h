@@ -37,6 +37,8 @@ inline QuorumClass class_of(const wire::CommandSpec& spec) {
 
 /// Returns true if a command that a transaction has queued changes nothing.
 bool only_reads(wire::RedisCommand id);
+/// Returns true for the commands of one key whose result a proxy can compute from the key's string.
+bool is_string_command(wire::RedisCommand id);
 /// Returns true for MSET, MSETNX, RENAME, RENAMENX, COPY, SMOVE, LMOVE, RPOPLPUSH, and the last two
 /// in their blocking forms.
 bool moves_between_keys(wire::RedisCommand id);
@@ -173,6 +175,14 @@ class QuorumCommand {
   /// Returns the size of the arguments in bytes, for the limits of queues.
   size_t size() const { return bytes_.size(); }
 
+  bool can_run_in_proxy() const {
+    return kind_ == Kind::kCommand && !is_coordinated() && is_string_command(id_);
+  }
+  /// From now on no server runs the command: a read takes the whole string, and a write proposes a
+  /// whole state. The encoded form lacks this choice. REQUIRES: can_run_in_proxy().
+  void run_in_proxy() { runs_in_proxy_ = true; }
+  bool runs_in_proxy() const { return runs_in_proxy_; }
+
   // ---- Arguments.
 
   /// Returns the arguments as bulk strings, the form that acceptor::Read takes.
@@ -296,6 +306,7 @@ class QuorumCommand {
   QuorumClass class_ = QuorumClass::kUnsupported;
   wire::RedisCommand id_ = wire::RedisCommand::kUnknown;
   bool has_several_keys_ = false;
+  bool runs_in_proxy_ = false;
   uint32_t key_part_ = 0;
   uint32_t shown_keys_ = 0;  // kScript: the number of KEYS after the body
   std::string script_key_;   // the key of a script, or of a transaction that touches_no_key()

@@ -2,6 +2,7 @@
 // replica runs, or a command that one replica runs for all. Conditions and expiry times are
 // evaluated here, so that the replicas decide nothing.
 #include <algorithm>
+#include <charconv>
 #include <limits>
 
 #include "backends/redis/quorum/quorum_command.h"
@@ -45,11 +46,10 @@ void write_deleted(Plan& out) {
   out.expires_at_ms = 0;
 }
 
-void write_expiry(Plan& out, int64_t expires_at_ms) {
-  out.kind = Plan::Kind::kDelta;
-  out.body = acceptor::Body::kNothing;
-  out.shape = Plan::Shape::kFixed;
-  out.expires_at_ms = expires_at_ms;
+/// Returns nullopt unless `text` is a number as a server prints it.
+std::optional<int64_t> parse_counter(std::string_view text) {
+  const bool has_needless_zero = text.starts_with("-0") || (text.starts_with('0') && text != "0");
+  return has_needless_zero ? std::nullopt : base::parse_integer<int64_t>(text);
 }
 
 enum class Time : uint8_t { kSeconds, kMilliseconds, kAtSeconds, kAtMilliseconds };
@@ -136,9 +136,12 @@ class WritePlanner {
   void plan_getset();
   void plan_getex();
   void plan_expire();
+  void plan_counter();
+  void write_expiry(int64_t expires_at_ms);
 
   /// Returns true if `read_reply_` holds the key's string. Otherwise plans a read or WRONGTYPE.
   bool has_old_value();
+  std::string_view old_value() const { return wire::text_of_bulk(read_reply_).value_or(""); }
   std::string_view part(size_t index) const { return command_.part(index); }
 
   const QuorumCommand& command_;
@@ -179,10 +182,10 @@ void WritePlanner::plan() {
     case RedisCommand::kPexpireat: return plan_expire();
     case RedisCommand::kPersist:
       if (!base_.present() || base_.expires_at_ms == 0) return answer(out_, ":0\r\n");
-      write_expiry(out_, 0);
+      write_expiry(0);
       out_.reply = ":1\r\n";
       return;
-    default: return plan_on_server();
+    default: return command_.runs_in_proxy() ? plan_counter() : plan_on_server();
   }
 }
 
@@ -252,6 +255,36 @@ bool WritePlanner::has_old_value() {
   wire::append_bulk(out_.arguments, command_.key());
   out_.argument_count = 2;
   return false;
+}
+
+void WritePlanner::write_expiry(int64_t expires_at_ms) {
+  if (command_.runs_in_proxy()) {
+    if (has_old_value()) write_string(out_, old_value(), expires_at_ms);
+    return;
+  }
+  out_.kind = Plan::Kind::kDelta;
+  out_.body = acceptor::Body::kNothing;
+  out_.shape = Plan::Shape::kFixed;
+  out_.expires_at_ms = expires_at_ms;
+}
+
+void WritePlanner::plan_counter() {
+  const RedisCommand id = command_.id();
+  const auto amount = command_.argument_count() > 2 ? parse_counter(part(2)) : 1;
+  if (!amount) return answer(out_, kNotInteger);
+  const bool subtracts = id == RedisCommand::kDecr || id == RedisCommand::kDecrby;
+  if (subtracts && *amount == INT64_MIN) return answer(out_, "-ERR decrement would overflow\r\n");
+  if (base_.present() && !has_old_value()) return;
+  const auto before = base_.present() ? parse_counter(old_value()) : 0;
+  if (!before) return answer(out_, kNotInteger);
+  int64_t after = 0;
+  if (__builtin_add_overflow(*before, subtracts ? -*amount : *amount, &after)) {
+    return answer(out_, "-ERR increment or decrement would overflow\r\n");
+  }
+  char digits[20];
+  write_string(out_, {digits, std::to_chars(digits, std::end(digits), after).ptr},
+               out_.expires_at_ms);
+  wire::append_integer(out_.reply, after);
 }
 
 void WritePlanner::plan_set() {
@@ -359,7 +392,7 @@ void WritePlanner::plan_getex() {
   if (*expires != 0 && *expires <= now_ms_) {
     write_deleted(out_);
   } else {
-    write_expiry(out_, *expires);
+    write_expiry(*expires);
   }
   out_.reply = read_reply_;
 }
@@ -406,7 +439,7 @@ void WritePlanner::plan_expire() {
   if (*at <= now_ms_) {
     write_deleted(out_);
   } else {
-    write_expiry(out_, *at);
+    write_expiry(*at);
   }
   out_.reply = ":1\r\n";
 }

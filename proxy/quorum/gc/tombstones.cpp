@@ -31,6 +31,7 @@ Tombstones::Tombstones(const Context& context, Counters& counters, Operations& o
       writes_(writes) {}
 
 void Tombstones::add(uint16_t slot, std::string_view key, const base::Version& version) {
+  if (!context_.faults().trusts_watermarks()) return;
   if (bytes_ > std::min(limits::kTombstoneBytes, context_.options().cache_bytes)) {
     return schedule_.expect_garbage(context_.wall_ms());
   }

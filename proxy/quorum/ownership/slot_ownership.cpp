@@ -147,7 +147,7 @@ uint32_t SlotOwnership::count_unowned() const {
   return unowned;
 }
 
-bool SlotOwnership::begin_install(uint16_t slot) {
+bool SlotOwnership::begin_install(uint16_t slot, base::Term above) {
   Slot& state = slots_[slot];
   if (!context_.has_session() || state.is_released) return false;
   if (slot == cluster::kTransactionSlot && state.stage == Slot::Stage::kNotOurs &&
@@ -155,7 +155,7 @@ bool SlotOwnership::begin_install(uint16_t slot) {
     return false;
   }
   const uint32_t configuration = context_.table().slot(slot).configuration;
-  const base::Term highest = std::max(state.seen, state.term);
+  const base::Term highest = std::max({state.seen, state.term, above});
   if (highest.configuration() > configuration) return false;  // the table is old
   uint16_t bump = 0;
   if (highest.configuration() == configuration) {
@@ -235,9 +235,9 @@ void SlotOwnership::on_install_answer(const AcceptorRequest& request,
   }
 }
 
-void SlotOwnership::bump_term(uint16_t slot) {
+void SlotOwnership::bump_term(uint16_t slot, base::Term above) {
   ++counters_.term_bumps;
-  if (!begin_install(slot)) lose(slot);
+  if (!begin_install(slot, above)) lose(slot);
 }
 
 void SlotOwnership::lose(uint16_t slot) {
@@ -309,7 +309,11 @@ void SlotOwnership::note_confirmed(uint16_t slot, base::Term fence) {
 
 bool SlotOwnership::on_stale(Operation& operation, uint8_t replica, base::Term fence_term) {
   const uint16_t slot = operation.key->slot;
-  if (fence_term < operation.attempt.term && !is_term_over(operation)) {
+  Vote& vote = operation.votes[replica];
+  const bool is_repeated =
+      std::exchange(vote.has_new_fence, false) && !context_.faults().waits_for_every_replica();
+  if (fence_term < operation.attempt.term && !is_term_over(operation) && !is_repeated) {
+    vote.has_new_fence = true;
     requests_.ask_vote(
         operation, replica,
         acceptor::Install{operation.attempt.term, operation.set.replicas[replica].joined},
@@ -317,7 +321,7 @@ bool SlotOwnership::on_stale(Operation& operation, uint8_t replica, base::Term f
     return true;
   }
   note_seen(slot, fence_term);
-  operation.votes[replica].kind = Vote::Kind::kRefused;
+  vote.kind = Vote::Kind::kRefused;
   return false;
 }
 

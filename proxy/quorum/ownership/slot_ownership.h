@@ -86,13 +86,14 @@ class SlotOwnership {
 
   LockedKeys& locked_keys() { return locked_keys_; }
 
-  /// Returns false if no new term is available. Otherwise begins to install the next term.
-  bool begin_install(uint16_t slot);
+  /// Returns false if no new term is available. Otherwise begins to install the next term, which
+  /// is also higher than `above`.
+  bool begin_install(uint16_t slot, base::Term above = {});
   /// Begins to install the slot in its turn (limits::kInstallsAtOnce), if it is still left to us.
   void install_soon(uint16_t slot);
   void on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   /// Ends the current term by installing a higher term.
-  void bump_term(uint16_t slot);
+  void bump_term(uint16_t slot, base::Term above = {});
   void lose(uint16_t slot);
 
   void presume_owner(uint16_t slot, cluster::SessionId owner) { slots_[slot].owner = owner; }

@@ -20,7 +20,9 @@ void record_read(Operation& operation, uint8_t replica, const acceptor::Answer& 
   const auto mark = redis::mark_of(answer.meta.reply);
   vote.has_mark = mark.has_value();
   if (mark) operation.marks[replica] = *mark;
-  if ((round.value_from & 1u << replica) != 0) {
+  const bool has_newer = round.keeps_newest && round.has_value &&
+                         operation.votes[round.value_replica].version >= vote.version;
+  if ((round.value_from & 1u << replica) != 0 && !has_newer) {
     round.value_replica = replica;
     operation.read_reply.assign(answer.reply);
     round.has_value = true;
@@ -38,6 +40,7 @@ ReplicaMask agreeing_with(const Operation& operation, uint8_t replica, bool exac
       same = mine.version <= other.gc_watermark && operation.holder_at(replica) == nullptr;
     }
     if (mutated(Mutation::kBlankIsOld) && !mine.is_blank && other.is_blank) same = true;
+    if (mutated(Mutation::kTypeNotCompared) && other.version == mine.version) same = true;
     if (same) mask |= 1u << i;
   }
   return static_cast<ReplicaMask>(mask);
@@ -64,7 +67,10 @@ bool find_agreement(const Operation& operation, bool exactly, uint8_t& replica,
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if (operation.votes[i].kind != Vote::Kind::kRead) continue;
     const ReplicaMask mask = agreeing_with(operation, i, exactly);
-    if (!operation.set.is_write_quorum(mask)) continue;
+    const Mutation fault =
+        operation.is<Reading>() ? Mutation::kDirectReadOfTwo : Mutation::kOwnerReadsTwo;
+    const bool are_two_enough = mutated(fault) && std::popcount(mask) >= 2;
+    if (!operation.set.is_write_quorum(mask) && !are_two_enough) continue;
     replica = i;
     agreeing = mask;
     return true;

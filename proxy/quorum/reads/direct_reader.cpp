@@ -39,7 +39,7 @@ void DirectReader::start(Operation& operation) {
     return operations_.finish(operation);
   }
   // Ask just a quorum, or all replicas in a joint phase. The first replica rotates, and replicas
-  // that lost a recent request come last.
+  // that lost a recent request or are faulty come last.
   unsigned asked = 0;
   const uint32_t first = servers_.next_turn();
   const bool only_one = mutated(Mutation::kReadOne);
@@ -47,7 +47,7 @@ void DirectReader::start(Operation& operation) {
     for (uint8_t i = 0; i < set.count; ++i) {
       const auto replica = static_cast<uint8_t>((first + i) % set.count);
       if ((asked & 1u << replica) != 0 ||
-          servers_.is_avoided(set.replicas[replica]) != (round == 1)) {
+          servers_.is_read_last(set.replicas[replica]) != (round == 1)) {
         continue;
       }
       if (asked != 0 && set.needed_next == 0 &&

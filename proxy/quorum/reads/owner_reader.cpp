@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/byzantine/evidence.h"
 #include "proxy/quorum/executor.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
@@ -24,7 +25,8 @@ namespace quorate::quorum {
 OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations& operations,
                          Timers& timers, AcceptorRequests& requests, Servers& servers,
                          SlotOwnership& slots, Proposer& proposer, Reconciler& reconciler,
-                         KeyChecker& checker, Executor& executor, LockWaits& lock_waits)
+                         KeyChecker& checker, Executor& executor, LockWaits& lock_waits,
+                         Evidence& evidence)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -36,10 +38,14 @@ OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations&
       reconciler_(reconciler),
       checker_(checker),
       executor_(executor),
-      lock_waits_(lock_waits) {}
+      lock_waits_(lock_waits),
+      evidence_(evidence) {}
 
 void OwnerReader::start(Operation& operation, int preferred) {
-  ReadRound& round = operation.enter<OwnerReading>().round;
+  const Acknowledged acknowledged = evidence_.acknowledged_for(operation);
+  OwnerReading& reading = operation.enter<OwnerReading>();
+  reading.acknowledged = acknowledged;
+  ReadRound& round = reading.round;
   operation.set.assign(context_.table(), operation.key->slot);
   operation.votes.fill({});
   round.asked_at = context_.now();
@@ -52,7 +58,8 @@ void OwnerReader::start(Operation& operation, int preferred) {
     }
   }
   round.value_replica = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
-  round.value_from = bit_of(round.value_replica);
+  round.keeps_newest = !context_.faults().trusts_values();
+  round.value_from = round.keeps_newest ? set.all() : bit_of(round.value_replica);
   for (uint8_t i = 0; i < set.count; ++i) ask(operation, i);
   if (set.count == 0) timers_.retry_later(operation);
 }
@@ -70,7 +77,9 @@ void OwnerReader::ask(Operation& operation, uint8_t replica) {
   read.configuration = operation.set.configuration;
   read.term = operation.attempt.term;
   if (mutated(Mutation::kOwnerReadWithoutTerm)) read.term = {};
-  if (checks_values(operation)) {
+  if (operation.round().keeps_newest) {
+    read.form = acceptor::ReadForm::kString;
+  } else if (checks_values(operation)) {
     read.form = acceptor::ReadForm::kCommand;
     read.arguments = operation.command.arguments();
     read.argument_count = operation.command.argument_count();
@@ -115,6 +124,7 @@ void OwnerReader::on_hedge(Operation& operation) {
 
 void OwnerReader::judge(Operation& operation) {
   if (operation.as<OwnerReading>().is_for_withdrawal) return judge_for_withdrawal(operation);
+  evidence_.find_rollbacks(operation);
   if (operation.is_sweep()) return checker_.judge(operation);
   if (slots_.is_term_over(operation)) return executor_.reroute(operation);  // nothing was proposed
   const ReplicaMask read = operation.voted(Vote::Kind::kRead);
@@ -132,7 +142,12 @@ void OwnerReader::judge(Operation& operation) {
   const bool exactly = !operation.command.is_read();
   if (!operation.attempt.damage.is_suspected &&
       find_agreement(operation, exactly, replica, agreeing)) {
-    return conclude(operation, replica, agreeing);
+    // If a minority is ahead, only its value was kept. That state is then reconciled.
+    const ReadRound& round = operation.round();
+    if (!round.keeps_newest || (agreeing & bit_of(round.value_replica)) != 0 ||
+        operation.votes[replica].type == acceptor::Type::kNone) {
+      return conclude(operation, replica, agreeing);
+    }
   }
   if (reconciler_.awaits_tiebreaker(operation)) {
     if (operation.outstanding() != 0) return;
@@ -230,7 +245,8 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
         {value_version_of(operation, replica, version), vote.type, vote.expires_at_ms, {}},
         has_value ? value : std::string_view());
   }
-  const bool has_read = operation.attempt.is_plan_made && operation.round().has_value;
+  const ReadRound& round = operation.round();
+  const bool has_read = (operation.attempt.is_plan_made || round.keeps_newest) && round.has_value;
   executor_.make_plan(operation, has_read ? value : std::string_view());
 }
 

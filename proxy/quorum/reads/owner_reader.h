@@ -15,6 +15,7 @@
 
 namespace quorate::quorum {
 
+class Evidence;
 class Executor;
 class KeyChecker;
 class LockWaits;
@@ -31,7 +32,7 @@ class OwnerReader {
   OwnerReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
               AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
               Proposer& proposer, Reconciler& reconciler, KeyChecker& checker, Executor& executor,
-              LockWaits& lock_waits);
+              LockWaits& lock_waits, Evidence& evidence);
 
   /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
   void start(Operation& operation, int preferred = -1);
@@ -64,6 +65,7 @@ class OwnerReader {
   KeyChecker& checker_;
   Executor& executor_;
   LockWaits& lock_waits_;
+  Evidence& evidence_;
 };
 
 }  // namespace quorate::quorum

@@ -44,7 +44,9 @@ void CheckQueue::on_operation_finished(const Operation& operation) {
   --under_way_;
   const uint16_t slot = operation.key->slot;
   const ReplicaSet set(context_.table(), slot);
-  sweep_state_.note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~operation.check.in_sync));
+  if (operation.check.in_sync != 0 || !mutated(Mutation::kMoveEndsThoughKeyFailed)) {
+    sweep_state_.note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~operation.check.in_sync));
+  }
   schedule_.wake_now();
 }
 

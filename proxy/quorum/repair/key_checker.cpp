@@ -1,5 +1,7 @@
 #include "proxy/quorum/repair/key_checker.h"
 
+#include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/byzantine/renewal.h"
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/key_table.h"
@@ -25,7 +27,7 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
                        OwnerRouter& router, const SweepState& sweep_state, CheckQueue& checks,
                        Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
                        Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors,
-                       Expirer& expirer)
+                       Expirer& expirer, AcceptorRequests& requests, Renewal& renewal)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -41,7 +43,9 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       reconciler_(reconciler),
       lock_waits_(lock_waits),
       copy_errors_(copy_errors),
-      expirer_(expirer) {}
+      expirer_(expirer),
+      requests_(requests),
+      renewal_(renewal) {}
 
 void KeyChecker::start(Operation& operation) {
   if (!sweep_state_.in_pass(operation.key->slot)) return operations_.finish(operation);
@@ -64,6 +68,7 @@ void KeyChecker::judge(Operation& operation) {
     return timers_.arm(Timer::kSweepTimeout, operation, limits::kSweepTimeout);
   }
   if (!is_enough) return operations_.finish(operation);
+  if (operation.check.rounds == 0) purge_forged(operation);
   // Find the newest stored version. A blank replica with a higher watermark may still override it.
   int newest = -1;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -84,14 +89,16 @@ void KeyChecker::judge(Operation& operation) {
       operation.holder_at(replica) != nullptr && !mutated(Mutation::kExpireLockedKey);
   const bool has_expired =
       vote.type != acceptor::Type::kNone && context_.has_expired(vote.expires_at_ms) && !is_kept;
-  const bool all_agree = (read & ~in_sync) == 0 && operation.set.is_write_quorum(in_sync) &&
-                         !operation.attempt.damage.is_suspected;
+  const bool ignores_minority =
+      operation.check.rounds != 0 && !context_.faults().waits_for_every_replica();
+  const bool is_usable = operation.set.is_write_quorum(in_sync) &&
+                         !operation.attempt.damage.is_suspected &&
+                         !renewal_.must_rewrite(operation.key->slot, vote);
+  const bool all_agree = is_usable && ((read & ~in_sync) == 0 || ignores_minority);
   if (all_agree && !has_expired) return conclude(operation, replica, in_sync);
   if (++operation.check.rounds > limits::kSweepRounds ||
       operation.check.failed_copies >= limits::kFailedCopies) {
-    if (operation.set.is_write_quorum(in_sync) && !operation.attempt.damage.is_suspected) {
-      operation.check.in_sync = in_sync;
-    }
+    if (is_usable) operation.check.in_sync = in_sync;
     if (operation.check.failed_copies == 0) {
       copy_errors_.note_given_up(operation, static_cast<ReplicaMask>(read & ~in_sync));
     }
@@ -103,8 +110,23 @@ void KeyChecker::judge(Operation& operation) {
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
   if (may_be_large && copier_.is_copying()) return checks_.postpone(operation);
-  ++counters_.keys_repaired;
+  if ((read & ~in_sync) != 0 || !renewal_.must_rewrite(operation.key->slot, vote)) {
+    ++counters_.keys_repaired;
+  }
   reconciler_.reconcile(operation);
+}
+
+void KeyChecker::purge_forged(const Operation& operation) {
+  const Key& key = *operation.key;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if (!operation.votes[i].is_forged) continue;
+    BulkList keys;
+    keys.add(std::to_string(key.slot), base::to_string(operation.attempt.term), key.name);
+    const ReplicaSet::Replica& replica = operation.set.replicas[i];
+    requests_.send({.about = About::kUnawaited}, replica.serial,
+                   {context_.options().pool, 0, replica.incarnation, {}},
+                   acceptor::Purge{requests_.keep(std::move(keys))});
+  }
 }
 
 void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync) {
@@ -113,6 +135,7 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_s
   const Key& key = *operation.key;
   const redis::TransactionId* holder = operation.holder_at(newest);
   const bool is_present = vote.type != acceptor::Type::kNone;
+  renewal_.on_checked(operation, newest);
   expirer_.note_state(key, is_present, vote.expires_at_ms, holder != nullptr);
   if (holder != nullptr && (is_present || !mutated(Mutation::kForgetLock))) {
     lock_waits_.ask_about(key.name, *holder);

@@ -27,6 +27,8 @@ class SweepState;
 class Timers;
 class Tombstones;
 class Expirer;
+class AcceptorRequests;
+class Renewal;
 
 class KeyChecker {
  public:
@@ -34,13 +36,16 @@ class KeyChecker {
              const Servers& servers, const SlotOwnership& slots, OwnerRouter& router,
              const SweepState& sweep_state, CheckQueue& checks, Tombstones& tombstones,
              const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
-             LockWaits& lock_waits, CopyErrorTracker& copy_errors, Expirer& expirer);
+             LockWaits& lock_waits, CopyErrorTracker& copy_errors, Expirer& expirer,
+             AcceptorRequests& requests, Renewal& renewal);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
   void judge(Operation& operation);
 
  private:
+  /// Removes the forged states. A server might refuse to overwrite one with a false version.
+  void purge_forged(const Operation& operation);
   void conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync);
 
   const Context& context_;
@@ -59,6 +64,8 @@ class KeyChecker {
   LockWaits& lock_waits_;
   CopyErrorTracker& copy_errors_;
   Expirer& expirer_;
+  AcceptorRequests& requests_;
+  Renewal& renewal_;
 };
 
 }  // namespace quorate::quorum

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstdint>
 
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/mutation.h"
@@ -55,13 +56,18 @@ void Reconciler::reconcile(Operation& operation) {
   if (vote.type == acceptor::Type::kNone) {
     return proposer_.propose_deleted(operation, Purpose::kReconcile, mark);
   }
+  operation.state.type = vote.type;
+  operation.state.expires_at_ms = vote.expires_at_ms;
+  if (operation.round().keeps_newest) {
+    operation.state.form = acceptor::Form::kString;
+    operation.state.payload = wire::text_of_bulk(operation.read_reply).value_or("");
+    return proposer_.propose_full(operation, Purpose::kReconcile);
+  }
   unsigned behind = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& other = operation.votes[i];
     if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
   }
-  operation.state.type = vote.type;
-  operation.state.expires_at_ms = vote.expires_at_ms;
   operation.state.recorded = mark;
   proposer_.propose_renewal(operation, vote.version, static_cast<ReplicaMask>(behind),
                             Purpose::kReconcile);

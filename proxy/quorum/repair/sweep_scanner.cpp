@@ -32,6 +32,8 @@ SweepScanner::SweepScanner(const Context& context, Counters& counters, AcceptorR
 
 void SweepScanner::begin_pass() {
   seed_ = random_.next();
+  began_ = context_.now();
+  last_list_until_ = base::kNever;
   scans_.clear();
   for (const cluster::ReplicaBackend& backend : context_.table().backends()) {
     scans_.push_back({.backend = backend.serial, .incarnation = backend.incarnation});
@@ -48,6 +50,7 @@ void SweepScanner::begin_pass() {
 }
 
 bool SweepScanner::advance(bool is_copying) {
+  if (!context_.faults().trusts_lists()) leave_out_straggler();
   const bool is_listed = !is_any_before(Stage::kListed);
   const bool are_compared = bulk_.advance(is_listed);
   const bool are_checked = checks_.advance(is_copying) && are_compared;
@@ -95,7 +98,10 @@ void SweepScanner::on_scan_answer(const AcceptorRequest& request, const acceptor
   Scan& scan = scan_of(request.backend);
   scan.is_asked = false;
   schedule_.wake_now();
-  if (!is_applied(answer)) {
+  const bool is_flood = answer != nullptr && scan.stage == Stage::kListing &&
+                        !context_.faults().trusts_lists() &&
+                        answer->elements > 2 * scan.asked_names + limits::kBulkKeys;
+  if (!is_applied(answer) || is_flood) {
     scan.list_factor = 1;
     const uint8_t failures = sweep_state_.note_failure(scan.backend);
     scan.not_before = context_.now() + limits::kRetryDelay * (1 << failures);
@@ -125,6 +131,19 @@ bool SweepScanner::is_any_before(Stage stage) const {
   });
 }
 
+void SweepScanner::leave_out_straggler() {
+  const auto is_listing = [this](const Scan& scan) {
+    return scan.stage < Stage::kListed && !sweep_state_.has_failed(scan.backend);
+  };
+  if (std::ranges::count_if(scans_, is_listing) != 1) return;
+  // In a large pool, a correct server may have many times the keys of the others.
+  const auto factor = std::max<int64_t>(std::ssize(scans_) / 2 - 1, 1);
+  const base::Duration more = std::max((context_.now() - began_) * factor, limits::kLastListTime);
+  last_list_until_ = std::min(last_list_until_, context_.now() + more);
+  if (last_list_until_ > context_.now()) return schedule_.wake_at(last_list_until_);
+  sweep_state_.leave_out(std::ranges::find_if(scans_, is_listing)->backend);
+}
+
 void SweepScanner::ask(Scan& scan) {
   scan.is_asked = true;
   scan.asked_at = context_.now();
@@ -132,6 +151,7 @@ void SweepScanner::ask(Scan& scan) {
   const acceptor::Target target{context_.options().pool, 0, scan.incarnation, {}};
   if (scan.stage == Stage::kListing) {
     const uint32_t count = schedule_.batch_size() * limits::kListedPerBatch * scan.list_factor;
+    scan.asked_names = count;
     schedule_.charge(limits::kListCost * count);
     return requests_.send(request, scan.backend, target, acceptor::ListKeys{scan.cursor, count});
   }
@@ -180,7 +200,7 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
     }
     const uint64_t hash = ring::seeded_hash_of(seed_, key);
     if (found_.bytes() < max_bytes ? found_.insert(hash) : found_.find(hash) == nullptr) {
-      bulk_.add(key);
+      context_.faults().trusts_values() ? bulk_.add(key) : checks_.add(std::string(key));
     }
   }
   scan.cursor.assign(answer.cursor);

@@ -1,5 +1,6 @@
-// SweepScanner: lists the keys of every server for a sweep, and hands each key once to BulkChecker.
-// Purges keys from servers that are no longer replicas of their slot.
+// SweepScanner: lists the keys of every server for a sweep, and hands each key once to BulkChecker,
+// or to CheckQueue if its values must be read. Purges keys from servers that are no longer replicas
+// of their slot.
 //
 // A server's list counts for a slot only if the server has the owner's term both before and after
 // it. Before: an earlier owner cannot add a key behind the scan. After: no later owner has purged
@@ -52,6 +53,7 @@ class SweepScanner {
     Stage stage = Stage::kFencing;
     bool is_asked = false;
     base::Instant asked_at{};
+    uint32_t asked_names = 0;
     uint32_t list_factor = 1;  ///< see limits::kListTime
     base::Instant not_before{};
     std::vector<uint16_t> slots{};  ///< the slots of the pass that the server is a replica of
@@ -64,6 +66,8 @@ class SweepScanner {
   Scan& scan_of(cluster::BackendSerial backend);
   /// Returns true if a server that has not failed is in an earlier stage.
   bool is_any_before(Stage stage) const;
+  /// Leaves out the last server if its list takes far longer than the others. It may never end.
+  void leave_out_straggler();
   void ask(Scan& scan);
   void on_fences(Scan& scan, std::string_view fences);
   void on_names(Scan& scan, const acceptor::Answer& answer);
@@ -79,6 +83,8 @@ class SweepScanner {
   CheckQueue& checks_;
 
   std::vector<Scan> scans_;
+  base::Instant began_{};
+  base::Instant last_list_until_ = base::kNever;
   struct Found {};
   base::FlatMap<Found> found_;  // the hashes of the keys that BulkChecker has received
   base::Random random_;

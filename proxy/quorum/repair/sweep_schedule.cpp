@@ -96,8 +96,10 @@ void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
                          std::max(limits::kLongestSweepPause, context_.options().sweep_pause)));
   } else {
     lacking_since_ = base::kNever;
-    want_pass(context_.now() +
-              std::max(length * limits::kRoutineSweepRest, limits::kLongestSweepPause));
+    const base::Duration shortest = context_.faults().trusts_values()
+                                        ? limits::kLongestSweepPause
+                                        : context_.options().sweep_pause;
+    want_pass(context_.now() + std::max(length * limits::kRoutineSweepRest, shortest));
   }
   wake_for_next_pass();
 }

@@ -1,6 +1,7 @@
 #include "proxy/quorum/repair/sweep_state.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "proxy/quorum/gc/write_tracker.h"
@@ -115,6 +116,7 @@ bool SweepState::has_failed(cluster::BackendSerial backend) const {
 
 void SweepState::note_scanned(uint16_t slot, ReplicaMask scanned) {
   const ReplicaSet set(context_.table(), slot);
+  if (mutated(Mutation::kNamesFromTwo) && std::popcount(scanned) >= 2) scanned = set.all();
   note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~scanned));
   SlotSweep& record = records_[slot];
   const auto complete = static_cast<ReplicaMask>(set.all() & ~record.lacking);

@@ -65,6 +65,7 @@ class SweepState {
   /// Returns the number of the server's failed requests in a row.
   uint8_t note_failure(cluster::BackendSerial backend);
   void note_success(cluster::BackendSerial backend);
+  void leave_out(cluster::BackendSerial backend) { failures_[backend] = limits::kScanFailures; }
   /// Returns true if the server is left out of the rest of the pass.
   bool has_failed(cluster::BackendSerial backend) const;
   /// Ends the scan of a slot. `scanned`: the replicas that have listed all their keys.

@@ -1,5 +1,7 @@
 #include "proxy/quorum/repair/sweeper.h"
 
+#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
@@ -16,7 +18,8 @@ namespace quorate::quorum {
 Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
                  const WriteTracker& writes, SlotOwnership& slots, SweepSchedule& schedule,
                  SweepState& sweep_state, CopyErrorTracker& copy_errors, SweepScanner& scanner,
-                 BulkChecker& bulk, AcceptorRequests& requests, const LargeValueCopier& copier)
+                 BulkChecker& bulk, AcceptorRequests& requests, const LargeValueCopier& copier,
+                 Renewal& renewal, UnconfirmedTerms& terms)
     : context_(context),
       output_(output),
       counters_(counters),
@@ -28,7 +31,9 @@ Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
       scanner_(scanner),
       bulk_(bulk),
       requests_(requests),
-      copier_(copier) {}
+      copier_(copier),
+      renewal_(renewal),
+      terms_(terms) {}
 
 void Sweeper::on_time() {
   if (schedule_.next_deadline() > context_.now()) return;
@@ -36,7 +41,7 @@ void Sweeper::on_time() {
   if (!context_.has_table()) return;
   switch (stage_) {
     case Stage::kResting:
-      report_moved_slots();
+      report_to_group();
       if (schedule_.is_pass_due()) begin_pass();
       return schedule_.wake_for_next_pass();
     case Stage::kScanning: return scan();
@@ -87,6 +92,7 @@ void Sweeper::begin_pass() {
   }
   if (!sweep_state_.begin_pass(is_full, writes_)) return schedule_.skip_pass();
   schedule_.begin_pass();
+  renewal_.begin_pass();
   scanner_.begin_pass();
   stage_ = Stage::kScanning;
   scan();
@@ -95,6 +101,12 @@ void Sweeper::begin_pass() {
 void Sweeper::scan() {
   if (!scanner_.advance(copier_.is_copying())) return;
   scanner_.record_results();
+  for (const uint16_t slot : sweep_state_.pass_slots()) {
+    if (!sweep_state_.in_pass(slot)) continue;
+    const SlotSweep& record = sweep_state_[slot];
+    if (record.was_swept) renewal_.on_swept(slot);
+    if (record.lacking != 0) terms_.outbid(slot, !record.was_swept);
+  }
   stage_ = Stage::kWatermarks;
   next_slot_ = 0;
   raise_watermarks();
@@ -110,7 +122,7 @@ void Sweeper::raise_watermarks() {
   copy_errors_.forget_repaired();
   stage_ = Stage::kResting;
   sweep_state_.end_pass();
-  report_moved_slots();
+  report_to_group();
 }
 
 void Sweeper::raise_watermark(uint16_t slot) {
@@ -131,7 +143,8 @@ void Sweeper::raise_watermark(uint16_t slot) {
   }
 }
 
-void Sweeper::report_moved_slots() {
+void Sweeper::report_to_group() {
+  renewal_.request_watermarks();
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     const Slot& state = slots_[slot];
     if (state.stage != Slot::Stage::kOwned) continue;

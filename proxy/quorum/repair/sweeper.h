@@ -24,13 +24,16 @@ class SlotOwnership;
 class SweepState;
 class SweepSchedule;
 class BulkChecker;
+class Renewal;
+class UnconfirmedTerms;
 
 class Sweeper {
  public:
   Sweeper(const Context& context, Output& output, Counters& counters, const WriteTracker& writes,
           SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
           CopyErrorTracker& copy_errors, SweepScanner& scanner, BulkChecker& bulk,
-          AcceptorRequests& requests, const LargeValueCopier& copier);
+          AcceptorRequests& requests, const LargeValueCopier& copier, Renewal& renewal,
+          UnconfirmedTerms& terms);
 
   void on_time();
   /// Handles the answer to a kScan, kBulk, kPurge or kWatermark. A pass awaits all its answers.
@@ -46,8 +49,9 @@ class Sweeper {
   void scan();
   void raise_watermarks();
   void raise_watermark(uint16_t slot);
-  /// Asks the group to end the move of each slot whose new replicas have all keys.
-  void report_moved_slots();
+  /// Asks the group to end the move of each slot whose new replicas have all keys, and to
+  /// raise the watermarks of the renewed slots.
+  void report_to_group();
 
   const Context& context_;
   Output& output_;
@@ -61,6 +65,8 @@ class Sweeper {
   BulkChecker& bulk_;
   AcceptorRequests& requests_;
   const LargeValueCopier& copier_;
+  Renewal& renewal_;
+  UnconfirmedTerms& terms_;
 
   Stage stage_ = Stage::kResting;
   size_t next_slot_ = 0;     // kWatermarks: an index into the slots of the pass

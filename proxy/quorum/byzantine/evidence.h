@@ -1,0 +1,48 @@
+// Evidence: accuses the servers of a byzantine pool, but only of answers that no correct server can
+// give. Lag, silence and refusals are no evidence.
+//
+// ByzantineValidator finds wrong MACs. This class finds rollbacks in the owner's reads: a server
+// shows an older state than it has acknowledged under this term. The owner keeps no record for each
+// key. It knows which replicas have every write of a slot (SlotSweep::up_to_date), and the correct
+// ones among them hold the same. So two of them that agree refute a third.
+#pragma once
+
+#include <string_view>
+
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+
+namespace quorate::quorum {
+
+class Servers;
+class SlotOwnership;
+class SuspectServers;
+class SweepSchedule;
+class SweepState;
+class WriteTracker;
+
+class Evidence {
+ public:
+  Evidence(const Context& context, Servers& servers, const SlotOwnership& slots,
+           SweepSchedule& schedule, const SweepState& sweep_state, const WriteTracker& writes,
+           SuspectServers& suspects);
+
+  /// Reports the server, and requests a sweep that repairs it. `what` must be a string literal.
+  void accuse(cluster::BackendSerial backend, const Key& key, std::string_view what);
+
+  /// Returns what the replicas have acknowledged so far. Call this before an owner's read begins.
+  Acknowledged acknowledged_for(const Operation& operation) const;
+  /// Accuses the replicas whose answers to that read are rollbacks.
+  void find_rollbacks(Operation& operation);
+
+ private:
+  const Context& context_;
+  Servers& servers_;
+  const SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  const SweepState& sweep_state_;
+  const WriteTracker& writes_;
+  SuspectServers& suspects_;
+};
+
+}  // namespace quorate::quorum
