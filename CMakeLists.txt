@@ -106,14 +106,17 @@ quorate_library(quorate_hiredis backends/wire/hiredis_reader)
 target_link_libraries(quorate_hiredis PUBLIC quorate_base PRIVATE PkgConfig::HIREDIS)
 quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
 target_link_libraries(quorate_quorum PUBLIC quorate_backends)
-quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached EXCEPT near_cache
-  HEADERS relay)
-target_link_libraries(quorate_relay PUBLIC quorate_near_cache quorate_quorum fmt::fmt)
-# A part of the relay. As a library, it can be replaced by a build with planted faults.
+quorate_library(quorate_relay proxy/session proxy/relay HEADERS relay)
+target_link_libraries(quorate_relay PUBLIC quorate_quorum fmt::fmt)
+# A part of the Redis dialect. As a library, it can be replaced by a build with planted faults.
 quorate_library(quorate_near_cache proxy/redis/near_cache HEADERS relay)
 target_link_libraries(quorate_near_cache PUBLIC quorate_relay)
+quorate_library(quorate_redis proxy/redis EXCEPT near_cache HEADERS relay)
+target_link_libraries(quorate_redis PUBLIC quorate_near_cache)
+quorate_library(quorate_memcached proxy/memcached HEADERS relay)
+target_link_libraries(quorate_memcached PUBLIC quorate_relay)
 quorate_library(quorate_control proxy/control EXCEPT io HEADERS json)
-target_link_libraries(quorate_control PUBLIC quorate_relay quorate_config)
+target_link_libraries(quorate_control PUBLIC quorate_redis quorate_memcached quorate_config)
 quorate_library(quorate_canary proxy/drill/canary HEADERS cluster)
 target_link_libraries(quorate_canary PUBLIC quorate_backends quorate_hiredis)
 quorate_library(quorate_drill proxy/drill EXCEPT "canary|io" HEADERS json)
@@ -134,8 +137,8 @@ target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fm
 # The I/O layer.
 quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys
   HEADERS json)
-target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config PkgConfig::LIBUV
-  spdlog::spdlog Threads::Threads)
+target_link_libraries(quorate_io PUBLIC quorate_redis quorate_memcached quorate_config
+  PkgConfig::LIBUV spdlog::spdlog Threads::Threads)
 quorate_library(quorate_keys proxy/client/keys HEADERS relay)
 target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
@@ -153,7 +156,8 @@ target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP})
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_cli)
 
-set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay quorate_near_cache)
+set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay quorate_near_cache
+    quorate_redis quorate_memcached)
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
     quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process

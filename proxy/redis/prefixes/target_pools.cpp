@@ -7,12 +7,6 @@
 
 namespace quorate::redis {
 
-TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key) {
-  const relay::PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
-  if (rule == nullptr) return {.pool = listener_pool.id};
-  return {.pool = rule->target_pool, .unserved = rule->refuser ? rule : nullptr};
-}
-
 cluster::PoolId pool_of_first_key(const Core& relay, const Command& command) {
   const PoolPlan& listener_pool = *relay.pools[command.session.listener_pool].plan;
   const wire::KeyWalk keys(command.spec, command.arguments);

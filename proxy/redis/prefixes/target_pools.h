@@ -19,7 +19,12 @@ struct TargetPool {
   bool operator==(const TargetPool&) const = default;
 };
 
-TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key);
+/// Inline, because the near cache's library is linked below this folder's.
+inline TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key) {
+  const relay::PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
+  if (rule == nullptr) return {.pool = listener_pool.id};
+  return {.pool = rule->target_pool, .unserved = rule->refuser ? rule : nullptr};
+}
 
 /// Returns the pool that has the command's first key, or else the client's own pool.
 cluster::PoolId pool_of_first_key(const Core& relay, const Command& command);
