@@ -2,6 +2,7 @@
 //
 //   a server's fault for all clients      in every connection to the server (io::FaultInjector)
 //   ... but if it is flaky                a worker fails single requests (request_faults.h)
+//   ... or corrupt, or rolled back        a worker changes its answers (faulty_answers.h)
 //   a server's fault for some clients     only in their requests (request_faults.h)
 //   the proxy's own fault                 in its client connections; dead and frozen also silence
 //                                         all its connections to servers
@@ -38,7 +39,8 @@ struct FaultTable {
       return proxy.resets() ? InjectedFault{.kind = InjectedFault::Kind::kUnreachable} : proxy;
     }
     const InjectedFault fault = of_server(address);
-    const bool is_elsewhere = carries_clients ? is_for_requests(fault) : fault.clients < 1;
+    const bool is_elsewhere =
+        carries_clients ? is_for_requests(fault) : fault.clients < 1 || fault.changes_answers();
     return is_elsewhere ? InjectedFault{} : fault;
   }
   InjectedFault on_requests(const std::string& address) const {
@@ -51,7 +53,8 @@ struct FaultTable {
 
  private:
   static bool is_for_requests(const InjectedFault& fault) {
-    return fault.clients < 1 || fault.kind == InjectedFault::Kind::kFlaky;
+    return fault.clients < 1 || fault.kind == InjectedFault::Kind::kFlaky ||
+           fault.changes_answers();
   }
   InjectedFault of_server(const std::string& address) const {
     const auto found = servers.find(address);

@@ -14,9 +14,11 @@ struct InjectedFault {
     /// Like kDead, but a new connection fails without a refusal. A refusal would prove that the
     /// server's process is gone.
     kUnreachable,
-    kFrozen,  ///< no byte passes in either direction
-    kSlow,    ///< bytes arrive late
-    kFlaky,   ///< a share of the requests fails
+    kFrozen,    ///< no byte passes in either direction
+    kSlow,      ///< bytes arrive late
+    kFlaky,     ///< a share of the requests fails
+    kCorrupt,   ///< reads of canary keys find changed values
+    kRollback,  ///< reads of canary keys find old states
   };
 
   Kind kind = Kind::kNone;
@@ -29,6 +31,7 @@ struct InjectedFault {
   bool operator==(const InjectedFault&) const = default;
 
   bool resets() const { return kind == Kind::kDead || kind == Kind::kUnreachable; }
+  bool changes_answers() const { return kind == Kind::kCorrupt || kind == Kind::kRollback; }
 
   // `draw` is a uniform random number.
   /// Returns `delay`, give or take a quarter.

@@ -63,6 +63,7 @@ struct BackendReply {
   std::string version{};
   std::optional<std::string> stands_in_for{};
   bool off_ring = false;  ///< a migration adds or removes its node, which owns no keys now
+  std::string damage{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -83,6 +84,7 @@ struct BackendReply {
     io.optional("version", version);
     io.optional("stands_in_for", stands_in_for);
     io.optional("off_ring", off_ring);
+    io.optional("damage", damage);
   }
 };
 

@@ -35,14 +35,15 @@ void SuspectServers::note_denial(uint16_t slot, cluster::BackendSerial backend) 
 }
 
 void SuspectServers::report_damage(const ServerDamage& damage, base::Instant now) {
-  damage_entries_[{damage.backend, damage.is_of_drill()}] = {damage, now};
+  ServerDamage& entry = damage_entries_[{damage.backend, damage.is_of_drill()}] = damage;
+  entry.found_at = now;
 }
 
 std::vector<ServerDamage> SuspectServers::damage(base::Instant now) const {
   std::vector<ServerDamage> all;
   for (const auto& [backend, damage_entry] : damage_entries_) {
-    const base::Duration memory = damage_entry.damage.is_of_drill() ? kMemoryOfDrill : kMemory;
-    if (now - damage_entry.at < memory) all.push_back(damage_entry.damage);
+    const base::Duration memory = damage_entry.is_of_drill() ? kMemoryOfDrill : kMemory;
+    if (now - damage_entry.found_at < memory) all.push_back(damage_entry);
   }
   return all;
 }

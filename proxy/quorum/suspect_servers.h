@@ -27,7 +27,7 @@ class SuspectServers {
   /// sweeps.
   static constexpr base::Duration kMemory = std::chrono::minutes(10);
   /// The same for damage in the keys of a drill.
-  static constexpr base::Duration kMemoryOfDrill = std::chrono::seconds(5);
+  static constexpr base::Duration kMemoryOfDrill = std::chrono::seconds(2);
 
   struct Verdict {
     std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have reported
@@ -56,13 +56,9 @@ class SuspectServers {
     base::Instant last_seen{};
     bool is_denied = false;  // another server has contradicted the term since first_seen
   };
-  struct DamageEntry {
-    ServerDamage damage;
-    base::Instant at{};
-  };
 
   std::map<uint16_t, UnconfirmedTerm> unconfirmed_terms_;
-  std::map<std::pair<cluster::BackendSerial, bool>, DamageEntry> damage_entries_;  // is_of_drill()
+  std::map<std::pair<cluster::BackendSerial, bool>, ServerDamage> damage_entries_;  // is_of_drill()
 };
 
 }  // namespace quorate::quorum

@@ -62,6 +62,7 @@ CanaryOptions canary_options(CanaryOptions options, const std::string& pool,
   options.protocol = known->memcached ? cluster::Protocol::kMemcached : cluster::Protocol::kRedis;
   options.listeners = fleet_info.listeners.at(pool);
   options.checks_linearizability = known->linearizable;
+  options.only_strings = known->is_byzantine();
   options.is_cache = known->consistency == "none" && known->on_eject != "keep";
   const auto ring = std::ranges::find(fleet_info.rings, pool, &PoolRing::name);
   if (!known->discovery.empty() || ring == fleet_info.rings.end() || ring->holders("key").empty()) {

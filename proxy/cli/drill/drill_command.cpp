@@ -74,10 +74,12 @@ drill::Step step_of(const DrillOptions& options, OptionParser& parse) {
     fault.side_a = split_at_commas({options.targets.front()});
     fault.side_b = split_at_commas({options.targets.back()});
   }
-  fault.kind = options.frozen  ? control::FaultKind::kFrozen
-               : options.slow  ? control::FaultKind::kSlow
-               : options.flaky ? control::FaultKind::kFlaky
-                               : control::FaultKind::kDead;
+  fault.kind = options.frozen     ? control::FaultKind::kFrozen
+               : options.slow     ? control::FaultKind::kSlow
+               : options.flaky    ? control::FaultKind::kFlaky
+               : options.corrupt  ? control::FaultKind::kCorrupt
+               : options.rollback ? control::FaultKind::kRollback
+                                  : control::FaultKind::kDead;
   fault.length = drill::kDefaultFaultLength;
   parse("--slow", options.slow, parse_drill_length, fault.delay);
   parse("--flaky", options.flaky, parse_some_percentage, fault.failing);

@@ -22,6 +22,8 @@ struct DrillOptions {
   uint64_t number = 0;
 
   bool frozen = false;
+  bool corrupt = false;
+  bool rollback = false;
   Given slow;
   Given flaky;
   Given clients;

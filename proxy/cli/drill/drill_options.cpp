@@ -93,6 +93,19 @@ void add_drill_fault(CLI::App& command, bool of_backends, DrillOptions& options)
                   "hit only a share of the client connections, such as 5%");
 }
 
+/// REQUIRES: the command has the other faults of backends.
+void add_drill_wrong_answers(CLI::App& command, DrillOptions& options) {
+  const auto add = [&](const char* name, bool& flag, const char* what) {
+    return command.add_flag(name, flag, what)
+        ->option_text(" ")
+        ->excludes("--dead", "--frozen", "--slow", "--flaky", "--clients");
+  };
+  auto* corrupt = add("--corrupt", options.corrupt,
+                      "return changed values of the drill's own keys\n"
+                      "(only in byzantine and quorum pools)");
+  add("--rollback", options.rollback, "the same with old values")->excludes(corrupt);
+}
+
 }  // namespace
 
 void add_drill_commands(CLI::App& app, int& result) {
@@ -117,6 +130,7 @@ void add_drill_commands(CLI::App& app, int& result) {
       ->expected(2);
   for (CLI::App* command : {backend, zone, proxy, leader, cut}) {
     if (command != cut) add_drill_fault(*command, command == backend || command == zone, *options);
+    if (command == backend) add_drill_wrong_answers(*command, *options);
     add_drill_value(*command, "--for", "TIME", options->length,
                     "how long the fault lasts (default: 30s)");
   }

@@ -103,7 +103,8 @@ void DrillRun::begin_step() {
                              .began_ms = environment_ms(common::monotonic_now()),
                              .ended_ms = INT64_MAX,
                              .backends = checked.value().backends,
-                             .proxies = checked.value().proxies});
+                             .proxies = checked.value().proxies,
+                             .changes_answers = step.fault.changes_answers()});
   if (step.kind == drill::Step::Kind::kFault) return begin_fault(step.fault);
   const std::string problem = shell_.emplace(step).run([this] {
     observe();

@@ -60,15 +60,23 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
 /// Returns why the backends of the fault cannot have it, or an empty string.
 std::string refusal_of_backends(const control::Fault& fault, const drill::FleetSnapshot& fleet) {
   bool hits_any = false;
+  std::string for_share;
   for (const drill::FleetPool& pool : fleet.pools) {
     const bool is_hit = std::ranges::any_of(pool.backends, [&](const drill::FleetBackend& one) {
       return control::hits_backend(fault, one.address, one.zone);
     });
-    if (is_hit && pool.consistency == "quorum") {
-      return control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum);
+    if (!is_hit) continue;
+    hits_any = true;
+    if (pool.is_quorum() && for_share.empty()) {
+      for_share = control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum);
+    } else if (!pool.is_quorum() && fault.changes_answers()) {
+      return fmt::format(
+          R"({} needs consistency "byzantine" or "quorum", and pool {} has "{}": such a pool )"
+          "passes on whatever one server answers",
+          to_string(fault.kind), pool.name, pool.consistency);
     }
-    hits_any = hits_any || is_hit;
   }
+  if (!for_share.empty()) return for_share;
   if (hits_any || fault.kind == control::FaultKind::kDead ||
       fault.kind == control::FaultKind::kFrozen) {
     return {};

@@ -118,6 +118,10 @@ std::string step_problem(const drill::Step& step) {
   if (is_partial && fault.backends.empty() && fault.zone.empty()) {
     return "slow and flaky need a backend or a zone";
   }
+  if (fault.changes_answers() &&
+      (fault.backends.empty() || fault.clients < 1 || step.kind != drill::Step::Kind::kFault)) {
+    return "corrupt and rollback need a backend, and go with neither clients nor run";
+  }
   if (fault.clients < 1 && (step.kind != drill::Step::Kind::kFault || !fault.side_a.empty())) {
     return "a cut or a command cannot hit only some clients";
   }

@@ -55,12 +55,14 @@ drill::FleetPool pool_of(const admin::PoolReply& reply) {
                         .min_up = static_cast<uint32_t>(reply.settings.min_up),
                         .ejects = reply.timeouts.eject_ms.has_value(),
                         .healthy = reply.healthy};
-  pool.linearizable =
-      (pool.consistency == "quorum" || pool.consistency == "all") && reply.reads.empty();
+  pool.linearizable = (pool.is_quorum() || pool.consistency == "all") && reply.reads.empty();
   pool.busy_timeout = time_or(reply.timeouts.busy_ms, pool.busy_timeout);
   pool.command_timeout = time_or(reply.timeouts.request_ms, pool.busy_timeout);
   pool.detection = time_or(reply.timeouts.eject_ms, pool.detection);
-  for (const auto& backend : reply.backends) pool.backends.push_back(backend_of(backend));
+  for (const auto& backend : reply.backends) {
+    pool.backends.push_back(backend_of(backend));
+    pool.backends.back().is_faulty = pool.is_byzantine() && !backend.damage.empty();
+  }
   for (const auto& rule : reply.prefixes) {
     pool.prefixes.push_back({rule.prefix, rule.pool, rule.consistency});
   }

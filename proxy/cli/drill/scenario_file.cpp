@@ -172,15 +172,19 @@ int read_targets(FileTable& keys, drill::Step& step) {
 int read_fault_kind(FileTable& keys, control::Fault& fault) {
   const bool dead = keys.flag("dead");
   const bool frozen = keys.flag("frozen");
+  const bool corrupt = keys.flag("corrupt");
+  const bool rollback = keys.flag("rollback");
   const bool slow = keys.parse(keys.find("slow"), parse_drill_length, R"("200ms")", fault.delay);
   const bool flaky =
       keys.parse(keys.find("flaky"), parse_some_percentage, R"("10%")", fault.failing);
   keys.parse(keys.find("clients"), parse_some_percentage, R"("5%")", fault.clients);
-  fault.kind = frozen  ? control::FaultKind::kFrozen
-               : slow  ? control::FaultKind::kSlow
-               : flaky ? control::FaultKind::kFlaky
-                       : control::FaultKind::kDead;
-  return dead + frozen + slow + flaky;
+  fault.kind = frozen     ? control::FaultKind::kFrozen
+               : slow     ? control::FaultKind::kSlow
+               : flaky    ? control::FaultKind::kFlaky
+               : corrupt  ? control::FaultKind::kCorrupt
+               : rollback ? control::FaultKind::kRollback
+                          : control::FaultKind::kDead;
+  return dead + frozen + slow + flaky + corrupt + rollback;
 }
 
 /// Returns what is wrong with the step as a whole, or an empty string.
@@ -214,7 +218,7 @@ std::string read_step(FileTable&& keys, drill::Step& step) {
   if (targets == 0 && (step.run.empty() || kinds > 0)) {
     return "this step needs one of backend, zone, proxy, leader and cut; or only run, or pause";
   }
-  if (kinds > 1) return "a step has only one of dead, frozen, slow and flaky";
+  if (kinds > 1) return "a step has only one of dead, frozen, slow, flaky, corrupt and rollback";
   if (kinds > 0 && !step.fault.side_a.empty()) return "a cut is not dead, frozen, slow or flaky";
   return step_problem(step);
 }

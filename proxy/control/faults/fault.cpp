@@ -12,7 +12,7 @@ namespace quorate::control {
 
 namespace {
 
-constexpr const char* kKindNames[] = {"dead", "frozen", "slow", "flaky"};
+constexpr const char* kKindNames[] = {"dead", "frozen", "slow", "flaky", "corrupt", "rollback"};
 constexpr int64_t kLongestMs = int64_t{24} * 3600 * 1000;
 
 int64_t whole_ms(base::Duration duration) { return duration / std::chrono::milliseconds(1); }

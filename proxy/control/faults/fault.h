@@ -15,10 +15,12 @@
 namespace quorate::control {
 
 enum class FaultKind : uint8_t {
-  kDead,    ///< open connections are reset, and new ones are refused
-  kFrozen,  ///< connections are accepted, and nothing is answered
-  kSlow,    ///< replies come late, by `delay` with jitter
-  kFlaky,   ///< the share `failing` of the requests fails
+  kDead,      ///< open connections are reset, and new ones are refused
+  kFrozen,    ///< connections are accepted, and nothing is answered
+  kSlow,      ///< replies come late, by `delay` with jitter
+  kFlaky,     ///< the share `failing` of the requests fails
+  kCorrupt,   ///< the server returns changed values of canary keys
+  kRollback,  ///< the server returns old states of canary keys
 };
 
 struct Fault {
@@ -40,6 +42,9 @@ struct Fault {
   /// the fault late, or reads it from its disk.
   int64_t ends_ms = 0;
 
+  bool changes_answers() const {
+    return kind == FaultKind::kCorrupt || kind == FaultKind::kRollback;
+  }
   bool operator==(const Fault&) const = default;
 };
 
@@ -48,7 +53,7 @@ const char* to_string(FaultKind kind);
 std::string describe(const Fault& fault);
 
 /// Returns the fault that counts if both hit one target: a fault for all clients before one for a
-/// share, then dead, frozen, slow, flaky, then `first`. `first` may be nullptr.
+/// share, then in the order of FaultKind, then `first`. `first` may be nullptr.
 const Fault* worse_of(const Fault* first, const Fault& second);
 
 /// Returns a JSON object on one line.

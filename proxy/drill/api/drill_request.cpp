@@ -64,8 +64,9 @@ class RequestFields {
     auto fault = has("fault") ? control::decode_fault(json_.at("fault").dump()) : std::nullopt;
     if (fault) return std::move(*fault);
     note(
-        "\"fault\" needs a kind (dead, frozen, slow, flaky), a length_ms of at most 24 h, shares "
-        "from 0 to 1, and one target: backends, zone, proxies, or side_a with side_b");
+        "\"fault\" needs a kind (dead, frozen, slow, flaky, corrupt, rollback), a length_ms of "
+        "at most 24 h, shares from 0 to 1, and one target: backends, zone, proxies, or side_a with "
+        "side_b");
     return {};
   }
 
@@ -85,6 +86,17 @@ std::optional<std::string> first_unknown(const char* what, const std::vector<std
   for (const std::string& name : names) {
     if (name.size() > kLongestTitle || !is_plain(name)) return fmt::format("invalid {}", what);
     if (!known.contains(name)) return fmt::format("there is no {} \"{}\"", what, name);
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> refusal_for_answers(const control::Fault& fault,
+                                               const Targets& targets) {
+  if (fault.backends.empty()) return "corrupt and rollback need backends as their target";
+  for (const std::string& address : fault.backends) {
+    if (std::ranges::count(targets.replicas, address, &Targets::Replica::address) != 0) continue;
+    return "corrupt and rollback need a server of a quorum or byzantine pool, and " + address +
+           " is none";
   }
   return std::nullopt;
 }
@@ -130,6 +142,9 @@ std::optional<std::string> refusal_for(const control::Fault& fault, const Target
   }
   const auto both = std::ranges::find_first_of(fault.side_a, fault.side_b);
   if (both != fault.side_a.end()) return "proxy " + *both + " is on both sides of the cut";
+  if (fault.changes_answers()) {
+    if (auto why = refusal_for_answers(fault, targets)) return why;
+  }
   const bool is_total =
       fault.kind == control::FaultKind::kDead || fault.kind == control::FaultKind::kFrozen;
   if (!is_total && !(fault.proxies.empty() && fault.side_a.empty())) {

@@ -45,6 +45,8 @@ struct CanaryResults {
   uint64_t stale_reads = 0;
   /// Writes that took effect although they had failed, or took effect twice.
   uint64_t unexpected = 0;
+  /// Replies that lacked an acknowledged write, or showed what no write explains.
+  uint64_t wrong_replies = 0;
   bool checks_linearizability = false;
   /// Nullopt if the history was not checked, or the search gave up.
   std::optional<bool> linearizable;

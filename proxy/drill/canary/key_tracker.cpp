@@ -75,8 +75,8 @@ bool KeyTracker::shows_earlier(Writes shown, const Write& write) const {
 
 void KeyTracker::evaluate(const Read& read) {
   const ObservedValue& observed = read.observed;
-  has_foreign_value_ =
-      has_foreign_value_ || observed.is_foreign || observed.once >= only(writes_.size());
+  const bool is_foreign = observed.is_foreign || observed.once >= only(writes_.size());
+  has_foreign_value_ = has_foreign_value_ || is_foreign;
   unexpected_ |= observed.twice;
   Writes lacking = 0;
   Writes forgotten = 0;
@@ -93,6 +93,9 @@ void KeyTracker::evaluate(const Read& read) {
     }
   }
   was_forgotten_ = was_forgotten_ || forgotten != 0;
+  if (is_foreign || (lacking & ~forgotten) != 0 || (observed.once & unexpected_) != 0) {
+    ++wrong_replies_;
+  }
 
   const bool lacks_more = (lacking & ~lacking_) != 0;
   if (lacks_more) lacking_since_ = read.ended;

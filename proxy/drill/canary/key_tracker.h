@@ -43,6 +43,8 @@ class KeyTracker {
   base::Instant acknowledged_at(uint32_t write) const { return writes_[write].ended; }
   uint32_t stale_reads() const;
   uint32_t unexpected() const;
+  bool has_foreign_value() const { return has_foreign_value_; }
+  uint32_t wrong_replies() const { return wrong_replies_; }
 
   /// Returns true if a cache has forgotten the key, so that no history can explain the replies.
   bool was_forgotten() const { return was_forgotten_; }
@@ -83,6 +85,7 @@ class KeyTracker {
   Writes lost_ = 0;
   Writes missed_ = 0;
   Writes unexpected_ = 0;
+  uint32_t wrong_replies_ = 0;
   base::Instant lacking_since_{};  ///< the end of the last reply that lacked more than before
   std::vector<Write> writes_;
   std::vector<Read> reads_;

@@ -26,6 +26,7 @@ void Verdicts::add(const TrackedKey& tracked, bool is_checked, const WorkloadOpt
     sum_.unchecked += number_of(tracker.acknowledged() & ~tracker.lost() & ~tracker.missed());
   sum_.stale_reads += tracker.stale_reads();
   sum_.unexpected += tracker.unexpected();
+  sum_.wrong_replies += tracker.wrong_replies();
   for (Writes rest = tracker.lost(); rest != 0 && sum_.lost_writes.size() < kMaxNamedWrites;
        rest &= rest - 1) {
     const auto write = static_cast<uint32_t>(std::countr_zero(rest));
@@ -35,7 +36,9 @@ void Verdicts::add(const TrackedKey& tracked, bool is_checked, const WorkloadOpt
   }
   // These are violations, whatever the search has found in the part of the history that it saw.
   if (!options.checks_linearizability || !sum_.violation.empty()) return;
-  if (tracker.lost() != 0) {
+  if (tracker.has_foreign_value()) {
+    sum_.violation = tracked.key.name + ": a read found a value that no canary wrote";
+  } else if (tracker.lost() != 0) {
     sum_.violation = tracked.key.name + ": an acknowledged write is missing";
   } else if (tracker.stale_reads() != 0) {
     sum_.violation = tracked.key.name + ": a read missed a write that was acknowledged before it";

@@ -48,9 +48,9 @@ Key Workload::make_key(uint32_t client) {
   constexpr auto kWords = std::to_array({":register:", ":counter:", ":set:"});
   const uint32_t node_count = std::max(options_.node_count, 1u);
   // The clients of one node begin with different key types.
-  const uint64_t shape = keys_made_ < clients_.size()
-                             ? (client + client / node_count) % kWords.size()
-                             : random_.below(kWords.size());
+  const size_t shapes = kWords.size() - (options_.only_strings ? 1 : 0);
+  const uint64_t shape = keys_made_ < clients_.size() ? (client + client / node_count) % shapes
+                                                      : random_.below(shapes);
   Key key{++keys_made_, {}, static_cast<KeyType>(shape)};
   const std::string stem = options_.key_prefix + kWords[shape] + std::to_string(key.number) + ":";
   // A node without keys, or with very few, cannot be hit. Then any key will do.

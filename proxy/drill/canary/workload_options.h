@@ -26,6 +26,8 @@ struct WorkloadOptions {
   std::chrono::seconds watch_for = std::chrono::minutes(10);
   bool is_cache = false;
   bool checks_linearizability = false;
+  /// No key is a set. A counter shows each of its writes as exactly as a set does.
+  bool only_strings = false;
 
   std::chrono::seconds life() const { return watch_for + cluster::kSpareCanaryLife; }
   /// Returns true if a key may have expired, by a server's clock that is some minutes ahead.

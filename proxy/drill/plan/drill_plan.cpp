@@ -138,6 +138,7 @@ void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact,
   const auto known = std::ranges::find(records, impact.pool, &PoolRecord::name);
   if (known != records.end()) {
     known->hypothesis = weaker_of(known->hypothesis, impact.hypothesis);
+    known->faulty_servers.insert(impact.faulty_servers.begin(), impact.faulty_servers.end());
     if (impact.keys_hit <= known->keys_hit) return;
     known->keys_hit = impact.keys_hit;
     known->expected = impact.expected;
@@ -152,7 +153,8 @@ void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact,
        .has_async_keys = std::ranges::count(pool.prefixes, "async", &FleetPrefix::consistency) != 0,
        .keys_hit = impact.keys_hit,
        .expected = impact.expected,
-       .hypothesis = impact.hypothesis});
+       .hypothesis = impact.hypothesis,
+       .faulty_servers = {impact.faulty_servers.begin(), impact.faulty_servers.end()}});
 }
 
 void apply_overrides(DrillPlan& plan, const Scenario& scenario) {
@@ -169,11 +171,13 @@ void apply_overrides(DrillPlan& plan, const Scenario& scenario) {
 }
 
 /// The numbers are written as in the report.
-std::string hypothesis_line(const Hypothesis& limits) {
+std::string hypothesis_line(const PoolRecord& pool) {
+  const Hypothesis& limits = pool.hypothesis;
   const auto time = [](base::Duration limit) {
     return wording::time_us(static_cast<uint64_t>(limit / std::chrono::microseconds(1)));
   };
   std::vector<std::string> parts;
+  if (!pool.faulty_servers.empty()) parts = {"no wrong reply", "the faulty server is named"};
   if (limits.lost_writes) {
     parts.push_back(*limits.lost_writes == 0
                         ? "no write lost"
@@ -291,7 +295,7 @@ std::vector<std::string> plan_lines(const Scenario& scenario, const DrillPlan& p
   for (const PoolRecord& pool : plan.pools) {
     std::vector<std::string> notes;
     if (!pool.without_canaries.empty()) notes.push_back("no canaries: " + pool.without_canaries);
-    pools.add(pool.name, hypothesis_line(pool.hypothesis), notes);
+    pools.add(pool.name, hypothesis_line(pool), notes);
   }
   pools.append_to(lines);
   for (const AbortCondition& condition : scenario.abort_if) {

@@ -17,7 +17,8 @@ struct FleetBackend {
   std::string shard;  ///< empty in a pool without shards
   /// The server answers, and has its copy: it is not down, drained or still syncing.
   bool in_use = true;
-  bool spare = false;  ///< a spare that stands in for no backend yet
+  bool spare = false;      ///< a spare that stands in for no backend yet
+  bool is_faulty = false;  ///< a byzantine pool has evidence against the server
 };
 
 /// Keys that live on the same servers.
@@ -49,6 +50,10 @@ struct FleetPool {
   std::vector<FleetBackend> backends;
   std::vector<KeyGroup> groups;  ///< empty if the ring was not read
   std::vector<FleetPrefix> prefixes;
+
+  bool is_byzantine() const { return consistency == "byzantine"; }
+  /// Returns true if a quorum of a key's servers decides.
+  bool is_quorum() const { return consistency == "quorum" || is_byzantine(); }
 };
 
 struct FleetProxy {

@@ -36,26 +36,34 @@ void expect_outage_in(PoolImpact& impact) {
 bool fails_already(const FleetPool& pool, const std::set<std::string_view>& down) {
   if (pool.consistency == "none") return true;
   return std::ranges::any_of(pool.groups, [&](const KeyGroup& group) {
-    if (pool.consistency != "quorum") return down.contains(group.holders.front());
+    if (!pool.is_quorum()) return down.contains(group.holders.front());
     const auto copies =
         std::ranges::count_if(group.holders, [&](const auto& one) { return !down.contains(one); });
     return static_cast<size_t>(copies) <= pool.replicas / 2;
   });
 }
 
-void note_what_is_down(PoolImpact& impact, const FleetPool& pool) {
-  std::set<std::string_view> down;
-  for (const FleetBackend& backend : pool.backends) {
-    if (!backend.in_use) down.insert(backend.address);
-  }
-  if (down.empty()) return;
-  std::vector<std::string_view> named(down.begin(), down.end());
+void note_servers(PoolImpact& impact, const char* state, const std::set<std::string_view>& all) {
+  if (all.empty()) return;
+  std::vector<std::string_view> named(all.begin(), all.end());
   named.resize(std::min<size_t>(named.size(), 3));
-  std::string note = fmt::format("not in use already: {}", fmt::join(named, ", "));
-  if (down.size() > named.size()) note += fmt::format(" and {} more", down.size() - named.size());
+  std::string note = fmt::format("{} already: {}", state, fmt::join(named, ", "));
+  if (all.size() > named.size()) note += fmt::format(" and {} more", all.size() - named.size());
   impact.notes.push_back(note);
   if (!impact.refusal.empty()) impact.refusal += " (" + note + ")";
-  if (fails_already(pool, down)) expect_outage_in(impact);
+}
+
+void note_what_is_down(PoolImpact& impact, const FleetPool& pool) {
+  std::set<std::string_view> down;
+  std::set<std::string_view> faulty;
+  for (const FleetBackend& backend : pool.backends) {
+    if (!backend.in_use) down.insert(backend.address);
+    if (backend.is_faulty) faulty.insert(backend.address);
+  }
+  note_servers(impact, "not in use", down);
+  note_servers(impact, "faulty", faulty);
+  down.merge(faulty);
+  if (!down.empty() && fails_already(pool, down)) expect_outage_in(impact);
 }
 
 /// One step against the servers of one pool.
@@ -75,12 +83,14 @@ class ServerHit {
   }
 
   PoolImpact impact() && {
-    if (fault_.kind == control::FaultKind::kSlow && !is_silent()) {
+    if (fault_.changes_answers()) {
+      change_answers();
+    } else if (fault_.kind == control::FaultKind::kSlow && !is_silent()) {
       delay_replies();
     } else if (fault_.clients < 1) {
       fail_some_clients();
     } else {
-      if (pool_.consistency == "quorum") {
+      if (pool_.is_quorum()) {
         lose_quorum_replicas();
       } else if (pool_.consistency != "none") {
         lose_shard_servers();
@@ -100,7 +110,8 @@ class ServerHit {
   }
   bool is_left(const std::string& address) const {
     const auto found = backends_.find(address);
-    return found != backends_.end() && found->second->in_use && !is_hit(address);
+    return found != backends_.end() && found->second->in_use && !found->second->is_faulty &&
+           !is_hit(address);
   }
   size_t copies_left(const KeyGroup& group) const {
     return static_cast<size_t>(
@@ -162,7 +173,7 @@ class ServerHit {
   /// The health checks fail only by chance, so what a dead server causes is the worst case.
   void fail_by_chance() {
     const std::string condition = "if health checks fail too: ";
-    const bool is_outvoted = pool_.consistency == "quorum" && impact_.refusal.empty();
+    const bool is_outvoted = pool_.is_quorum() && impact_.refusal.empty();
     if (!impact_.refusal.empty()) impact_.refusal.insert(0, condition);
     impact_.notes.insert(impact_.notes.begin(), condition + impact_.expected);
     impact_.expected =
@@ -192,6 +203,34 @@ class ServerHit {
                                    pool_.replicas, share_of_keys(impact_.keys_hit));
     impact_.notes.emplace_back("afterwards the server really gets the writes that it has missed");
     expect_gap(is_silent() ? 0 : impact_.keys_hit, false);
+  }
+
+  void change_answers() {
+    for (const FleetBackend& backend : pool_.backends) {
+      if (is_hit(backend.address)) impact_.faulty_servers.push_back(backend.address);
+    }
+    impact_.notes.emplace_back("only the drill's own keys are hit, and the server keeps its data");
+    size_t fewest = pool_.replicas;
+    for (const KeyGroup& group : pool_.groups) {
+      if (is_hit(group)) fewest = std::min(fewest, copies_left(group));
+    }
+    if (impact_.keys_hit == 0) {
+      impact_.refusal = impact_.expected = "no key lives on these servers";
+    } else if (fewest <= pool_.replicas / 2) {
+      impact_.refusal = impact_.expected = fmt::format(
+          "some of the drill's keys would have only {} of {} correct servers, and a quorum is {}",
+          fewest, pool_.replicas, pool_.replicas / 2 + 1);
+      expect_outage();
+    } else if (pool_.is_byzantine()) {
+      impact_.expected = "the other servers outvote the faulty one, and the proxies name it";
+      impact_.notes.emplace_back("the server is not excluded");
+    } else {
+      impact_.expected = "the drill will fail: a quorum pool believes its servers";
+      if (fault_.kind != control::FaultKind::kRollback) return;
+      impact_.notes.push_back(
+          fmt::format("meanwhile {} to lag, as after any write",
+                      pool_.replicas > 3 ? "two other servers seem" : "another server seems"));
+    }
   }
 
   bool has_failover_target(const KeyGroup& group) const {
@@ -362,7 +401,7 @@ PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canar
     if (canaries_move && step.fault.kind == control::FaultKind::kDead) {
       impact.hypothesis.longest_pause = pool.busy_timeout + kPauseMargin;
     }
-  } else if (pool.consistency == "quorum") {
+  } else if (pool.is_quorum()) {
     impact.expected =
         "a proxy without a majority may refuse commands; its keys wait some seconds at the others, "
         "too";
@@ -379,7 +418,7 @@ PoolImpact impact_of_commands(const FleetPool& pool) {
   PoolImpact impact{.pool = pool.name,
                     .expected = "not known: the step does not name what its commands hit",
                     .hypothesis = {.healthy_within = kDefaultHealthyWithin}};
-  if (pool.consistency == "quorum" || pool.consistency == "all") impact.hypothesis.lost_writes = 0;
+  if (pool.is_quorum() || pool.consistency == "all") impact.hypothesis.lost_writes = 0;
   return impact;
 }
 

@@ -29,6 +29,7 @@ struct PoolImpact {
   std::vector<std::string> notes;  ///< what the drill really costs, and what else is good to know
   std::string refusal;             ///< why the pool does not survive the step; or empty
   Hypothesis hypothesis;
+  std::vector<std::string> faulty_servers{};  ///< see PoolRecord
 };
 
 /// Returns the impact of a step that hits the servers at `addresses`.

@@ -24,7 +24,13 @@ struct Occurrence {
   bool operator==(const Occurrence&) const = default;
 };
 
-/// An event of the timeline (control::TimelineEvent), as one or more proxies have seen it.
+/// The kind of the event in which a proxy has evidence against a server, from a canary key.
+inline constexpr const char* kNamedEvent = "named";
+/// An event may seem this much older than its cause, because it has another proxy's time.
+inline constexpr int64_t kClockErrorMs = 20;
+
+/// An event of the timeline (control::TimelineEvent) or a kNamedEvent, as one or more proxies have
+/// seen it.
 struct ObservedEvent {
   static constexpr size_t kMaxOccurrences = 8;
   static constexpr size_t kMaxKeys = 50;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,7 @@ struct FaultWindow {
   int64_t ended_ms = 0;
   std::vector<std::string> backends;  ///< the addresses of the servers that were hit
   std::vector<std::string> proxies;   ///< the names of the proxies that were hit
+  bool changes_answers = false;       ///< the fault is corrupt or rollback
 };
 
 struct PoolRecord {
@@ -40,6 +42,9 @@ struct PoolRecord {
   Hypothesis hypothesis;
   std::optional<CanaryResults> canaries;  ///< nullopt if none ran
   std::string without_canaries;           ///< why none ran
+  /// The addresses of the servers whose answers a step changes. If there are any, no reply may be
+  /// wrong, and the proxies must name exactly these servers.
+  std::set<std::string> faulty_servers{};
 };
 
 struct DrillRecord {

@@ -14,8 +14,6 @@ namespace quorate::drill {
 
 namespace {
 
-/// An event may seem this much older than its cause, because it has another proxy's time.
-constexpr int64_t kClockErrorMs = 20;
 constexpr size_t kMaxFaultsTold = 20;
 constexpr size_t kMaxRowsOfALabel = 4;
 
@@ -33,6 +31,7 @@ class FaultLines {
 
   void tell(std::vector<ReportLine>& lines) const {
     add_rows(lines, "detected", noticed());
+    add_rows(lines, "named", named());
     add_rows(lines, "ejected", ejected());
     add_rows(lines, "failover", failovers());
     add_rows(lines, "ring", rings());
@@ -120,8 +119,17 @@ class FaultLines {
     for (const ObservedEvent* event : firsts("member_down", window_.began_ms)) {
       rows.push_back("proxy " + event->member + ": " + occurrences(*event));
     }
-    if (rows.empty() && !observations_.lacks_events && leaders().empty() && ejected().empty()) {
+    if (rows.empty() && !observations_.lacks_events && named().empty() && leaders().empty() &&
+        ejected().empty()) {
       rows.emplace_back("no proxy reported a failure");
+    }
+    return rows;
+  }
+
+  Rows named() const {
+    Rows rows;
+    for (const ObservedEvent* event : find(kNamedEvent, window_.began_ms)) {
+      rows.push_back(fmt::format("{}: {} {}", event->pool, event->backend, occurrences(*event)));
     }
     return rows;
   }

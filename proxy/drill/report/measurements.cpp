@@ -10,6 +10,19 @@ namespace {
 /// A recorder may put a command into the sample next to the right one if its timer is late.
 constexpr int64_t kSampleErrorMs = 100;
 
+/// Returns the first time from `from_ms` on at which a proxy has named the server, or INT64_MAX.
+int64_t first_naming_ms(const PoolMeasurements& measured, const std::string& server,
+                        int64_t from_ms) {
+  int64_t first_ms = INT64_MAX;
+  for (const ObservedEvent* event : measured.namings) {
+    if (event->backend != server) continue;
+    for (const Occurrence& one : event->seen) {
+      if (one.time_ms >= from_ms) first_ms = std::min(first_ms, one.time_ms);
+    }
+  }
+  return first_ms;
+}
+
 }  // namespace
 
 std::optional<uint64_t> PoolMeasurements::longest_pause_us() const {
@@ -39,9 +52,13 @@ bool PoolMeasurements::has_uncounted_loss() const {
 
 PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& pool,
                                  const Observations& observations) {
-  PoolMeasurements measured{.pool = pool, .lacks_events = observations.lacks_events};
+  PoolMeasurements measured{
+      .pool = pool,
+      .lacks_events = observations.lacks_events,
+      .lacks_proxies = observations.reporters.empty() || !observations.silent.empty()};
   for (const ObservedEvent& event : observations.events) {
     if (event.kind == "writes_lost" && event.pool == pool.name) measured.losses.push_back(&event);
+    if (event.kind == kNamedEvent && event.pool == pool.name) measured.namings.push_back(&event);
   }
   const auto found = observations.pools.find(pool.name);
   if (found == observations.pools.end()) return measured;
@@ -56,6 +73,32 @@ PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& po
     phase.add(sample.counts);
   }
   return measured;
+}
+
+std::vector<Naming> namings_of(const DrillRecord& record, const PoolMeasurements& measured) {
+  std::vector<Naming> namings;
+  for (size_t i = 0; i < record.windows.size(); ++i) {
+    const FaultWindow& window = record.windows[i];
+    if (!window.changes_answers) continue;
+    const bool is_last = i + 1 == record.windows.size();
+    const int64_t until_ms = is_last ? INT64_MAX : record.windows[i + 1].began_ms - kClockErrorMs;
+    for (const std::string& server : window.backends) {
+      if (!measured.pool.faulty_servers.contains(server)) continue;
+      Naming& naming = namings.emplace_back(Naming{server, std::nullopt});
+      const int64_t named_ms = first_naming_ms(measured, server, window.began_ms - kClockErrorMs);
+      if (named_ms < until_ms) naming.after_ms = std::max<int64_t>(named_ms - window.began_ms, 0);
+    }
+  }
+  return namings;
+}
+
+std::optional<int64_t> named_after_ms(const std::vector<Naming>& namings) {
+  std::optional<int64_t> longest;
+  for (const Naming& naming : namings) {
+    if (!naming.after_ms) return std::nullopt;
+    longest = std::max(longest, naming.after_ms);
+  }
+  return longest;
 }
 
 int64_t faults_began_ms(const DrillRecord& record) {

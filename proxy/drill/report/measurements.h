@@ -26,8 +26,10 @@ struct PoolMeasurements {
   CommandCounts before{};
   CommandCounts during{};
   CommandCounts after{};
-  std::vector<const ObservedEvent*> losses{};  ///< the pool's "writes_lost" events
-  bool lacks_events = false;                   ///< `losses` may be incomplete
+  std::vector<const ObservedEvent*> losses{};   ///< the pool's "writes_lost" events
+  bool lacks_events = false;                    ///< `losses` and `namings` may be incomplete
+  bool lacks_proxies = false;                   ///< not every proxy has sent its observations
+  std::vector<const ObservedEvent*> namings{};  ///< the pool's kNamedEvent events
 
   /// Returns the longest pause of real clients and canaries, or nullopt if neither sent a command.
   std::optional<uint64_t> longest_pause_us() const;
@@ -41,6 +43,15 @@ struct PoolMeasurements {
 /// The arguments must outlive the result.
 PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& pool,
                                  const Observations& observations);
+
+/// How soon the proxies have named a server whose answers one fault has changed.
+struct Naming {
+  std::string server;
+  std::optional<int64_t> after_ms;  ///< nullopt if none has, until the next fault
+};
+std::vector<Naming> namings_of(const DrillRecord& record, const PoolMeasurements& measured);
+/// Returns the longest of these times, or nullopt unless every faulty server was named.
+std::optional<int64_t> named_after_ms(const std::vector<Naming>& namings);
 
 /// Returns the start of the first fault, or INT64_MAX if there was no fault.
 int64_t faults_began_ms(const DrillRecord& record);

@@ -162,6 +162,10 @@ class ReportMaker {
         {"longest_pause_us", pause_us ? common::loose::Json(*pause_us) : common::loose::Json()},
         {"lost_writes",
          lost > 0 || knows_losses ? common::loose::Json(lost) : common::loose::Json()}};
+    if (!pool.faulty_servers.empty()) {
+      const auto after_ms = named_after_ms(namings_of(record_, measured));
+      json["named_after_ms"] = after_ms ? common::loose::Json(*after_ms) : common::loose::Json();
+    }
     if (detail.items == 0) return json;
     json["clients"] = clients_json(measured, detail);
     json["canaries"] = canaries_json(pool, detail);

@@ -121,6 +121,7 @@ common::loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) 
           {"errors_by_kind", found.errors_by_kind},
           {"stale_reads", found.stale_reads},
           {"unexpected", found.unexpected},
+          {"wrong_replies", found.wrong_replies},
           {"linearizable",
            found.linearizable ? common::loose::Json(*found.linearizable) : common::loose::Json()},
           {"violation", found.violation.substr(0, detail.items * kWordBytes)},

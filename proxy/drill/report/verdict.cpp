@@ -130,6 +130,46 @@ Found evaluate_history(const CanaryResults& canaries) {
   return {CheckOutcome::kFailed, "not linearizable: " + wording::harmless(canaries.violation, 512)};
 }
 
+Found evaluate_replies(const PoolRecord& pool, const CanaryResults& canaries) {
+  if (canaries.wrong_replies == 0 && canaries.linearizable != false) {
+    if (canaries.acknowledged == 0) return {CheckOutcome::kUnproven, "no write was acknowledged"};
+    return {CheckOutcome::kPassed, base::counted(canaries.commands, "command") + " checked"};
+  }
+  std::string text = canaries.wrong_replies == 0
+                         ? "replies that no order of the commands explains"
+                         : base::format_count(canaries.wrong_replies) +
+                               (canaries.wrong_replies == 1 ? " wrong reply" : " wrong replies");
+  if (pool.consistency == "quorum") {
+    text +=
+        ". A quorum pool believes what its servers return. A pool with consistency = \"byzantine\" "
+        "checks it";
+  }
+  return {CheckOutcome::kFailed, std::move(text)};
+}
+
+Found evaluate_naming(const DrillRecord& record, const PoolMeasurements& measured) {
+  for (const ObservedEvent* event : measured.namings) {
+    if (measured.pool.faulty_servers.contains(event->backend)) continue;
+    return {
+        CheckOutcome::kFailed,
+        "the drill did not touch " + wording::harmless(event->backend, 256) + ", but it was named"};
+  }
+  const std::vector<Naming> namings = namings_of(record, measured);
+  if (namings.empty()) return {CheckOutcome::kUnproven, "its fault did not begin"};
+  const auto missed =
+      std::ranges::find_if(namings, [](const Naming& one) { return !one.after_ms; });
+  if (missed == namings.end()) {
+    const Naming& slowest = *std::ranges::max_element(namings, {}, &Naming::after_ms);
+    return {CheckOutcome::kPassed, slowest.server + " was named after " +
+                                       base::format_duration_ms(slowest.after_ms.value_or(0))};
+  }
+  const bool has_traffic = measured.pool.canaries && measured.pool.canaries->acknowledged > 0;
+  const bool is_known =
+      has_traffic && record.aborted.empty() && !measured.lacks_events && !measured.lacks_proxies;
+  return {is_known ? CheckOutcome::kFailed : CheckOutcome::kUnproven,
+          "no proxy has reported evidence against " + missed->server};
+}
+
 }  // namespace
 
 std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasurements& measured) {
@@ -146,6 +186,11 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
   } else if (pool.canaries->acknowledged == 0 && !limits.lost_writes) {
     add("canaries", "checked traffic",
         {CheckOutcome::kUnproven, "no checked write was acknowledged"});
+  }
+  if (!pool.faulty_servers.empty()) {
+    if (pool.canaries)
+      add("wrong_replies", "no wrong reply", evaluate_replies(pool, *pool.canaries));
+    add("named", "the faulty server is named", evaluate_naming(record, measured));
   }
   if (const auto& max = limits.lost_writes) {
     add("lost_writes",
@@ -174,8 +219,9 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
   }
   if (keeps_all && canaries.unexpected > 0) {
     add("unexpected", "no unexpected write",
-        {CheckOutcome::kFailed, base::counted(canaries.unexpected, "write") +
-                                    " took effect twice, or in spite of an error"});
+        {CheckOutcome::kFailed,
+         base::counted(canaries.unexpected, "write") +
+             " took effect twice or in spite of an error, or came from no canary"});
   }
   return all;
 }

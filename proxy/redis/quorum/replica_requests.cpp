@@ -8,6 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"
+#include "proxy/redis/drill/faulty_answers.h"
 #include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {
@@ -58,6 +59,23 @@ bool are_same_write(const acceptor::Request& a, const acceptor::Request& b) {
   return fails;
 }
 
+/// Returns the pool's servers whose answers a drill changes, and keeps `answers` while a drill
+/// runs.
+[[gnu::noinline]] FaultyServers faulty_by_drill(Core& relay, const QuorumPool& pool,
+                                                std::unique_ptr<FaultyAnswers>& answers) {
+  FaultyServers faulty;
+  if (!relay.pools.plan().drill.is_running()) {
+    answers.reset();
+    return faulty;
+  }
+  for (const auto& [serial, id] : pool.backends) {
+    const link::InjectedFault& fault = relay.backends[id].request_fault();
+    if (fault.changes_answers()) faulty[serial] = fault.kind;
+  }
+  if (!faulty.empty() && answers == nullptr) answers = std::make_unique<FaultyAnswers>();
+  return faulty;
+}
+
 /// Returns true if the answer is malformed, or the server has lost the scripts.
 bool must_be_renewed(const acceptor::Answer& answer) {
   return answer.kind == acceptor::AnswerKind::kBroken ||
@@ -75,6 +93,16 @@ void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) 
 }
 
 }  // namespace
+
+ReplicaRequests::ReplicaRequests(Core& relay, QuorumPools& pools, ScriptGate& gate,
+                                 OnListed on_listed)
+    : Receiver(relay.receivers),
+      relay_(relay),
+      pools_(pools),
+      gate_(gate),
+      on_listed_(std::move(on_listed)) {}
+
+ReplicaRequests::~ReplicaRequests() = default;
 
 void ReplicaRequests::adopt(const QuorumPool& pool) {
   if (batches_.size() <= pool.id) batches_.resize(pool.id + 1);
@@ -410,15 +438,24 @@ void ReplicaRequests::on_reads_answered(link::Link* link, AcceptorRequest& open,
   batch.fence.note_reply(list, answers);
   const quorum::Now now = pools_.now();
   pools_.mark_pending(pool);
+  std::optional<FaultyServers> faulty;
+  if (relay_.pools.plan().drill.is_running() || faulty_answers_ != nullptr) [[unlikely]] {
+    faulty = faulty_by_drill(relay_, pool, faulty_answers_);
+  }
   for (size_t i = 0; i < reads.size(); ++i) {
     const acceptor::BatchedRead& read = list.reads[i];
-    const std::optional<acceptor::Answer> answer = answers.next();
+    std::optional<acceptor::Answer> answer = answers.next();
     batch.fence.note_answer(*pool.table, read, answer);
     if (!answer) {
       add_read(pool, batch, reads.request_at(i), read.id, true);
       continue;
     }
     inspect(link, *answer);
+    if (faulty && !faulty->empty()) [[unlikely]] {
+      answer = faulty_answers_->apply(
+          {*pool.table, relay_.pools[pool.id].plan->consistency, *faulty, batch.backend},
+          reads.request_at(i), *answer);
+    }
     pools_.coordinator_of(pool).on_answer(quorum::RequestId{read.id}, *answer, now);
   }
   keep_spare(spare_reads_, std::move(reads));

@@ -28,17 +28,15 @@
 
 namespace quorate::redis {
 
+class FaultyAnswers;
+
 class ReplicaRequests final : public Receiver {
  public:
   /// Receives the answer to a listing's request, or nullptr if the request was lost.
   using OnListed = std::function<void(base::SlabId listing, uint32_t tag, const acceptor::Answer*)>;
 
-  ReplicaRequests(Core& relay, QuorumPools& pools, ScriptGate& gate, OnListed on_listed)
-      : Receiver(relay.receivers),
-        relay_(relay),
-        pools_(pools),
-        gate_(gate),
-        on_listed_(std::move(on_listed)) {}
+  ReplicaRequests(Core& relay, QuorumPools& pools, ScriptGate& gate, OnListed on_listed);
+  ~ReplicaRequests() override;
 
   /// Prepares the batches of a new pool, or drops the empty batches of its removed backends.
   void adopt(const QuorumPool& pool);
@@ -150,6 +148,7 @@ class ReplicaRequests final : public Receiver {
   std::vector<std::pair<base::SlabId, std::string>> stopped_;    // with the refusal, if any
   std::vector<std::pair<cluster::BackendId, uint64_t>> broken_;  // backend and Link::opening()
   std::vector<std::pair<base::SlabId, std::string>> refused_;    // with the reply
+  std::unique_ptr<FaultyAnswers> faulty_answers_;  // only during a drill that needs it
 
   // These are reused to avoid allocations.
   std::vector<std::vector<acceptor::BatchedWrite>> spare_writes_;

@@ -180,7 +180,8 @@ base::Result<std::unique_ptr<Canaries>, std::string> Canaries::start(CanaryOptio
       .watch_for =
           std::chrono::ceil<std::chrono::seconds>(std::min(options.watch_for, kLongestWatch)),
       .is_cache = options.is_cache || protocol == cluster::Protocol::kMemcached,
-      .checks_linearizability = options.checks_linearizability};
+      .checks_linearizability = options.checks_linearizability,
+      .only_strings = options.only_strings};
   if (url) {
     workload_options.node_of = std::bind_front(&canaries::Route::node_of, route.value().get());
     workload_options.node_count = route.value()->node_count();

@@ -35,6 +35,7 @@ struct CanaryOptions {
   uint32_t node_count = 1;
   uint32_t rate = 200;  ///< commands per second, at most; only the last checks are faster
   bool checks_linearizability = false;
+  bool only_strings = false;  ///< the pool has no sets
   /// Servers may forget whole keys, which then count as missed. Always true for memcached.
   bool is_cache = false;
   /// A write is looked for until it is this old. For a drill: at least its whole length.

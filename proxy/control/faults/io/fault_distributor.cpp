@@ -18,6 +18,8 @@ link::InjectedFault::Kind injected_kind(FaultKind kind) {
     case FaultKind::kFrozen: return link::InjectedFault::Kind::kFrozen;
     case FaultKind::kSlow: return link::InjectedFault::Kind::kSlow;
     case FaultKind::kFlaky: return link::InjectedFault::Kind::kFlaky;
+    case FaultKind::kCorrupt: return link::InjectedFault::Kind::kCorrupt;
+    case FaultKind::kRollback: return link::InjectedFault::Kind::kRollback;
   }
   return link::InjectedFault::Kind::kNone;
 }

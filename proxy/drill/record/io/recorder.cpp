@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "proxy/common/clock.h"
+
 namespace quorate::drill {
 
 namespace {
@@ -64,6 +66,7 @@ void Recorder::update(const std::optional<control::RunningDrill>& running) {
     events_from_ms_ = running->began_ms;
     observations_ = {.drill = running->number, .reporters = {{faults_.self().name, sampled_ms_}}};
     counted_.clear();
+    fault_began_.reset();
     earlier_failovers_ = failovers_before(topology_.map(), running->began_ms);
   }
   sample([] {});
@@ -83,6 +86,14 @@ void Recorder::set_timer() {
 }
 
 void Recorder::sample(std::function<void()> then) {
+  for (const control::ActiveFault& active : faults_.active().all()) {
+    if (!active.fault.changes_answers() || fault_began_ >= active.began) continue;
+    fault_began_ = active.began;
+    named_.clear();
+  }
+  if (fault_began_) {
+    queries_.gather_counters([this](const auto& reports) { take_evidence(reports); });
+  }
   queries_.gather_recorded(
       drill(), [this, number = drill(), then = std::move(then)](relay::RecordedPools pools) {
         if (number == drill()) take(std::move(pools));
@@ -120,6 +131,36 @@ void Recorder::take(relay::RecordedPools pools) {
     events_from_ms_ = now_ms - kLateEventMs;
   }
   observations_.shorten();
+}
+
+void Recorder::take_evidence(const std::vector<relay::WorkerReport>& reports) {
+  std::map<cluster::BackendSerial, const quorum::ServerDamage*> earliest;
+  for (const relay::WorkerReport& report : reports) {
+    for (const relay::WorkerReport::Pool& pool : report.pools) {
+      for (const quorum::ServerDamage& damage : pool.alarms.damage) {
+        if (!damage.is_of_drill() || damage.found_at < fault_began_.value_or(base::kNever))
+          continue;
+        const quorum::ServerDamage*& first = earliest[damage.backend];
+        if (first == nullptr || damage.found_at < first->found_at) first = &damage;
+      }
+    }
+  }
+  const cluster::ClusterMap& map = topology_.map();
+  for (const auto& [serial, damage] : earliest) {
+    const auto backend = map.backends.find(serial);
+    if (backend == map.backends.end() || !named_.insert(serial).second) continue;
+    const auto pool = map.pools.find(backend->second.pool);
+    if (pool == map.pools.end()) continue;
+    const std::string& address = backend->second.spec.address;
+    const int64_t time_ms = faults_.cluster_ms() - (common::monotonic_now() - damage->found_at) /
+                                                       std::chrono::milliseconds(1);
+    observations_.add_event({.kind = kNamedEvent,
+                             .pool = pool->second.spec.name,
+                             .backend = address,
+                             .text = address + " is named as faulty: " + std::string(damage->what),
+                             .seen = {{faults_.self().name, time_ms}},
+                             .last_ms = time_ms});
+  }
 }
 
 void Recorder::add_events(Observations& observations, int64_t until_ms) const {

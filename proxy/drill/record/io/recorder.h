@@ -1,5 +1,6 @@
 // Recorder: watches a drill in this proxy. It samples what the real clients see, and takes the
-// events of this proxy's timeline. The observations stay until the next drill begins.
+// events of this proxy's timeline and the workers' evidence from canary keys. The observations stay
+// until the next drill begins.
 //
 // The workers time their commands only while the recorder asks them, which ends with the drill.
 // Runs on the control loop.
@@ -11,7 +12,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "proxy/common/timer.h"
 #include "proxy/control/faults/io/fault_tracker.h"
@@ -45,6 +48,8 @@ class Recorder {
   void set_timer();
   void sample(std::function<void()> then);
   void take(relay::RecordedPools pools);
+  /// Adds a kNamedEvent for each server with evidence, once for each fault.
+  void take_evidence(const std::vector<relay::WorkerReport>& reports);
   /// Adds the events from `events_from_ms_` until before `until_ms`.
   void add_events(Observations& observations, int64_t until_ms) const;
 
@@ -57,6 +62,8 @@ class Recorder {
   relay::RecordedPools counted_;  ///< the workers' sums at the last sample
   /// Each pool's last failover before the drill. Its loss may be counted during the drill.
   std::map<std::string, uint64_t> earlier_failovers_;
+  std::optional<base::Instant> fault_began_;  ///< of the drill's latest fault that changes answers
+  std::set<cluster::BackendSerial> named_;    ///< since then
   int64_t sampled_ms_ = 0;
   int64_t events_from_ms_ = 0;  ///< earlier events are in `observations_`
   bool is_running_ = false;
