@@ -187,6 +187,11 @@ inline constexpr size_t kTombstoneBytes = size_t{128} << 20;
 /// and for encryption.
 inline constexpr size_t kLargestByzantineValue = size_t{1} << 20;
 inline constexpr size_t kLargestByzantineCommand = kLargestByzantineValue + size_t{128} * 1024;
+/// The longest name of a key. A list of 1,000 such names fits into kLargestByzantineList.
+inline constexpr size_t kLargestByzantineKey = size_t{4} * 1024;
+/// A server's connection is closed if it sends more than this for one value, or for one list.
+inline constexpr size_t kLargestByzantineReply = size_t{2} << 20;
+inline constexpr size_t kLargestByzantineList = size_t{5} << 20;
 /// A sweep begins this soon after a server was found faulty, unless the sweeper rests.
 inline constexpr base::Duration kRepairDelay = std::chrono::seconds(1);
 /// The pause before an unconfirmed term is outbid. It doubles at most kLargestOutbidShift times.

@@ -16,6 +16,7 @@
 //   migration/     commands that go to another owner after the pause of a migration
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
+//   byzantine/     the commands of a byzantine pool, and the filter that refuses all others
 //   prefixes/      commands whose keys a rule puts in other pools
 //   drill/         the login and the commands of a drill's canaries
 //   codec/         the filter that compresses and encrypts values, and its hook
@@ -39,6 +40,7 @@
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/busy/script_kills.h"
+#include "proxy/redis/byzantine/byzantine_gate.h"
 #include "proxy/redis/codec/codec_filter.h"
 #include "proxy/redis/command_facts.h"
 #include "proxy/redis/common/command.h"
@@ -300,6 +302,7 @@ class RedisDialect final : public relay::Dialect {
   CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
 
   // The filters. A command passes them in the order of the two chains.
+  ByzantineGate byzantine_gate_{relay_, replies_};
   DeleteFilter delete_filter_{relay_, replies_};
   WriteFilter write_filter_{relay_};
   ExecHooks exec_hooks_{relay_};
@@ -314,8 +317,8 @@ class RedisDialect final : public relay::Dialect {
   LeaseWaits lease_waits_{relay_, invalidations_};
   LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_, lease_waits_};
   FilterChain listener_filters_{relay_,
-                                {&delete_filter_, &write_filter_, &exec_hooks_, &codec_filter_,
-                                 &prefix_router_, &guarded_scripts_}};
+                                {&byzantine_gate_, &delete_filter_, &write_filter_, &exec_hooks_,
+                                 &codec_filter_, &prefix_router_, &guarded_scripts_}};
   FilterChain pool_filters_{
       relay_,
       {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &near_cache_, &lease_filter_}};

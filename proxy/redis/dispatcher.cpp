@@ -10,6 +10,7 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/busy/script_calls.h"
+#include "proxy/redis/byzantine/served_commands.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/drill/canary_commands.h"
 #include "proxy/redis/leases/lease_filter.h"
@@ -88,6 +89,9 @@ Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::s
 DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                                             Arguments arguments, std::string_view raw) {
   if (const Stop stop = dispatch_own_name(session, arguments, raw)) return *stop;
+  if (const PoolPlan& own = *relay_.pools[session.pool].plan; own.distrusts_backends()) {
+    return replies_.refuse_and_abort(session, refusal_of_unlisted(lookup, arguments, own.name));
+  }
   if (session.is_quorum() && !session.routes_keys) {
     if (const auto refusal =
             refusal_of_newer(arguments.front(), relay_.pools[session.pool].plan->name)) {
@@ -100,7 +104,8 @@ DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::Comman
                                      ? pool_of_first_key(relay_, {session, spec, arguments, raw})
                                      : session.pool;
   const PoolPlan& pool = *relay_.pools[target].plan;
-  if (pool.is_quorum() && spec.container != RedisCommand::kCommand) {
+  // ByzantineGate refuses the command for its pools.
+  if (pool.is_quorum() && !pool.distrusts_backends() && spec.container != RedisCommand::kCommand) {
     if (const auto why = why_newer_is_refused(pool, spec, arguments.size())) {
       return replies_.refuse_and_abort(
           session, refusal_text(spec, QuorumClass::kUnsupported, pool.name).append(*why));

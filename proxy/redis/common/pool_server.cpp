@@ -23,9 +23,10 @@ bool is_connected(const link::Backend* backend) { return backend->counters.conne
 }  // namespace
 
 Stop PoolServer::await_connection(Session& session) {
-  const auto& nodes = relay_.pools[session.pool].plan->nodes;
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
+  if (plan.distrusts_backends()) return std::nullopt;
   const bool has_connection = std::ranges::any_of(
-      nodes, [this](cluster::BackendId id) { return is_connected(&relay_.backends[id]); });
+      plan.nodes, [this](cluster::BackendId id) { return is_connected(&relay_.backends[id]); });
   if (has_connection || failed_.has(session) || !ask_any_backend(session, kHelloRequest)) {
     return std::nullopt;
   }
@@ -74,7 +75,9 @@ link::ServerDescription PoolServer::description(const Session& session) const {
 
 std::vector<link::Backend*> PoolServer::described(const Session& session) const {
   std::vector<link::Backend*> backends;
-  for (const cluster::BackendId node : relay_.pools[session.pool].plan->nodes) {
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
+  if (plan.distrusts_backends()) return backends;
+  for (const cluster::BackendId node : plan.nodes) {
     link::Backend& backend = relay_.backends[node];
     if (!backend.server_version.empty()) backends.push_back(&backend);
   }

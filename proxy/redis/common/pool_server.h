@@ -3,6 +3,7 @@
 // Every handshake brings a backend's name, version and modules, so a restarted server is known as
 // soon as it is connected. A client must be able to use what it is told with every key. So the pool
 // has the release of its oldest backend, and the modules and the zone that all backends share.
+// A byzantine pool believes no backend, and always appears to be Redis 7.0 without modules.
 #pragma once
 
 #include <string_view>

@@ -86,6 +86,7 @@ DispatchResult InfoCommand::send(const Command& command) {
   PoolRuntime& pool = relay_.pools[session.pool];
   links_.clear();
   for (const cluster::BackendId node : pool.plan->holders) {
+    if (pool.plan->distrusts_backends()) break;
     link::Link* link = nullptr;
     const auto pick = relay_.links.pick(session, relay_.backends[node], Use::kShared, link);
     switch (pick.result) {

@@ -195,6 +195,9 @@ struct PoolPlan {
            (is_drilled || !shards.empty() || rollout.fence != 0);
   }
   bool is_quorum() const { return cluster::is_quorum(consistency); }
+  /// Returns true if a backend may answer anything. Its links then carry only acceptor requests,
+  /// and nothing that it says reaches a client unchecked.
+  bool distrusts_backends() const { return consistency == cluster::Consistency::kByzantine; }
   /// Returns true if a replica of a shard may be promoted.
   bool has_shard_replicas() const {
     return !shards.empty() && cluster::has_shard_replicas(consistency);
