@@ -13,11 +13,17 @@ constexpr base::Duration kSilentReplica = std::chrono::milliseconds(500);
 /// busy_timeout is not over.
 bool skips_replica(Core& relay, const link::Link& link) {
   const base::Instant long_ago = relay.turn.now() - kSilentReplica;
-  if (link.silent_since() > long_ago) return false;
+  if (link.pendings().empty() || link.pendings().front().arrival > long_ago) return false;
   const PoolPlan& plan = *relay.backends.pool_of(link).plan;
+  // A faulty server may send single bytes, so that it is never silent.
+  const auto is_answering = [&](const link::Link& one) {
+    if (!plan.distrusts_backends()) return one.silent_since() > long_ago;
+    return one.pendings().empty() || one.pendings().front().arrival > long_ago;
+  };
+  if (is_answering(link)) return false;
   const auto answering = std::ranges::count_if(plan.nodes, [&](cluster::BackendId id) {
     link::Backend& other = relay.backends[id];
-    return other.available() && other.main_link(link.flavor(), 0).silent_since() > long_ago;
+    return other.available() && is_answering(other.main_link(link.flavor(), 0));
   });
   return plan.replica_table != nullptr && answering > plan.replica_table->replicas() / 2;
 }

@@ -76,9 +76,10 @@ bool are_same_write(const acceptor::Request& a, const acceptor::Request& b) {
   return faulty;
 }
 
-/// Returns true if the answer is malformed, or the server has lost the scripts.
-bool must_be_renewed(const acceptor::Answer& answer) {
-  return answer.kind == acceptor::AnswerKind::kBroken ||
+/// Returns true if the answer is malformed, or the server has lost the scripts. In a byzantine pool
+/// a malformed answer may come from one damaged key, whose repair needs the link.
+bool must_be_renewed(const acceptor::Answer& answer, const PoolPlan& pool) {
+  return (answer.kind == acceptor::AnswerKind::kBroken && !pool.distrusts_backends()) ||
          (answer.kind == acceptor::AnswerKind::kNack && answer.nack == acceptor::Nack::kNoScript);
 }
 
@@ -319,9 +320,10 @@ bool ReplicaRequests::waits_for_generation(QuorumPool& pool, Batch& batch, link:
     command_.clear();
     acceptor::encode_raise_generation(pool.table->pool(), batch.fence.begin_raise(), command_);
     const base::SlabId id = open_.emplace(pool.id, batch.backend, Kind::kRaiseGeneration).id;
-    relay_.fences.add(link, link::FencePurpose::kCheck);
+    const bool holds_replies = !distrusts(pool.id);
+    if (holds_replies) relay_.fences.add(link, link::FencePurpose::kCheck);
     send_on_quorum_link(relay_, *this, link, command_, id, 1);
-    relay_.fences.add(link, link::FencePurpose::kBatch);
+    if (holds_replies) relay_.fences.add(link, link::FencePurpose::kBatch);
   }
   return batch.bytes.size() <= limits::kRequestHighWater;
 }
@@ -331,13 +333,14 @@ void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* 
     for (const BatchedRequest& request : batch.requests) unsent_.push_back(request.id);
     return;
   }
-  relay_.fences.add(*link, link::FencePurpose::kCheck);
+  const bool holds_replies = !distrusts(pool.id);
+  if (holds_replies) relay_.fences.add(*link, link::FencePurpose::kCheck);
   link::Backend& backend = relay_.backends.of(*link);
   const bool may_write = batch.fence.may_write(link->opening());
   size_t since_fence = 0;
   const auto add_fence = [&] {
     since_fence = 0;
-    relay_.fences.add(*link, link::FencePurpose::kBatch);
+    if (holds_replies) relay_.fences.add(*link, link::FencePurpose::kBatch);
   };
   std::string_view rest = batch.bytes;
   for (const BatchedRequest& request : batch.requests) {
@@ -368,12 +371,9 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
     return;
   }
   const bool is_only_piece = open->replies_left == 1 && open->replies.empty() && piece.whole();
-  const size_t size = open->replies.size() + piece.size;
-  if (size > limits::kReadBytes && !relay_.memory.reserve(open->reservation, size * kCopiesOfReply))
-      [[unlikely]] {
-    pending.kind = link::PendingKind::kDiscard;
-    return on_too_large(*open);
-  }
+  const size_t size = open->dropped + open->replies.size() + piece.size;
+  if (size > limits::kReadBytes && !keeps_large_reply(*open, size, piece.last)) [[unlikely]]
+    return drop_piece(*open, pending, size, piece.last);
   if (!is_only_piece) {
     if (open->replies.empty()) open->replies.swap(spare_replies_);
     open->replies.append(piece.bytes, piece.size);
@@ -479,9 +479,44 @@ void ReplicaRequests::inspect(link::Link* link, const acceptor::Answer& answer) 
   if (link == nullptr || answer.kind == acceptor::AnswerKind::kOk) return;
   count_caught_error(relay_.backends.of(*link), answer);
   const std::pair connection(link->backend(), link->opening());
-  if (must_be_renewed(answer) && (broken_.empty() || broken_.back() != connection)) {
+  if (must_be_renewed(answer, *relay_.backends.pool_of(*link).plan) &&
+      (broken_.empty() || broken_.back() != connection)) {
     broken_.push_back(connection);
   }
+}
+
+size_t ReplicaRequests::largest_reply(const AcceptorRequest& open) {
+  if (open.kind == Kind::kWrites) return limits::kReadBytes;
+  return open.expected.question == acceptor::Expected::Question::kKeys
+             ? quorum::limits::kLargestByzantineList
+             : quorum::limits::kLargestByzantineReply;
+}
+
+bool ReplicaRequests::keeps_large_reply(AcceptorRequest& open, size_t size, bool is_last_piece) {
+  if (!distrusts(open.pool)) return relay_.memory.reserve(open.reservation, size * kCopiesOfReply);
+  // The server must not hold the room for the copies while it withholds the end.
+  const bool is_complete = is_last_piece && open.replies_left == 1;
+  return open.dropped == 0 && size <= largest_reply(open) &&
+         relay_.memory.reserve(open.reservation, size * (is_complete ? kCopiesOfReply : 1));
+}
+
+void ReplicaRequests::drop_piece(AcceptorRequest& open, link::Pending& pending, size_t size,
+                                 bool is_last_piece) {
+  const bool is_bounded = distrusts(open.pool);
+  const bool is_impossible =
+      is_bounded && size > largest_reply(open) * std::max<size_t>(open.reads.size(), 1);
+  // The reads are repeated only after the last piece, because the link may have to be closed.
+  if (is_bounded && !is_impossible && !is_last_piece) {
+    open.dropped = size;
+    base::release(open.replies);
+    return open.reservation.clear();
+  }
+  pending.kind = link::PendingKind::kDiscard;
+  if (!is_impossible || open.reads.size() != 1) return on_too_large(open);
+  QuorumPool& pool = pools_[open.pool];
+  const quorum::RequestId read{open.reads.list().reads.front().id};
+  open_.erase(open.id);
+  pools_.coordinator_of(pool).on_answer(read, {.kind = acceptor::AnswerKind::kTorn}, pools_.now());
 }
 
 void ReplicaRequests::on_too_large(AcceptorRequest& open) {

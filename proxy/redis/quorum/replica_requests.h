@@ -7,6 +7,10 @@
 //
 // Invariant: each request is either answered or reported as lost, once. For a lost request, the
 // report states whether the request was certainly not sent.
+//
+// A server of a byzantine pool may send a reply without an end. Such a reply is kept only up to the
+// size of one value or list. The rest is dropped, as far as a correct server could send it; then
+// LinkReader closes the link.
 #pragma once
 
 #include <functional>
@@ -81,6 +85,7 @@ class ReplicaRequests final : public Receiver {
     acceptor::Expected expected;
     uint8_t replies_left = 1;
     std::string replies;  ///< the bytes so far; unused for a single, whole reply
+    size_t dropped = 0;   ///< the bytes so far, if they are too many to be kept
     base::Reservation reservation{};
   };
   using Kind = AcceptorRequest::Kind;
@@ -131,6 +136,14 @@ class ReplicaRequests final : public Receiver {
   void on_generation_answered(link::Link* link, AcceptorRequest& open, std::string_view reply);
   /// Counts the answer's error, and has the link renewed if the answer is unusable.
   void inspect(link::Link* link, const acceptor::Answer& answer);
+  /// Returns false if the replies, which have `size` bytes with this piece, cannot be kept.
+  bool keeps_large_reply(AcceptorRequest& open, size_t size, bool is_last_piece);
+  void drop_piece(AcceptorRequest& open, link::Pending& pending, size_t size, bool is_last_piece);
+  /// Returns the most bytes for one value or list of the request, in a byzantine pool.
+  static size_t largest_reply(const AcceptorRequest& open);
+  bool distrusts(cluster::PoolId pool) const {
+    return relay_.pools[pool].plan->distrusts_backends();
+  }
   /// Handles a reply for which max_memory has no room.
   void on_too_large(AcceptorRequest& open);
   /// Returns false if the script must not be sent. report_unsent() then answers in the server's

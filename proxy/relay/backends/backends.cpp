@@ -155,6 +155,8 @@ base::Instant Backends::deadline_of(const Pending& pending, const Link& link) co
   const base::Duration timeout = std::chrono::seconds(limits::kSlowReaderSeconds);
   const link::PoolLimits& limits = of(link).limits();
   base::Duration limit = limits.wait_limit();
+  // Bytes are no sign of progress if the server may send them only to keep the request open.
+  if (pools_[of(link).pool()].plan->distrusts_backends()) return pending.arrival + limit;
   // Without a request_timeout a command waits as long as its connection brings replies.
   if (limits.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
       link.wants_reading) {

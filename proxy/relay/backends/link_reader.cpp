@@ -75,6 +75,8 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
       if (!link.awaits_mark() && !link.awaits_migration_fence()) count_handshake_error(link, piece);
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
+      if (backends_.pool_of(link).plan->distrusts_backends())
+        return guard_.close_out_of_step(link, "a reply that nobody waits for");
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
       if (receivers_.offer_push(link, piece) || link.framer.piece_is_push()) continue;
       return guard_.close_out_of_step(link, "a reply that nobody waits for");
@@ -165,10 +167,13 @@ bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
 
 void LinkReader::on_incomplete_reply(Link& link) {
   link.times.progress = turn_.now();
+  if (link.pendings().empty() || link.pendings().front().kind != PendingKind::kDiscard) return;
+  // The reply may have no end.
+  if (backends_.pool_of(link).plan->distrusts_backends())
+    return losses_.drop(link, LinkLoss::kProtocol);
   // New requests get a new link, so that they do not wait behind a large reply that is dropped.
   Backend& backend = backends_.of(link);
-  if (!link.is_lent() && link.takes_requests() && !link.pendings().empty() &&
-      link.pendings().front().kind == PendingKind::kDiscard &&
+  if (!link.is_lent() && link.takes_requests() &&
       backend.retiring_count() < limits::kRetiringLinks) {
     backend.retire(link);
   }

@@ -118,8 +118,10 @@ void ReplyGuard::close_out_of_step(Link& link, std::string_view why) {
   }
   report(link, why, closed);
   // A client may have caused the mismatch, and must not be able to make the backend unavailable. A
-  // server that sends bytes before any request is at fault, and gets a backoff.
-  losses_.drop(link, link.requests().end() == 0 ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
+  // server that has got no client's command is at fault, and gets a backoff.
+  const bool is_at_fault =
+      link.requests().end() == 0 || backends_.pool_of(link).plan->distrusts_backends();
+  losses_.drop(link, is_at_fault ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
 }
 
 /// Returns 1 if the client was closed, and 0 if it was already gone.

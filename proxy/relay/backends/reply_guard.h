@@ -4,7 +4,8 @@
 //
 // - A command of an unknown form (backends/wire/known_forms.h) is sent between two fences. The
 //   bytes between their replies are held. If they are not one reply, only this command fails.
-// - Requests of a quorum pool are treated in the same way, in batches.
+// - Requests of a quorum pool are treated in the same way, in batches. Those of a byzantine pool
+//   are not: they hold no client's command, and each answer is checked.
 // - A lent link gets a fence between two clients. Replies before it are dropped.
 // - Replies to all other commands pass at once. A fence follows within 100 ms, also if the link is
 //   idle by then. A wrong fence, type, key or opaque, or a reply without a request, closes the
