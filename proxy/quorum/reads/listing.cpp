@@ -257,7 +257,7 @@ bool Listing::wants_name(std::string_view key) {
 void Listing::check_locked(std::string_view key) {
   if (!wants_name(key)) return;
   checking_.emplace_back(key);
-  locked_.push_back({++checks_, std::string(key)});
+  unconfirmed_.push_back({++checks_, std::string(key)});
 }
 
 void Listing::on_part(const acceptor::Answer& answer) {
@@ -332,7 +332,7 @@ void Listing::go_on() {
 void Listing::give_up() {
   if (!error_.empty()) return;
   asked_.clear();
-  locked_.clear();
+  unconfirmed_.clear();
   end(is_whole() ? "ERR too many keys to be listed: use SCAN"
                  : "ERR too many keys to be listed: use a lower COUNT");
 }

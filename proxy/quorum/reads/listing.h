@@ -42,7 +42,8 @@
 
 namespace quorate::quorum {
 
-class Listing {
+/// What redis::KeyListings needs of a Listing, or of a ByzantineListing.
+class AbstractListing {
  public:
   enum class Kind : uint8_t { kScan, kKeys, kSize, kRandomKey };
   struct Wanted {
@@ -60,10 +61,41 @@ class Listing {
     redis::acceptor::Request request;
   };
   /// A key whose TYPE the caller must read.
-  struct Locked {
+  struct Unconfirmed {
     uint32_t tag = 0;
     std::string key;
   };
+
+  virtual ~AbstractListing() = default;
+
+  /// Notes the pool's current table.
+  virtual void adopt(const std::shared_ptr<const cluster::ReplicaTable>&) {}
+  /// Returns the requests that the caller must send now.
+  std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
+  /// `answer` is nullptr if the request was lost.
+  virtual void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) = 0;
+  std::vector<Unconfirmed> take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
+  /// Takes the reply to the TYPE of such a key.
+  virtual void on_type(uint32_t tag, std::string_view reply) = 0;
+
+  /// Returns the number of keys that the listing holds in memory.
+  virtual size_t remembered() const = 0;
+  /// Returns the approximate size of these keys.
+  virtual size_t held_bytes() const = 0;
+  /// Ends the listing with an error, because the worker's listings hold too many keys.
+  virtual void give_up() = 0;
+
+  virtual bool is_done() const = 0;
+  /// Appends the client's RESP3 reply. `now` is the current table. REQUIRES: is_done().
+  virtual void append_reply(const cluster::ReplicaTable& now, std::string& out) const = 0;
+
+ protected:
+  std::vector<Asked> asked_;
+  std::vector<Unconfirmed> unconfirmed_;
+};
+
+class Listing final : public AbstractListing {
+ public:
   using Answers = std::function<bool(cluster::BackendSerial)>;
 
   /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
@@ -75,24 +107,15 @@ class Listing {
   Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table, const Answers& answers,
           int64_t now_ms, uint64_t seed);
 
-  /// Returns the requests that the caller must send now.
-  std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
-  /// `answer` is nullptr if the request was lost.
-  void on_answer(uint32_t tag, const redis::acceptor::Answer* answer);
-  std::vector<Locked> take_locked() { return std::exchange(locked_, {}); }
-  /// Takes the reply to the TYPE of a locked key.
-  void on_type(uint32_t tag, std::string_view reply);
+  void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) override;
+  void on_type(uint32_t tag, std::string_view reply) override;
 
-  /// Returns the number of keys that the listing holds in memory.
-  size_t remembered() const { return known_.size(); }
-  /// Returns the approximate size of these keys.
-  size_t held_bytes() const { return held_bytes_; }
-  /// Ends the listing with an error, because the worker's listings hold too many keys.
-  void give_up();
+  size_t remembered() const override { return known_.size(); }
+  size_t held_bytes() const override { return held_bytes_; }
+  void give_up() override;
 
-  bool is_done() const { return is_done_; }
-  /// Appends the client's RESP3 reply. `now` is the current table. REQUIRES: is_done().
-  void append_reply(const cluster::ReplicaTable& now, std::string& out) const;
+  bool is_done() const override { return is_done_; }
+  void append_reply(const cluster::ReplicaTable& now, std::string& out) const override;
 
  private:
   static constexpr cluster::BackendIndex kNone = cluster::kNobody;
@@ -128,8 +151,6 @@ class Listing {
   uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
   uint32_t checks_ = 0;
   std::deque<std::string> checking_;  // keys that need one more answer; by tag - 1
-  std::vector<Asked> asked_;
-  std::vector<Locked> locked_;
   struct Known {
     base::Version version;
     bool wanted = false;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "consensus/base/assert.h"
+#include "proxy/quorum/byzantine/byzantine_listing.h"
 #include "proxy/quorum/limits.h"
 
 namespace quorate::redis {
@@ -46,10 +47,15 @@ KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::
   const auto is_reachable = [&](cluster::BackendSerial serial) {
     return pools_.link_to(pool, serial) != nullptr;
   };
-  RunningListing& listing = listings_.emplace(
-      id,
-      std::make_unique<quorum::Listing>(std::move(wanted), pool.table, is_reachable,
-                                        pools_.now().wall.count() / 1000, relay_.random.next()));
+  std::unique_ptr<quorum::AbstractListing> keys;
+  if (relay_.pools[id].plan->distrusts_backends()) {
+    keys = std::make_unique<quorum::ByzantineListing>(std::move(wanted), pool.table);
+  } else {
+    keys =
+        std::make_unique<quorum::Listing>(std::move(wanted), pool.table, is_reachable,
+                                          pools_.now().wall.count() / 1000, relay_.random.next());
+  }
+  RunningListing& listing = listings_.emplace(id, std::move(keys));
   listing.session = session.id;
   listing.resp3 = session.flavor == link::Flavor::kResp3;
   return listing;
@@ -58,21 +64,22 @@ KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::
 void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer) {
   RunningListing* listing = listings_.find(id);
   if (listing == nullptr) return;
+  listing->keys->adopt(pools_[listing->pool].table);
   listing->keys->on_answer(tag, answer);
   advance(*listing);
 }
 
-void KeyListings::read_locked_keys() {
-  while (!locked_keys_.empty()) {
-    const LockedKey& next = locked_keys_.front();
+void KeyListings::read_unconfirmed_keys() {
+  while (!unconfirmed_keys_.empty()) {
+    const UnconfirmedKey& next = unconfirmed_keys_.front();
     if (const RunningListing* listing = listings_.find(next.listing)) {
-      const std::array<std::string_view, 2> words{"TYPE", next.locked.key};
+      const std::array<std::string_view, 2> words{"TYPE", next.read.key};
       QuorumCommand read;
       const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
       ASSERT(!refusal);
-      if (!operations_.read_for_listing(listing->pool, next.listing, next.locked.tag, read)) return;
+      if (!operations_.read_for_listing(listing->pool, next.listing, next.read.tag, read)) return;
     }
-    locked_keys_.pop_front();
+    unconfirmed_keys_.pop_front();
   }
 }
 
@@ -97,8 +104,8 @@ void KeyListings::advance(RunningListing& listing) {
   for (const quorum::Listing::Asked& one : listing.keys->take_asked()) {
     requests_.add(pool, one.backend, one.request, {}, id, one.tag);
   }
-  for (quorum::Listing::Locked& one : listing.keys->take_locked()) {
-    locked_keys_.push_back({id, std::move(one)});
+  for (quorum::Listing::Unconfirmed& one : listing.keys->take_unconfirmed()) {
+    unconfirmed_keys_.push_back({id, std::move(one)});
   }
   pools_.mark_pending(pool);  // pump() sends the requests and wakes the waiting sessions
   if (!listing.keys->is_done()) return;

@@ -31,8 +31,8 @@ class KeyListings {
                   base::SlabId join, uint32_t fragment);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
   void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
-  /// Begins the reads of as many locked keys as there is room for.
-  void read_locked_keys();
+  /// Begins the reads of as many unconfirmed keys as there is room for.
+  void read_unconfirmed_keys();
   /// Handles the reply to one of these reads.
   void on_type(base::SlabId id, uint32_t tag, std::string_view reply);
   bool has_any_in(cluster::PoolId pool);
@@ -40,11 +40,11 @@ class KeyListings {
  private:
   struct RunningListing {
     RunningListing(base::SlabId listing, cluster::PoolId pool_id,
-                   std::unique_ptr<quorum::Listing> list)
+                   std::unique_ptr<quorum::AbstractListing> list)
         : id(listing), pool(pool_id), keys(std::move(list)) {}
     const base::SlabId id;
     const cluster::PoolId pool;
-    const std::unique_ptr<quorum::Listing> keys;
+    const std::unique_ptr<quorum::AbstractListing> keys;
     base::SlabId session{};
     std::optional<base::SlabId> join{};
     uint32_t slot = 0;  ///< with `join`: the fragment
@@ -53,9 +53,9 @@ class KeyListings {
     base::Reservation reservation{};  ///< for the copies of the reply
   };
 
-  struct LockedKey {
+  struct UnconfirmedKey {
     base::SlabId listing;
-    quorum::Listing::Locked locked;
+    quorum::Listing::Unconfirmed read;
   };
 
   RunningListing& open(const Session& session, cluster::PoolId id, quorum::Listing::Wanted wanted);
@@ -67,7 +67,7 @@ class KeyListings {
   ReplicaRequests& requests_;
   ClientOperations& operations_;
   base::Slab<RunningListing> listings_;
-  std::deque<LockedKey> locked_keys_;  // at most one part of a scan for each listing
+  std::deque<UnconfirmedKey> unconfirmed_keys_;  // at most one part of a scan for each listing
 };
 
 }  // namespace quorate::redis

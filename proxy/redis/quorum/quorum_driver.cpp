@@ -72,7 +72,7 @@ void QuorumDriver::pump() {
   requests_.report_unsent();
   operations_.submit_next_steps();
   multi_key_.submit_waiting_parts();
-  listings_.read_locked_keys();
+  listings_.read_unconfirmed_keys();
   operations_.wake_waiters();
   multi_key_.wake_waiters();
 }

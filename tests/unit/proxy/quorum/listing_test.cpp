@@ -62,7 +62,8 @@ class Pool {
         1);
     for (auto asked = listing.take_asked(); !asked.empty(); asked = listing.take_asked()) {
       for (const Listing::Asked& one : asked) answer(listing, one);
-      for (const auto& one : listing.take_locked()) listing.on_type(one.tag, types_.at(one.key));
+      for (const auto& one : listing.take_unconfirmed())
+        listing.on_type(one.tag, types_.at(one.key));
     }
     REQUIRE(listing.is_done());
     std::string reply;
