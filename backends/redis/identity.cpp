@@ -7,6 +7,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/format.h"
 
 namespace quorate::redis {
 
@@ -21,15 +22,20 @@ bool is_zeros(std::string_view id) {
 Identity read_identity(std::string_view info) {
   const Info fields(info);
   Identity identity;
-  identity.run_id = fields["run_id"];
-  identity.role = fields["role"];
-  identity.replication_id = fields["master_replid"];
+  // These words reach the cluster map, the log and the operator's terminal.
+  const auto word = [&fields](std::string_view name) {
+    constexpr size_t kLongestWord = 48;
+    return base::printable(fields[name], kLongestWord);
+  };
+  identity.run_id = word("run_id");
+  identity.role = word("role");
+  identity.replication_id = word("master_replid");
   identity.second_replication_id = fields["master_replid2"];
   identity.process = identity.run_id;
   if (!identity.process.empty() && !is_zeros(identity.second_replication_id)) {
     identity.process.append("+").append(identity.replication_id.substr(0, 16));
   }
-  identity.eviction_policy = fields["maxmemory_policy"];
+  identity.eviction_policy = word("maxmemory_policy");
   identity.release = release_in(fields["redis_version"]);
   identity.evicted_keys = fields.number("evicted_keys");
   identity.keys = info_number(info_attribute(fields["db0"], "keys"));

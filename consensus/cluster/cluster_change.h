@@ -102,7 +102,7 @@ struct EjectBackend {
   bool was_steady = false;                ///< up long enough for earlier ejections to be forgotten
   std::vector<MemberId> agreeing_voters;  ///< the voters that saw the backend fail, ascending
 };
-/// Sets an ejected, joining or draining backend to up.
+/// Sets an ejected, joining or draining backend to up. An operator also clears its evidence.
 struct ReadyBackend {
   BackendSerial backend{};
   Cause cause{};
@@ -372,17 +372,36 @@ struct AdvanceRollout {
   std::string problem{};  ///< Rollout::problem
 };
 
+// ---- Byzantine pools.
+
+/// Sets Pool::gc_watermarks of slots that their owner has renewed, and raises their configuration.
+struct RaiseGcWatermarks {
+  struct Slot {
+    uint16_t slot = 0;
+    base::Version watermark;  ///< must be of the slot's current configuration
+  };
+  PoolSerial pool{};
+  std::vector<Slot> slots;  ///< ascending; at most kMaxSlotsInMove
+};
+struct NoteEvidence {  ///< sets Backend::evidence, unless the backend has some
+  BackendSerial backend{};
+  uint32_t evidence_cleared = 0;  ///< refused unless this is Backend::evidence_cleared
+  FaultEvidence evidence;
+};
+struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_servers.h allows it
+  BackendSerial backend{};
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using Change =
-    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
-                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
-                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
-                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
-                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
-                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
-                 SetPolicies, NotePolicies, AdvanceRollout>;
+using Change = std::variant<
+    FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
+    RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
+    AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
+    BeginMove, EndMove, DismissBackend, ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard,
+    NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+    NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
+    CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
+    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -44,7 +44,7 @@ struct Format {
 
   static void fields(auto& io, Is<Nonce> auto& m) { io.unbounded(m.high, m.low); }
   static void fields(auto& io, Is<FilePool> auto& m) {
-    io(m.name, m.has_tls, m.client_address, m.has_client_tls);
+    io(m.name, m.has_tls, m.client_address, m.has_client_tls, m.mac_key_id);
   }
   static void fields(auto& io, Is<Member> auto& m) {
     io(m.id, m.name, m.address, m.role);
@@ -157,10 +157,13 @@ struct Format {
     io(m.name, m.address, m.zone, m.weight, m.spare);
     if (io.version() >= 3) io(m.shard, m.replicate_from);
   }
+  static void fields(auto& io, Is<FaultEvidence> auto& m) {
+    io(m.what, m.key, m.seen_by, m.unix_seconds);
+  }
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
-    if (io.version() >= 3) io(m.join_refusal, m.adopted);
+    if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -270,6 +273,12 @@ struct Format {
   static void fields(auto& io, Is<AdvanceRollout> auto& m) {
     io(m.pool, m.epoch, m.state, m.force, m.problem);
   }
+  static void fields(auto& io, Is<RaiseGcWatermarks::Slot> auto& m) { io(m.slot, m.watermark); }
+  static void fields(auto& io, Is<RaiseGcWatermarks> auto& m) { io(m.pool, m.slots); }
+  static void fields(auto& io, Is<NoteEvidence> auto& m) {
+    io(m.backend, m.evidence_cleared, m.evidence);
+  }
+  static void fields(auto& io, Is<DrainFaultyBackend> auto& m) { io(m.backend); }
 };
 
 /// A map begins with its cluster version plus this number, because release 0.1.0 wrote a 3.

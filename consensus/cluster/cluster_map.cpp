@@ -115,6 +115,17 @@ class Inspection {
     }
     require(next == (pool.slots.empty() ? 0 : kSlots), "slots that are not all there");
     inspect_members_of_slots(pool);
+    inspect_gc_watermarks(pool);
+  }
+
+  void inspect_gc_watermarks(const Pool& pool) {
+    if (pool.gc_watermarks.empty()) return;
+    require(!trusts_servers(pool.spec.consistency) && pool.gc_watermarks.size() == kSlots,
+            "GC watermarks that the pool cannot have");
+    for (uint16_t slot = 0; slot < kSlots && !problem_; ++slot) {
+      require(pool.gc_watermarks[slot].term.configuration() < run_of(pool, slot).configuration,
+              "a GC watermark that is not below its slot's configuration");
+    }
   }
 
   void inspect_members_of_slots(const Pool& pool) {
@@ -161,6 +172,9 @@ class Inspection {
       require(map_.pools.contains(backend.pool), "a backend of a pool that is not there");
       require(!backend.by_operator || backend.state == BackendState::kEjected,
               "a backend ejected by hand that is not ejected");
+      require(!backend.is_faulty() || problem_ ||
+                  !trusts_servers(map_.pools.at(backend.pool).spec.consistency),
+              "evidence in a pool that keeps none");
       if (backend.state == BackendState::kRemoved) continue;
       require(names.insert({backend.pool, backend.spec.name}).second,
               "two backends of one name in a pool");

@@ -69,6 +69,7 @@ struct FilePool {
   /// The "host:port" to which cluster clients are sent for the member's slots. May be empty.
   std::string client_address{};
   bool has_client_tls = false;  ///< at `client_address`
+  KeyId mac_key_id{};
 
   bool operator==(const FilePool&) const = default;
 };
@@ -236,7 +237,8 @@ struct Pool {
   Orphans orphans{};
   ReleaseStage release = ReleaseStage::kManaged;
   Rollout rollout{};
-  /// With kByzantine, by slot: no value is left at or below this version. Empty while all are zero.
+  /// With kByzantine, by slot: no value is left at or below this version. Empty until the first
+  /// raise.
   std::vector<base::Version> gc_watermarks{};
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
@@ -262,6 +264,16 @@ inline const std::string& shard_name_of(const BackendSpec& spec) {
   return spec.shard.empty() ? spec.name : spec.shard;
 }
 
+/// An answer that no correct server of a byzantine pool can give. All texts are printable.
+struct FaultEvidence {
+  std::string what{};  ///< empty if there is no evidence
+  std::string key{};
+  std::string seen_by{};  ///< the name of the proxy
+  uint64_t unix_seconds = 0;
+
+  bool operator==(const FaultEvidence&) const = default;
+};
+
 struct Backend {
   BackendSerial serial{};
   PoolSerial pool{};
@@ -273,8 +285,11 @@ struct Backend {
   BackendSerial stands_in_for{};  ///< the backend that this spare replaces, or 0
   uint32_t flaps = 0;             ///< ejections without a steady time between them
   JoinRefusal join_refusal{};
-  Origin adopted{};  ///< data of this origin counts as the backend's own (AdoptServers)
+  Origin adopted{};          ///< data of this origin counts as the backend's own (AdoptServers)
+  FaultEvidence evidence{};  ///< the first one; only an operator clears it
+  uint32_t evidence_cleared = 0;  ///< how often an operator has done that
 
+  bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;
 };
 

@@ -25,6 +25,8 @@
 //                     migrations (migration.h) and their changes, NoteOrphans, Pool::orphans
 //                     key policies and their rollout (key_policies.h): SetPolicies, NotePolicies,
 //                     AdvanceRollout, fences in memcached and quorum pools, epochs in forwards
+//                     Consistency::kByzantine, the ids of MAC keys, RaiseGcWatermarks,
+//                     NoteEvidence, DrainFaultyBackend (changes/faulty_servers.h)
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

@@ -8,11 +8,17 @@
 
 namespace quorate::cluster {
 
-/// The values are stored in the Raft log. The configuration does not accept kByzantine.
+/// The values are stored in the Raft log.
 enum class Consistency : uint8_t { kNone, kAsync, kAll, kQuorum, kByzantine };
 
 /// Returns true if the pool has slots, and a coordinator writes versions of each key to replicas.
 constexpr bool is_quorum(Consistency mode) { return mode >= Consistency::kQuorum; }
+
+/// Returns false if one server of each slot may answer anything.
+constexpr bool trusts_servers(Consistency mode) { return mode != Consistency::kByzantine; }
+
+/// The only size of a byzantine slot. Two majorities of four share a correct server.
+inline constexpr uint32_t kByzantineReplicas = 4;
 
 /// Returns true if each shard has a primary whose replicas copy it by the servers' own
 /// replication.

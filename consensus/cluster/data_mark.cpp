@@ -117,6 +117,10 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
   const Shard* shard = shard_of(map, backend);
   const bool has_begun = spec.protocol == Protocol::kRedis && shard != nullptr &&
                          shard->is_open() && !shard->is_provisional;
+  if (!trusts_servers(spec.consistency) &&
+      (found.cluster != map.cluster || !map.pools.contains(found.serial))) {
+    return whose + ", which a byzantine pool cannot use: use another server";
+  }
   if (found.cluster != map.cluster) {
     if (has_begun) return whose + ", and its shard serves other data: use another server";
     return whose + ": use another server; or, if that cluster is lost for good, run " + adopt;

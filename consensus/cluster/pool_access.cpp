@@ -18,6 +18,14 @@ std::vector<SessionId> possible_owners(const ClusterMap& map, const Pool& pool) 
   return owners;
 }
 
+bool has_mac_key(const ClusterMap& map, MemberId member, const Pool& pool) {
+  if (trusts_servers(pool.spec.consistency)) return true;
+  const auto found = map.members.find(member);
+  if (found == map.members.end() || !found->second.has_named_pools) return true;
+  const FilePool* named = in_file_of(found->second, pool);
+  return named != nullptr && named->mac_key_id == pool.spec.mac_key_id;
+}
+
 }  // namespace
 
 const FilePool* in_file_of(const Member& member, const Pool& pool) {
@@ -35,9 +43,13 @@ bool is_excluded(const Pool& pool, SessionId session) {
   return std::ranges::find(pool.excluded_owners, session) != pool.excluded_owners.end();
 }
 
-bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool) {
+bool can_coordinate(const ClusterMap& map, const Session& session, const Pool& pool) {
   return session.coordinator && may_connect(map, session.member, pool) &&
-         !is_excluded(pool, session.id);
+         has_mac_key(map, session.member, pool);
+}
+
+bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool) {
+  return can_coordinate(map, session, pool) && !is_excluded(pool, session.id);
 }
 
 std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader) {

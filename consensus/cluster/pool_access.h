@@ -8,6 +8,8 @@
 //  - owns none of the pool's slots;
 //  - transfers the leadership, because the leader admits servers and promotes replicas.
 //
+// Only a member whose file has the mac_key of a byzantine pool owns slots of that pool.
+//
 // Pure.
 #pragma once
 
@@ -24,6 +26,8 @@ const FilePool* in_file_of(const Member& member, const Pool& pool);
 bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool);
 /// Returns true if the session owns no slots of the pool because of broken links.
 bool is_excluded(const Pool& pool, SessionId session);
+/// Returns true if the session has all that an owner of the pool's slots needs.
+bool can_coordinate(const ClusterMap& map, const Session& session, const Pool& pool);
 /// Returns true if the session may own slots of the pool.
 bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool);
 

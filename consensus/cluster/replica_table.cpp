@@ -52,7 +52,9 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
                                 .address = backend.spec.address,
                                 .run_id = backend.run_id,
                                 .incarnation = backend.incarnation,
-                                .state = backend.state});
+                                .state = backend.state,
+                                .is_faulty = backend.is_faulty(),
+                                .evidence_cleared = backend.evidence_cleared});
   }
   for (const auto& [id, session] : map.sessions) {
     table->sessions_.push_back({.id = id,

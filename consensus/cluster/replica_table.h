@@ -59,6 +59,8 @@ struct ReplicaBackend {
   std::string run_id;  ///< identifies the admitted server process
   Nonce incarnation;   ///< expected in the fences; zero if not admitted, which counts as down
   BackendState state{};
+  bool is_faulty = false;
+  uint32_t evidence_cleared = 0;  ///< see Backend
 
   bool admitted() const { return static_cast<bool>(incarnation); }
   bool operator==(const ReplicaBackend&) const = default;

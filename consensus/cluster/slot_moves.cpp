@@ -305,6 +305,29 @@ Applied carry_out(ClusterMap& map, const EndMove& change) {
   return {number(change.pool), pool.epoch};
 }
 
+Verdict check(const ClusterMap& map, const RaiseGcWatermarks& change) {
+  std::vector<EndMove::Slot> slots;
+  slots.reserve(change.slots.size());
+  for (const auto& [slot, watermark] : change.slots)
+    slots.push_back({slot, watermark.term.configuration()});
+  if (Verdict refusal = check_slots(map, change.pool, slots, SlotPhase::kStable)) return refusal;
+  if (trusts_servers(map.pools.at(change.pool).spec.consistency))
+    return refuse(RefusalKind::kInvalid, "the servers of this pool keep its GC watermarks");
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const RaiseGcWatermarks& change) {
+  Pool& pool = map.pools.at(change.pool);
+  pool.gc_watermarks.resize(kSlots);
+  std::vector<SlotRun> slots = apart(pool.slots);
+  for (const auto& [slot, watermark] : change.slots) {
+    pool.gc_watermarks[slot] = watermark;
+    ++slots[slot].configuration;
+  }
+  pool.slots = joined(slots);
+  return {number(change.pool), pool.epoch};
+}
+
 Verdict check(const ClusterMap& map, const ThawSlots& change) {
   const auto found = map.pools.find(change.pool);
   if (found == map.pools.end()) return no_such("pool");
@@ -365,6 +388,8 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   for (SlotRun& slot : slots) {
     if (!is_frozen(pool, slot)) continue;
     ++slot.configuration;
+    // The replicas that are left may have missed a renewal. Their values must not count as deleted.
+    if (!pool.gc_watermarks.empty()) pool.gc_watermarks[slot.first] = {};
     SlotReplicas replica_set =
         left_of(pool.replica_sets[slot.replica_set], change.returned, slot.configuration);
     SlotReplicas next;

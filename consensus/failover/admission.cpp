@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/failover_mutation.h"
 
 namespace quorate::failover {
@@ -152,7 +153,7 @@ std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSer
   for (const auto& [serial, other] : map.backends) {
     // An ejected backend may be a former address of the server.
     if (serial == backend || other.state == cluster::BackendState::kEjected ||
-        other.state == cluster::BackendState::kRemoved) {
+        other.state == cluster::BackendState::kRemoved || is_run_id_in_doubt(map, other)) {
       continue;
     }
     const cluster::Shard* shard = cluster::shard_of(map, other);

@@ -63,10 +63,7 @@ std::vector<OwnerCandidate> owner_candidates(const cluster::ClusterMap& map,
   std::vector<OwnerCandidate> candidates;
   for (const auto& [id, session] : map.sessions) {
     const LinkState* state = table.find(session.member);
-    if (state == nullptr || !session.coordinator ||
-        !cluster::may_connect(map, session.member, pool)) {
-      continue;
-    }
+    if (state == nullptr || !cluster::can_coordinate(map, session, pool)) continue;
     OwnerCandidate candidate{
         .session = id,
         .slots = slots_with_quorum(pool, state->unreached_backends),

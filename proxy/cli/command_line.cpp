@@ -197,6 +197,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       ->capture_default_str();
   add->add_option("--zone", change.zone, "failure zone, such as a rack or a data centre");
   add->add_flag("--spare", change.spare, "use the backend only in place of an ejected backend");
+  add->add_flag("--force", change.force, "accept a server that was removed as faulty");
   add_time_option(*add, "--over", change.over,
                   "give the backend its keys in ten steps within this time,\n"
                   "such as 10m, so that a cache warms up (pools without replicas)")
@@ -218,7 +219,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
         "a replica",
         true, true);
   named("eject", "take a backend out as if it had failed, until `backend ready`", true, true);
-  named("ready", "put a drained or ejected backend back into service", false, false);
+  named("ready", "put a drained, ejected or faulty backend back into service", false, false);
   auto* replace = named("replace", "replace a backend with another server", true, true);
   replace->add_option("address", change.address, "the new server: host:port or unix:/path")
       ->required();

@@ -130,11 +130,12 @@ std::span<const Choice<Resolve>> choices<Resolve>() {
 
 template <>
 std::span<const Choice<Consistency>> choices<Consistency>() {
-  static constexpr std::array<Choice<Consistency>, 4> kChoices{{
+  static constexpr std::array<Choice<Consistency>, 5> kChoices{{
       {to_string(Consistency::kNone), Consistency::kNone},
       {to_string(Consistency::kAsync), Consistency::kAsync},
       {to_string(Consistency::kAll), Consistency::kAll},
       {to_string(Consistency::kQuorum), Consistency::kQuorum},
+      {to_string(Consistency::kByzantine), Consistency::kByzantine},
   }};
   return kChoices;
 }

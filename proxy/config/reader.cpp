@@ -265,7 +265,8 @@ void SettingsReader::fill_dependent_defaults(PoolSettings& pool, const std::stri
   const PoolSettings defaults = default_pool(pool.protocol, pool.distribution);
   if (!locations_.is_set(path + ".hash")) pool.hash = defaults.hash;
   if (!locations_.is_set(path + ".hash_tag")) pool.hash_tag = defaults.hash_tag;
-  if (!locations_.is_set(path + ".replicas") && pool.is_quorum()) pool.replicas = 3;
+  if (!locations_.is_set(path + ".replicas") && pool.is_quorum())
+    pool.replicas = trusts_servers(pool.consistency) ? 3 : cluster::kByzantineReplicas;
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     BackendSettings& backend = pool.backends[i];
     if (locations_.is_set(path + ".backends." + std::to_string(i) + ".name")) continue;

@@ -98,6 +98,8 @@ std::string encryption_key(std::string_view text) {
   return "must be 32 random bytes in base64, as `openssl rand -base64 32` prints them";
 }
 
+std::string key_or_none(std::string_view text) { return text.empty() ? "" : encryption_key(text); }
+
 std::string acl_users(std::string_view text) {
   const auto read = wire::parse_acl_users(text);
   return read.ok() ? std::string() : read.error();
@@ -205,10 +207,11 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 67> kPoolKeys{{
+constexpr std::array<Key<P>, 68> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
+    {"mac_key", &P::mac_key, {.validator = key_or_none, .secret = true, .only = Protocol::kRedis}},
     {"bounded_loss", &P::bounded_loss, {.reload = Reload::kAgreed, .only = Protocol::kRedis}},
     {"sweep_rate", &PoolLimits::sweep_rate, live({1, 10'000'000})},
     {"listen", &P::listen, {.takes_listeners = true}},

@@ -55,6 +55,10 @@ std::vector<codec::Key> PoolSettings::available_keys() const {
   return keys;
 }
 
+cluster::KeyId PoolSettings::mac_key_id() const {
+  return id_of_entry(mac_key).value_or(cluster::KeyId{});
+}
+
 std::vector<cluster::PrefixRule> PoolSettings::prefix_rules() const {
   std::vector<cluster::PrefixRule> sorted;
   for (const RuleSettings& rule : rules)

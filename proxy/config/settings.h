@@ -125,7 +125,8 @@ struct PoolSettings {
   std::string name{};  ///< [A-Za-z0-9_-], 1..64 bytes
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
-  uint32_t replicas = 1;      ///< copies of each key; default 3 if is_quorum()
+  uint32_t replicas = 1;      ///< copies of each key; default 3 with "quorum", 4 with "byzantine"
+  std::string mac_key{};      ///< "byzantine": in base64
   bool bounded_loss = false;  ///< "async": a primary refuses writes while its replica is silent
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard is its first primary.
@@ -196,6 +197,8 @@ struct PoolSettings {
   cluster::KeyPolicies policies() const;
   /// Returns `encrypt_keys`, and then `leaving_keys`.
   std::vector<codec::Key> available_keys() const;
+  /// Returns the id of `mac_key`, or 0.
+  cluster::KeyId mac_key_id() const;
   ring::PlacementSpec placement_spec() const { return {hash, distribution, hash_tag, points}; }
 };
 

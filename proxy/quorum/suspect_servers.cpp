@@ -53,7 +53,8 @@ void SuspectServers::adopt(const cluster::ReplicaTable& before,
   const auto is_gone = [&](cluster::BackendSerial serial) {
     const cluster::ReplicaBackend* was = before.find_backend(serial);
     const cluster::ReplicaBackend* is = after.find_backend(serial);
-    return was == nullptr || is == nullptr || was->incarnation != is->incarnation;
+    return was == nullptr || is == nullptr || was->incarnation != is->incarnation ||
+           was->evidence_cleared != is->evidence_cleared;
   };
   std::erase_if(damage_entries_, [&](const auto& one) { return is_gone(one.first.first); });
   std::erase_if(unconfirmed_terms_, [&](const auto& one) {

@@ -44,8 +44,8 @@ class SuspectServers {
   /// Returns the last damage of each server, ascending by server.
   std::vector<ServerDamage> damage(base::Instant now) const;
 
-  /// Forgets servers that were emptied or removed, and the unconfirmed terms of slots with a new
-  /// configuration.
+  /// Forgets servers that were emptied, removed or cleared by an operator, and the unconfirmed
+  /// terms of slots with a new configuration.
   void adopt(const cluster::ReplicaTable& before, const cluster::ReplicaTable& after);
 
  private:

@@ -11,6 +11,8 @@ from harness import effort, slow, wait_until
 from histories import Record
 from resp import Error, Resp
 
+MAC_KEY = "bWFjIGtleSBvZiB0aGUgdGVzdHMsIDMyIGJ5dGVzLi4="
+
 
 class QuorumTest(ClusterTest):
     def quorum(self, backends=3, replicas=3, proxies="abc", options=(), **settings):
@@ -22,6 +24,10 @@ class QuorumTest(ClusterTest):
         members = self.found(proxies, pool)
         wait_until(lambda: all(self.serves(one) for one in members), "the pool to serve", 30)
         return members, servers
+
+    def byzantine(self, backends=4, proxies="abc", **settings):
+        """Like quorum(), for a pool with consistency = "byzantine" and the key MAC_KEY."""
+        return self.quorum(backends, 4, proxies, **{"consistency": "byzantine", "mac_key": MAC_KEY, **settings})
 
     @staticmethod
     def serves(member):

@@ -128,6 +128,10 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
 }
 
 std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
+  if (!trusts_servers(pool.spec.consistency)) {
+    return "a byzantine pool adopts no data, because each MAC names its cluster and its pool: use "
+           "empty servers, and restore a backup";
+  }
   uint32_t highest = 0;
   for (Backend* backend : adopted) {
     const DataMark& mark = backend->join_refusal.foreign;

@@ -5,7 +5,7 @@
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot replicas.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
 // migration_changes.cpp: migrations. release_changes.cpp: the release of a pool.
-// pool_validation.cpp: the validation of settings.
+// pool_validation.cpp: the validation of settings. faulty_servers.cpp: evidence and its effect.
 #pragma once
 
 #include <optional>
@@ -71,6 +71,9 @@ Verdict check(const ClusterMap& map, const NoteOrphans& change);
 Verdict check(const ClusterMap& map, const SetPolicies& change);
 Verdict check(const ClusterMap& map, const NotePolicies& change);
 Verdict check(const ClusterMap& map, const AdvanceRollout& change);
+Verdict check(const ClusterMap& map, const RaiseGcWatermarks& change);
+Verdict check(const ClusterMap& map, const NoteEvidence& change);
+Verdict check(const ClusterMap& map, const DrainFaultyBackend& change);
 
 /// Refuses a change of the servers or the settings of a pool that was released.
 Verdict check_not_released(const ClusterMap& map, const Change& change);
@@ -130,6 +133,9 @@ Applied carry_out(ClusterMap& map, const NoteOrphans& change);
 Applied carry_out(ClusterMap& map, const SetPolicies& change);
 Applied carry_out(ClusterMap& map, const NotePolicies& change);
 Applied carry_out(ClusterMap& map, const AdvanceRollout& change);
+Applied carry_out(ClusterMap& map, const RaiseGcWatermarks& change);
+Applied carry_out(ClusterMap& map, const NoteEvidence& change);
+Applied carry_out(ClusterMap& map, const DrainFaultyBackend& change);
 
 // ---- Slots (slot_changes.cpp).
 

@@ -192,6 +192,16 @@ class Describer {
   std::string operator()(const AdvanceRollout& c) const {
     return "advance the rollout of " + name_of(c.pool);
   }
+  std::string operator()(const RaiseGcWatermarks& c) const {
+    return "raise the GC watermarks of " + plain(c.slots.size()) + " slots of " + name_of(c.pool);
+  }
+  std::string operator()(const NoteEvidence& c) const {
+    return "proxy " + c.evidence.seen_by + " has evidence that " + name_of(c.backend) +
+           " is faulty";
+  }
+  std::string operator()(const DrainFaultyBackend& c) const {
+    return "drain " + name_of(c.backend) + ", which is faulty";
+  }
 
  private:
   std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }

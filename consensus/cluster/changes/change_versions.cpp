@@ -70,15 +70,14 @@ ClusterVersion version_needed(ring::Distribution distribution) {
   return kNewestClusterVersion;
 }
 
-/// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum. A release that serves
-/// kByzantine must give that mode its own version.
+/// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum.
 ClusterVersion version_needed(Consistency consistency) {
   switch (consistency) {
     case Consistency::kNone:
-    case Consistency::kQuorum:
-    case Consistency::kByzantine: return kFirstClusterVersion;
+    case Consistency::kQuorum: return kFirstClusterVersion;
     case Consistency::kAsync:
-    case Consistency::kAll: return 3;
+    case Consistency::kAll:
+    case Consistency::kByzantine: return 3;
   }
   return kNewestClusterVersion;
 }
@@ -99,7 +98,8 @@ ClusterVersion version_needed(const DefinePool& change) {
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
                 version_needed(pool.placement.distribution)});
-  if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{})
+  if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{} ||
+      pool.mac_key_id != KeyId{})
     needed = std::max<ClusterVersion>(needed, 3);
   for (const BackendSpec& backend : change.backends) {
     needed = std::max(needed, version_needed(backend));
@@ -134,6 +134,9 @@ ClusterVersion version_needed(const NoteOrphans&) { return 3; }
 ClusterVersion version_needed(const SetPolicies&) { return 3; }
 ClusterVersion version_needed(const NotePolicies&) { return 3; }
 ClusterVersion version_needed(const AdvanceRollout&) { return 3; }
+ClusterVersion version_needed(const RaiseGcWatermarks&) { return 3; }
+ClusterVersion version_needed(const NoteEvidence&) { return 3; }
+ClusterVersion version_needed(const DrainFaultyBackend&) { return 3; }
 
 }  // namespace
 

@@ -212,6 +212,11 @@ Verdict check(const ClusterMap& map, const SetPolicies& change) {
     return refuse(RefusalKind::kConflict, *problem);
   if (pool.rollout.state == RolloutState::kRewritten || !needs_rewrite(from, to))
     return std::nullopt;
+  if (!trusts_servers(pool.spec.consistency)) {
+    return refuse(RefusalKind::kConflict,
+                  std::string("some stored values may be unreadable after this step, and ") +
+                      kNoRewriteOfByzantine);
+  }
   return refuse(RefusalKind::kConflict,
                 "some stored values may be unreadable after this step: first run quorate pool "
                 "reencrypt -p " +

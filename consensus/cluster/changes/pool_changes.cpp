@@ -244,6 +244,10 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
                                               " cannot change: create a new pool");
   }
+  if (before.mac_key_id != after.mac_key_id) {
+    return refuse(RefusalKind::kConflict,
+                  "the mac_key of pool " + before.name + " cannot change: create a new pool");
+  }
   // In a cluster, the pool keeps its policies, whatever the definition says.
   if (auto problem = refusal_of_lists(after, before.policies); problem && !map.members.empty())
     return refuse(RefusalKind::kInvalid, *problem);
@@ -527,7 +531,9 @@ Verdict check(const ClusterMap& map, const ReadyBackend& change) {
   if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool waits =
       backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
-  if (!waits && backend->state != BackendState::kDraining) {
+  const bool only_clears = backend->state == BackendState::kUp && backend->is_faulty() &&
+                           change.cause != Cause::kEvidence;
+  if (!waits && !only_clears && backend->state != BackendState::kDraining) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
   const bool is_quorum_pool = spec_of(map, *backend).is_quorum();
@@ -551,6 +557,10 @@ Applied carry_out(ClusterMap& map, const ReadyBackend& change) {
     backend.state = BackendState::kUp;
     backend.by_operator = false;
   });
+  if (backend.is_faulty() && change.cause != Cause::kEvidence) {
+    backend.evidence = {};
+    ++backend.evidence_cleared;
+  }
   return {number(change.backend), epoch};
 }
 

@@ -52,7 +52,7 @@ std::optional<std::string> replicas_problem(const PoolSpec& spec) {
       if (n != 3 && n != 5) return "a quorum needs 3 or 5 replicas";
       break;
     case Consistency::kByzantine:
-      if (n != 4 && n != 7) return "byzantine consistency needs 4 or 7 replicas";
+      if (n != kByzantineReplicas) return "consistency \"byzantine\" needs 4 replicas";
       break;
   }
   if (spec.placement.distribution != ring::Distribution::kRing) {
@@ -142,6 +142,9 @@ std::optional<std::string> problem_with(const PoolSpec& spec) {
     return "a pool's name must be 1 to 64 characters from A-Z a-z 0-9 _ -";
   }
   if (auto problem = replicas_problem(spec)) return problem;
+  if (spec.mac_key_id != KeyId{} && trusts_servers(spec.consistency)) {
+    return "mac_key needs consistency \"byzantine\"";
+  }
   if (spec.has_redis_cluster_slots() && (!spec.is_quorum() || spec.placement.hash_tag != "{}")) {
     return R"(hash "redis-cluster" needs a quorum pool with the hash tag "{}")";
   }

@@ -7,6 +7,10 @@
 
 namespace quorate::cluster {
 
+inline constexpr const char* kNoRewriteOfByzantine =
+    "quorate pool reencrypt is not available in a pool whose consistency is \"byzantine\"; add a "
+    "pool with the new settings, and copy the keys with quorate backup and quorate restore";
+
 /// Returns the names of the proxies that must still send NotePolicies for the rollout, or "".
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool);
 /// Returns nullptr unless the session has named the pool among those that it serves.

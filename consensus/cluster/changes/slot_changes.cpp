@@ -161,7 +161,7 @@ Verdict check(const ClusterMap& map, const SetSlotOwner& change) {
     return refuse(RefusalKind::kInvalid, "that member has broken links");
   }
   if (!may_own_slots(map, owner->second, map.pools.at(change.pool))) {
-    return refuse(RefusalKind::kInvalid, "the file of that member lacks the pool");
+    return refuse(RefusalKind::kInvalid, "the file of that member lacks the pool, or its mac_key");
   }
   return std::nullopt;
 }

@@ -23,6 +23,7 @@ function slownessIn(pool) {
 }
 
 function conditionOf(backend, slowness, incident) {
+  if (backend.evidence) return ['down', 'faulty'];
   if (backend.state === 'ejected' || backend.state === 'failing') return ['down', backend.state];
   if (backend.drained) return ['idle', 'drained'];
   if (backend.off_ring && !incident) return ['idle', 'off the ring'];

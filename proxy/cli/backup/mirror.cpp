@@ -201,7 +201,7 @@ uint64_t Mirror::copy_keys(uint32_t database, Words keys) {
   if (!deletes.empty()) pool_.write(target_of(database), deletes);
   std::erase_if(keys, [this](const std::string& key) { return access_.has_lease(key); });
   source_reader_.read(database, keys, [&](const std::vector<Record>& records) {
-    for (const Record& record : records) require_encryptable(access_, record);
+    for (const Record& record : records) require_storable(access_, record);
     pool_.write(target_of(database), records);
     count += static_cast<uint64_t>(std::ranges::count_if(records, &Record::exists));
     for (const Record& record : records) {

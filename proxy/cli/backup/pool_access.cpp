@@ -133,7 +133,9 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   for (const auto& rule : access.rules) access.policies_by_pool[rule.second] = {};
   for (const admin::PoolReply& one : status.pools) {
     access.policies_by_pool[one.name] = policies_in(one.policies.value_or(admin::PoliciesReply()));
+    if (one.settings.consistency == "byzantine") access.byzantine_pools.insert(one.name);
   }
+  access.endpoint.is_byzantine = access.byzantine_pools.contains(access.name);
   access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;
   return access;
 }

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -40,6 +41,7 @@ struct PoolAccess {
   admin::PoliciesReply policies;
   bool has_rollout = false;  ///< the policies are those of a cluster, and not of the proxy's file
   std::map<std::string, cluster::KeyPolicies> policies_by_pool;
+  std::set<std::string> byzantine_pools;
 
   /// Returns the pool that has the key, for a client of the endpoint.
   const std::string& holder_of(std::string_view key) const;

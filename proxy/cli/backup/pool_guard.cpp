@@ -6,10 +6,13 @@
 #include <string>
 #include <thread>
 
+#include "backends/codec/value_codec.h"
+#include "consensus/cluster/consistency.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/address.h"
+#include "proxy/quorum/limits.h"
 
 namespace quorate::backup {
 
@@ -30,6 +33,18 @@ bool leads_to_proxy(const PoolAccess& pool, const Options& options, RetryPolicy&
   const std::string info = Keyspace(pool.endpoint, retry_policy).info("server");
   return !info_field(info, "quorate_version").empty() &&
          info_field(info, "process_id") == std::to_string(pool.process_id);
+}
+
+void require_small_string(const PoolAccess& pool, const Record& record) {
+  if (record.is_string()) {
+    const std::string& value = record.commands[0][2];
+    const size_t overhead = codec::format_of(value) ? codec::kMaxOverhead : 0;
+    if (value.size() <= quorum::limits::kLargestByzantineValue + overhead) return;
+  }
+  throw Error(fmt::format(
+      "{} is {}, and {}, takes only strings of at most 1 MiB", named_key(record.key),
+      record.is_string() ? "too large" : "not a string",
+      cluster::describe_pool(pool.holder_of(record.key), cluster::Consistency::kByzantine)));
 }
 
 }  // namespace
@@ -87,9 +102,11 @@ void require_same_policies(const PoolAccess& before, const PoolAccess& after) {
   throw Error("the encryption or compression of pool " + before.name + " has changed meanwhile");
 }
 
-void require_encryptable(const PoolAccess& pool, const Record& record) {
+void require_storable(const PoolAccess& pool, const Record& record) {
   const std::string& key = record.key;
-  if (!record.exists() || record.is_string() || !pool.policies_for(key).of(key).encrypt) return;
+  if (!record.exists()) return;
+  if (pool.byzantine_pools.contains(pool.holder_of(key))) require_small_string(pool, record);
+  if (record.is_string() || !pool.policies_for(key).of(key).encrypt) return;
   throw Error(
       fmt::format("{} is not a string, and the encrypt_prefixes of pool {} take only strings",
                   named_key(key), pool.holder_of(key)));

@@ -26,7 +26,8 @@ void require_same_backends(const PoolAccess& before, const Options& options,
 /// Throws if the pool's prefixes, their stages or its encryption keys have changed.
 void require_same_policies(const PoolAccess& before, const PoolAccess& after);
 
-/// Throws for a record that the pool would refuse, because only a string can be encrypted.
-void require_encryptable(const PoolAccess& pool, const Record& record);
+/// Throws for a record that the pool would refuse: encryption and a byzantine pool take only
+/// strings, and the latter only small ones.
+void require_storable(const PoolAccess& pool, const Record& record);
 
 }  // namespace quorate::backup

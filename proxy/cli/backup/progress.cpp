@@ -15,6 +15,8 @@ Progress::Progress(std::ostream& err, bool is_terminal)
 
 void Progress::begin(const std::string& verb, uint64_t keys) {
   verb_ = verb;
+  has_estimate_ = keys != 0;
+  done_ = 0;
   left_ = static_cast<uint32_t>(std::min<uint64_t>(keys, UINT32_MAX));
   bar_ = cli::MoveProgress("keys");
   bar_.on_left(left_, 0, seconds());
@@ -23,8 +25,9 @@ void Progress::begin(const std::string& verb, uint64_t keys) {
 void Progress::advance(uint64_t keys) {
   constexpr uint32_t kWidth = 20;
   left_ -= static_cast<uint32_t>(std::min<uint64_t>(keys, left_));
+  done_ += keys;
   bar_.on_left(left_, 0, seconds());
-  show(verb_ + " " + bar_.text(kWidth));
+  show(verb_ + " " + (has_estimate_ ? bar_.text(kWidth) : keys_text(done_)));
 }
 
 void Progress::show(const std::string& line) {

@@ -35,6 +35,8 @@ class Progress {
   base::Instant shown_;
   std::string verb_;
   uint32_t left_ = 0;
+  uint64_t done_ = 0;
+  bool has_estimate_ = false;
   cli::MoveProgress bar_;
 };
 

@@ -14,6 +14,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/base/format.h"
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_list.h"
@@ -37,6 +38,7 @@ class Reencryption {
   void run() {
     constexpr int kMaxPasses = 5;
     pool_ = open_pool(options_, retry_policy_);
+    if (pool_.endpoint.is_byzantine) throw Error(cluster::kNoRewriteOfByzantine);
     retry_policy_.run([this] { pool_ = settled_pool(); });
     record(true);  // a missing token shows before the work
     for (int passes = 1; !policies().prefixes.empty(); ++passes) {

@@ -151,7 +151,7 @@ class Restore {
         ++leased_;
         continue;
       }
-      require_encryptable(pool_, *record);
+      require_storable(pool_, *record);
       if (record->is_string()) require_decodable(record->key, record->commands[0][2]);
       highest = std::max(highest, parser.database());
     }

@@ -2,10 +2,13 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
@@ -14,6 +17,7 @@
 #include <map>
 #include <ostream>
 
+#include "backends/codec/keyring.h"
 #include "consensus/base/format.h"
 #include "consensus/failover/admission.h"
 #include "consensus/raft/configuration.h"
@@ -33,6 +37,15 @@
 namespace quorate::cli {
 
 namespace {
+
+/// Returns 32 random bytes in base64.
+std::string random_key() {
+  codec::KeyBytes bytes{};
+  constexpr int kSize = sizeof bytes;
+  if (RAND_bytes(bytes.data(), kSize) != 1) throw backup::Error("OpenSSL has no random bytes");
+  std::array<unsigned char, 2 * sizeof bytes> text{};
+  return {text.begin(), text.begin() + EVP_EncodeBlock(text.data(), bytes.data(), kSize)};
+}
 
 /// The folders of the packages.
 constexpr const char* kPackageFolder = "/etc/quorate";
@@ -234,6 +247,7 @@ class InitCall {
     deployment_ = {.pool = options_.pool,
                    .folder = is_local_ ? absolute_path(options_.folder) : kPackageFolder,
                    .secret = process::random_hex(64),
+                   .mac_key = random_key(),
                    .tls = tls};
     const uint16_t port = proposal_.protocol == config::Protocol::kRedis ? 6380 : 11311;
     for (const std::string& host : hosts) {

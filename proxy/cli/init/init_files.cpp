@@ -115,6 +115,8 @@ class FileWriter {
     } else {
       add("discovery", config::toml_of(proposal_.discovery));
     }
+    if (!trusts_servers(proposal_.consistency))
+      add("mac_key", kept("mac-key", deployment_.mac_key), "a lost key means lost data");
     if (proposal_.discovery == config::Discovery::kSentinel) {
       const config::Login& login = proposal_.nodes.front().front().login;
       add("sentinel_name", config::literal(proposal_.sentinel_name));

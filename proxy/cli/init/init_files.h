@@ -22,7 +22,8 @@ struct Deployment {
   std::vector<NewProxy> proxies;
   std::string folder;  ///< where the proxies find the files; absolute
   std::string secret;
-  TlsFlags tls;  ///< with absolute paths
+  std::string mac_key{};  ///< used only by a byzantine pool
+  TlsFlags tls;           ///< with absolute paths
 };
 
 struct NewFile {

@@ -22,12 +22,12 @@ void add_init_command(CLI::App& app, int& result) {
   init->add_option_function<std::string>(
           "--consistency",
           [options](const std::string& word) {
-            for (const config::Consistency one : {kNone, kAsync, kAll, kQuorum}) {
+            for (const config::Consistency one : {kNone, kAsync, kAll, kQuorum, kByzantine}) {
               if (word == to_string(one)) options->consistency = one;
             }
           },
           "the mode (default: proposed from the servers)")
-      ->check(CLI::IsMember({"none", "async", "all", "quorum"}));
+      ->check(CLI::IsMember({"none", "async", "all", "quorum", "byzantine"}));
   const auto add = [init](const char* name, const char* shape, auto& value, const char* what) {
     return init->add_option(name, value, what)->option_text(shape)->allow_extra_args(false);
   };

@@ -130,6 +130,12 @@ Proposed with_ring(Proposal proposal, const std::vector<Servers>& groups) {
     if (is_quorum) return base::Failure{"a quorum pool cannot use the replicas " + replicas};
     proposal.notes.push_back("the pool does not use the replicas " + replicas);
   }
+  if (!trusts_servers(proposal.consistency)) {
+    if (groups.size() < cluster::kByzantineReplicas)
+      return base::Failure{std::string("a byzantine pool needs at least four servers")};
+    proposal.summary = "Each key has four copies, and one of their servers may answer anything.";
+    return proposal;
+  }
   if (is_quorum && groups.size() < 3)
     return base::Failure{std::string("a quorum pool needs at least three servers")};
   proposal.summary = is_quorum ? "Each key has three copies, and a majority of them decides."

@@ -42,7 +42,8 @@ std::string state_cell(const BackendRow& row) {
   if (backend.value("drained", false)) state = "drained (safe to stop)";
   if (backend.value("spare", false)) state += " (spare)";
   if (backend.value("off_ring", false)) state += " (off the ring)";
-  if (backend.contains("damage")) state += " (damaged)";
+  if (backend.contains("damage"))
+    state += backend.contains("evidence") ? " (faulty)" : " (damaged)";
   if (backend.contains("stands_in_for")) state += " for " + at(backend, "stands_in_for");
   if (backend.value("by_operator", false)) state += " by operator";
   return state;

@@ -33,7 +33,7 @@ class KeyReader {
         has_mixed_versions_(endpoint.has_mixed_versions),
         has_memory_usage_(!endpoint.is_quorum),
         has_field_expiries_(!endpoint.is_quorum) {
-    if (!endpoint.is_quorum) uses_transactions_ = false;
+    if (!endpoint.is_quorum || endpoint.is_byzantine) uses_transactions_ = false;
   }
 
   /// Passes one record for each key to `sink`, also for a key that does not exist.

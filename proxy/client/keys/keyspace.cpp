@@ -54,6 +54,7 @@ uint32_t Keyspace::count_databases() {
 
 std::map<uint32_t, uint64_t> Keyspace::sizes() {
   std::map<uint32_t, uint64_t> found;
+  if (server_.is_byzantine()) return {{0, 0}};
   std::istringstream lines(info("keyspace"));
   for (std::string line; std::getline(lines, line);) {  // db0:keys=2,expires=0,avg_ttl=0
     constexpr std::string_view kKeys = ":keys=";

@@ -33,7 +33,8 @@ class Keyspace {
   std::string info(const std::string& section);
   /// Returns the number of databases that a client can select.
   uint32_t count_databases();
-  /// Returns the databases that have keys, each with an estimate of their number.
+  /// Returns the databases that have keys, each with an estimate of their number. A byzantine pool
+  /// gives no estimate, because its INFO rests on single servers.
   std::map<uint32_t, uint64_t> sizes();
 
   /// Passes every key that exists throughout to `visit`, in pages, and some keys twice. Stops if

@@ -5,6 +5,7 @@
 
 #include "backends/redis/info.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/common/clock.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::keys {
@@ -112,7 +113,13 @@ void Server::connect() {
   if (!opened.ok()) lose();
   if (endpoint_.canceller) endpoint_.canceller->add(opened.descriptor());
   opened.set_max_reply_bytes(endpoint_.max_value_bytes);
-  const auto read = [this](std::string& bytes) {
+  const base::Instant end =
+      endpoint_.lifetime ? common::monotonic_now() + *endpoint_.lifetime : base::kNever;
+  const auto read = [this, end](std::string& bytes) {
+    if (common::monotonic_now() > end) {
+      disconnect();
+      throw TransientError(name() + " answers too slowly");
+    }
     if (client_) bytes += client_->receive_bytes(SIZE_MAX);
     if (!client_ || !client_->ok()) lose();
     return true;

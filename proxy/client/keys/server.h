@@ -33,11 +33,13 @@ struct Endpoint {
   uint64_t max_value_bytes = 0;  ///< see Input
   bool is_memcached = false;
   bool is_quorum = false;
+  bool is_byzantine = false;  ///< has only strings and no MULTI, and one server may spoil its INFO
   bool is_raw = false;  ///< each connection begins with QUORATE RAW, and so sees stored values
   bool has_mixed_versions = false;  ///< one server may know a command that another lacks
   /// If set, a Redis with another run_id is refused: it has restarted, and may have lost its keys.
   std::string run_id;
   base::Duration timeout = std::chrono::seconds(60);  ///< the longest silence of the server
+  std::optional<base::Duration> lifetime{};  ///< a connection reads nothing after this time
   /// If set, a lost connection stays lost. Whoever ends it can then be sure that nothing follows.
   bool connects_once = false;
   std::string connection_name{};
@@ -53,6 +55,7 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   const std::string& name() const { return endpoint_.name; }
+  bool is_byzantine() const { return endpoint_.is_byzantine; }
   const std::string& client_command() const { return endpoint_.client_command; }
   /// Chooses the database of the following commands.
   void use(uint32_t database) { wanted_database_ = database; }

@@ -7,6 +7,7 @@
 
 #include "consensus/cluster/shard.h"
 #include "proxy/config/address.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {
@@ -122,10 +123,26 @@ void check_shards(const PoolSettings& pool, const TableFindings& table, bool is_
   }
 }
 
+void check_mac_key(const PoolSettings& pool, Scope scope, const TableFindings& table) {
+  if (pool.protocol != Protocol::kRedis || !table.are_valid({"mac_key"})) return;
+  if (trusts_servers(pool.consistency)) {
+    if (!pool.mac_key.empty()) table.error("mac_key", R"(mac_key: needs consistency "byzantine")");
+  } else if (pool.mac_key.empty()) {
+    table.error(table.first_set("mac_key", "consistency"),
+                "consistency \"byzantine\" needs mac_key = \"${file:/path}\", the same at every "
+                "proxy; `openssl rand -base64 32` prints a new key");
+  } else if (scope == Scope::kProxy && pool.mac_key.starts_with(kKeyIdMark)) {
+    table.error("mac_key",
+                "mac_key: a proxy needs the key itself, not its id; write \"${file:/path}\"");
+  }
+}
+
 }  // namespace
 
-void check_consistency(const PoolSettings& pool, const TableFindings& table, bool is_alone) {
+void check_consistency(const PoolSettings& pool, Scope scope, const TableFindings& table,
+                       bool is_alone) {
   if (!table.are_valid({"consistency", "replicas", "protocol"})) return;
+  check_mac_key(pool, scope, table);
   if (pool.bounded_loss && pool.consistency != Consistency::kAsync) {
     table.error("bounded_loss", "bounded_loss: needs consistency \"async\"");
   }
@@ -151,7 +168,12 @@ void check_consistency(const PoolSettings& pool, const TableFindings& table, boo
   if (pool.has_shards()) {
     refuse("backends", "backends: " + mode + " takes one list of servers, without shards");
   }
-  if (pool.replicas != 3 && pool.replicas != 5) {
+  if (!trusts_servers(pool.consistency)) {
+    if (pool.replicas != cluster::kByzantineReplicas) {
+      refuse("replicas", "replicas: " + std::to_string(pool.replicas) + " with " + mode +
+                             "; this mode needs exactly 4");
+    }
+  } else if (pool.replicas != 3 && pool.replicas != 5) {
     refuse("replicas", "replicas: " + std::to_string(pool.replicas) + " with " + mode +
                            "; a quorum needs 3 or 5");
   }

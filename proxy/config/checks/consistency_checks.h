@@ -8,6 +8,7 @@
 namespace quorate::config {
 
 /// `is_alone` is true if the file shows for certain that this proxy is not a cluster member.
-void check_consistency(const PoolSettings& pool, const TableFindings& table, bool is_alone);
+void check_consistency(const PoolSettings& pool, Scope scope, const TableFindings& table,
+                       bool is_alone);
 
 }  // namespace quorate::config

@@ -33,13 +33,15 @@ void check_zones_of_replicas(const PoolSettings& pool, const TableFindings& tabl
                              const ZoneSizes& zones) {
   // The ring spreads the replicas of a key as evenly as the zones allow.
   uint32_t harmless = 0;
-  for (const auto& [zone, servers] : zones) harmless += std::min(servers, pool.replicas / 2);
+  for (const auto& [zone, servers] : zones) harmless += std::min(servers, (pool.replicas - 1) / 2);
   if (harmless >= pool.replicas || pool.backends.size() < pool.replicas) return;
+  const bool is_even = pool.replicas % 2 == 0;
   table.warning("backends",
-                "backends: with these " + std::to_string(zones.size()) +
-                    " zones, one zone holds a majority of the " + std::to_string(pool.replicas) +
+                "backends: with these " + std::to_string(zones.size()) + " zones, one zone holds " +
+                    (is_even ? "half" : "a majority") + " of the " + std::to_string(pool.replicas) +
                     " replicas of a key, so the loss of that zone stops the key; spread the "
-                    "backends evenly over 3 or more zones");
+                    "backends evenly over " +
+                    (is_even ? "4" : "3") + " or more zones");
 }
 
 void check_zones_of_shards(const PoolSettings& pool, const TableFindings& table) {
@@ -183,7 +185,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
     const TableFindings table("pool." + pool.name, locations, findings);
     check_rules(settings, scope, pool, table);
     check_pool(pool, table);
-    check_consistency(pool, table, is_alone);
+    check_consistency(pool, scope, table, is_alone);
     check_policies(settings, scope, pool, table);
     check_dns_names(pool, table);
     if (!findings.has_errors()) check_zones(pool, table);

@@ -87,8 +87,12 @@ class PoolSteps {
         "quorate backup and quorate restore";
     if (current.protocol != wanted.protocol) {
       refuse("its protocol cannot change; add a pool with another name");
-    } else if (current.is_quorum() != wanted.is_quorum()) {
-      refuse(std::string("its consistency cannot change to or from \"quorum\"") + kNewPool);
+    } else if (current.consistency != wanted.consistency &&
+               (current.is_quorum() || wanted.is_quorum())) {
+      refuse(fmt::format("its consistency cannot change to or from \"{}\"{}",
+                         to_string(std::max(current.consistency, wanted.consistency)), kNewPool));
+    } else if (current.mac_key_id != wanted.mac_key_id) {
+      refuse(refusal_for_mac_key(current, wanted.mac_key_id));
     } else if (current.is_quorum() && current.placement != wanted.placement) {
       refuse(std::string("the hash and the ring of a quorum pool cannot change") + kNewPool);
     } else if (now_.is_reordered) {

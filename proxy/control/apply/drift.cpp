@@ -134,6 +134,9 @@ class DifferenceList {
     compare("protocol", current.protocol, wanted.protocol);
     compare("consistency", current.consistency, wanted.consistency);
     compare("replicas", current.replicas, wanted.replicas);
+    if (current.consistency == wanted.consistency)
+      compare("mac_key", "id " + to_string(current.mac_key_id),
+              "id " + to_string(wanted.mac_key_id));
     compare("bounded_loss", current.bounded_loss, wanted.bounded_loss);
     compare("hash", current.placement.hash, wanted.placement.hash);
     compare("distribution", current.placement.distribution, wanted.placement.distribution);

@@ -147,6 +147,10 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
 
 void PlanSimulator::add_rewrite(OperatorRequest request) {
   const std::string name = request.pool;
+  if (!trusts_servers(map_.find_pool(name)->spec.consistency)) {
+    return refuse("pool " + name + ": this change needs all values to be rewritten, and " +
+                  cluster::kNoRewriteOfByzantine);
+  }
   steps_.push_back({.request = std::move(request),
                     .text = "pool " + name + ": rewrite the values that are in a former form",
                     .consequences = {"reads every listed key; clients go on meanwhile"},

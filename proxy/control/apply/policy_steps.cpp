@@ -129,7 +129,8 @@ std::optional<OperatorRequest> next_list_step(const cluster::PoolSpec& current,
 
 bool has_unfinished_rotation(const cluster::Pool& pool) {
   return pool.spec.policies.key_ids.size() > 1 && pool.rollout.codec_epoch != 0 &&
-         pool.rollout.state != cluster::RolloutState::kRewritten;
+         pool.rollout.state != cluster::RolloutState::kRewritten &&
+         trusts_servers(pool.spec.consistency);  // a byzantine pool keeps its former keys
 }
 
 PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyPolicies& before,

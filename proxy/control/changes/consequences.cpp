@@ -214,6 +214,11 @@ RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster
       "(none with appendfsync always)");
   add(slots.with_minority, ": acknowledged writes that no remaining copy has are lost for good");
   add(slots.empty, " begin empty: all their keys are lost");
+  if (!trusts_servers(before.spec.consistency)) {
+    description.losses.emplace_back(
+        "the promise of consistency \"byzantine\" does not hold for these slots: a faulty server "
+        "can bring back old values and deleted keys, or hide keys");
+  }
   return description;
 }
 

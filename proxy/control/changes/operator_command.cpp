@@ -9,6 +9,8 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
+#include "consensus/cluster/changes/faulty_servers.h"
+#include "consensus/cluster/changes/rollout.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/config/address.h"
 #include "proxy/config/policies.h"
@@ -88,7 +90,7 @@ class Planner {
     const bool force = request_.force;
     const auto cause = force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     if (verb == "eject") return eject(*found.value(), cause);
-    if (verb == "ready") return add_step(cluster::ReadyBackend{serial, cause, {}});
+    if (verb == "ready") return ready(*found.value(), cause);
     note_drained_keys(verb, *found.value());
     if (verb == "drain") return add_step(cluster::DrainBackend{serial, force});
     if (verb == "weight") return set_weight(*found.value());
@@ -127,6 +129,24 @@ class Planner {
       command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
     }
     return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
+  }
+
+  std::string ready(const cluster::Backend& backend, cluster::Cause cause) {
+    if (backend.is_faulty()) {
+      command_.consequences.push_back("the cluster forgets that this server is faulty: " +
+                                      backend.evidence.what);
+    }
+    return add_step(cluster::ReadyBackend{backend.serial, cause, {}});
+  }
+
+  /// A file that still lists a faulty server must not bring it back.
+  std::string add_server(cluster::PoolSerial pool, const cluster::BackendSpec& spec) {
+    const cluster::Backend* former = cluster::removed_as_faulty(map_, spec.address);
+    if (former == nullptr || request_.force) return add_step(cluster::AddBackend{pool, spec});
+    return fmt::format(
+        "{0} was removed as a faulty server ({1}): take it out of the files; if you have rebuilt "
+        "it, run quorate backend add {0} -p {2} --force",
+        spec.address, former->evidence.what, map_.pools.at(pool).spec.name);
   }
 
   /// Removes a backend from a quorum pool, after its slots have moved to other backends.
@@ -172,7 +192,7 @@ class Planner {
     spec.name = request_.new_name.empty()
                     ? config::default_backend_name(parsed.value(), pool.spec.placement.distribution)
                     : request_.new_name;
-    if (std::string problem = add_step(cluster::AddBackend{old.pool, spec}); !problem.empty()) {
+    if (std::string problem = add_server(old.pool, spec); !problem.empty()) {
       return problem;
     }
     remove_afterwards(command_, map_, old);
@@ -247,7 +267,9 @@ class Planner {
     command_.consequences.emplace_back(
         "no proxy serves the pool any more; a member whose file still has it creates it anew");
     command_.consequences.emplace_back(
-        keeps_copies(spec.consistency)
+        !trusts_servers(spec.consistency)
+            ? "no other pool can ever read its keys: run quorate backup first if you need them"
+        : keeps_copies(spec.consistency)
             ? "the keys stay on the servers; a new pool uses them only after quorate pool adopt"
             : "the keys stay on the servers");
     return {};
@@ -391,7 +413,10 @@ class Planner {
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
       if (wanted == known.end() || spec.is_quorum()) {
-        return R"(a pool changes only between "none", "async" and "all": "quorum" needs a new pool)";
+        const bool is_byzantine = word == to_string(kByzantine) || spec.consistency == kByzantine;
+        return fmt::format(
+            R"(a pool changes only between "none", "async" and "all": "{}" needs a new pool)",
+            to_string(is_byzantine ? kByzantine : kQuorum));
       }
       spec.consistency = *wanted;
     }
@@ -422,7 +447,7 @@ class Planner {
               ? "the server must be empty; the backend is ready when its slots have moved to it"
               : "the backend joins the ring when it passes its health checks");
     }
-    std::string problem = add_step(cluster::AddBackend{pool.value()->serial, spec});
+    std::string problem = add_server(pool.value()->serial, spec);
     if (!problem.empty() || !command_.dry_run || pool.value()->spec.is_quorum()) return problem;
     // Keys move only when the new backend has joined the ring.
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
@@ -434,6 +459,7 @@ class Planner {
   std::string note_rewritten() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
+    if (!trusts_servers(pool.value()->spec.consistency)) return cluster::kNoRewriteOfByzantine;
     const auto text = request_.texts.find("epoch");
     const auto epoch =
         text != request_.texts.end() ? base::parse_integer<uint64_t>(text->second) : std::nullopt;

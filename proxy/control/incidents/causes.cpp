@@ -244,6 +244,12 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
                              incident);
   }
   if (const auto* out = first([](const Cause& one) { return one.backend->by_operator; })) {
+    if (situation.map.backends.at(out->serial).is_faulty()) {
+      incident.advice = "replace the server, because it is faulty";
+      incident.command = fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", out->address,
+                                     pool.name, situation.admin_option);
+      return;
+    }
     incident.advice = "put the server back into service";
     incident.command = fmt::format("quorate backend ready {} -p {}{}", out->address, pool.name,
                                    situation.admin_option);

@@ -113,6 +113,15 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
          "backend has restarted",
          {{"pool", pool.spec.name}, {"backend", address}, {"run_id", backend.run_id}}});
   }
+  if (backend.evidence != before.evidence) {
+    batch.lines.push_back({backend.is_faulty() ? EventLevel::kError : EventLevel::kInfo,
+                           backend.is_faulty() ? "backend is faulty" : "evidence is cleared",
+                           {{"pool", pool.spec.name},
+                            {"backend", address},
+                            {"what", backend.evidence.what},
+                            {"key", backend.evidence.key},
+                            {"seen_by", backend.evidence.seen_by}}});
+  }
   const std::string_view event = event_of(backend.state);
   if (before.state == backend.state || event.empty()) return;
   const bool is_ejected = backend.state == cluster::BackendState::kEjected;

@@ -47,8 +47,10 @@ PoolAssessment::PoolAssessment(const Situation& situation, const relay::PoolPlan
 void PoolAssessment::run() {
   if (!is_served()) return;
   if (pool_.replica_table != nullptr) {
-    assess_slots(*situation_.map.find_pool(pool_.name));
-    assess_damage();
+    if (pool_.lacks_mac_key()) return refuse_for_mac_key();
+    const cluster::Pool& agreed = *situation_.map.find_pool(pool_.name);
+    assess_slots(agreed);
+    if (!assess_faulty_servers(agreed)) assess_damage();
     assess_gc();
   } else {
     assess_members();

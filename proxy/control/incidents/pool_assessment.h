@@ -34,6 +34,9 @@ class PoolAssessment {
   void assess_owner_links(const cluster::Pool& agreed);
   void assess_write_errors();
   void assess_damage();
+  /// Returns false if the pool has no faulty server.
+  bool assess_faulty_servers(const cluster::Pool& agreed);
+  void refuse_for_mac_key();
   void assess_gc();
   void assess_release();
   void assess_setup();

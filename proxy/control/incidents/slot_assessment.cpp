@@ -8,10 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/format.h"
+#include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
+#include "proxy/control/quorum/faulty_servers.h"
 
 namespace quorate::control {
 
@@ -213,11 +216,17 @@ void PoolAssessment::assess_gc() {
 
 void PoolAssessment::assess_damage() {
   Causes causes;
+  Causes injected;
   for (const auto& [id, backend] : backends_) {
-    std::string damage = situation_.workers.damage_at(backend->serial);
-    if (!damage.empty()) causes.push_back({backend, std::move(damage)});
+    if (const quorum::ServerDamage* damage = situation_.workers.damage_at(backend->serial))
+      (damage->is_of_drill() ? injected : causes).push_back({backend, damage_text(*damage)});
   }
-  if (causes.empty()) return;
+  if (causes.empty()) {
+    if (injected.empty() || situation_.map.drill() == nullptr) return;
+    add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", injected).incident.drill =
+        situation_.map.last_drill;
+    return;
+  }
   Incident& incident =
       add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", causes).incident;
   // A restart would load the damage again, and emptying several servers would lose keys.
@@ -225,6 +234,59 @@ void PoolAssessment::assess_damage() {
   incident.command =
       fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", causes.front().backend->address,
                   pool_.name, situation_.admin_option);
+}
+
+bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
+  const cluster::ClusterMap& map = situation_.map;
+  std::vector<const cluster::Backend*> faulty = cluster::faulty_backends(map, agreed.serial);
+  std::erase_if(faulty, [this](const auto* one) { return !ids_.contains(one->serial); });
+  if (faulty.empty()) return false;
+  // The advice is about the first server, so one that still has slots comes first.
+  const auto has_slots = [&map](const auto* one) { return !has_given_up_slots(map, *one); };
+  std::stable_partition(faulty.begin(), faulty.end(), has_slots);
+  Causes causes;
+  for (const cluster::Backend* one : faulty)
+    causes.push_back({backends_.at(ids_.at(one->serial)), evidence_text(one->evidence)});
+  Finding& finding = add(IncidentKind::kDamage, Severity::kDegraded,
+                         "has " + base::counted(faulty.size(), "faulty server"), causes);
+  finding.certainty = Certainty::kAgreed;
+  Incident& incident = finding.incident;
+  incident.drill = 0;
+  if (std::ranges::count_if(faulty, has_slots) > 1) {
+    incident.details.emplace_back(
+        "the pool outvotes only one faulty server of a key: with two, a reply can be wrong");
+  }
+  const cluster::Backend& first = *faulty.front();
+  const auto refusal = cluster::validate(map, cluster::DrainFaultyBackend{first.serial});
+  const bool drains = first.state == cluster::BackendState::kDraining;
+  const auto takers = std::ranges::count_if(map.backends, [&](const auto& one) {
+    return one.second.pool == agreed.serial && can_take_slots(one.second);
+  });
+  const std::string options = " -p " + pool_.name + situation_.admin_option;
+  if (!has_slots(&first) || (drains ? takers >= agreed.spec.replicas : !refusal)) {
+    incident.advice =
+        has_slots(&first)
+            ? "its slots move to the other servers; to remove it after that"
+            : "its slots have moved to the other servers; take it out of the files, and";
+    incident.command = "quorate backend remove " + first.spec.address + options;
+    return true;
+  }
+  if (!drains) incident.details.push_back("its slots do not move by themselves: " + refusal->text);
+  incident.advice = "replace it with an empty server";
+  incident.command = "quorate backend replace " + first.spec.address + " NEW-ADDRESS" + options;
+  return true;
+}
+
+void PoolAssessment::refuse_for_mac_key() {
+  Finding& finding = add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeys), Ids());
+  finding.certainty = Certainty::kAgreed;
+  Incident& incident = finding.incident;
+  incident.why = "this proxy lacks the pool's mac_key, whose id is " +
+                 to_string(situation_.map.find_pool(pool_.name)->spec.mac_key_id);
+  incident.advice =
+      fmt::format("copy consistency and mac_key from a proxy that serves the pool to {}, then",
+                  situation_.config_file);
+  incident.command = "quorate reload" + situation_.admin_option;
 }
 
 }  // namespace quorate::control

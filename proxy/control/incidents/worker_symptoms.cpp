@@ -33,7 +33,8 @@ constexpr size_t kRefusalBytes = 300;
 }  // namespace
 
 std::string damage_text(const quorum::ServerDamage& damage) {
-  return fmt::format("slot {}: {}", damage.slot, damage.what);
+  if (damage.key.empty()) return fmt::format("slot {}: {}", damage.slot, damage.what);
+  return fmt::format("slot {}: {} (key \"{}\")", damage.slot, damage.what, damage.key);
 }
 
 void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
@@ -50,7 +51,8 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
       unowned_[pool.id].slots += pool.alarms.unowned_slots;
       gc_lags_[pool.id] = std::max(gc_lags_[pool.id], pool.alarms.gc_lag);
       for (const quorum::ServerDamage& one : pool.alarms.damage) {
-        damage_.try_emplace(one.backend, damage_text(one));
+        quorum::ServerDamage& known = damage_.try_emplace(one.backend, one).first->second;
+        if (known.is_of_drill()) known = one;
       }
     }
     for (const relay::WorkerReport::Backend& backend : report.backends) {
@@ -157,9 +159,9 @@ std::string WorkerSymptoms::connection_problem(cluster::BackendId id) const {
   return found != backends_.end() ? found->second.connection_problem : std::string();
 }
 
-std::string WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {
+const quorum::ServerDamage* WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {
   const auto found = damage_.find(serial);
-  return found != damage_.end() ? found->second : std::string();
+  return found != damage_.end() ? &found->second : nullptr;
 }
 
 base::Duration WorkerSymptoms::gc_lag(cluster::PoolId pool) const {

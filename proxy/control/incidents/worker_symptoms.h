@@ -20,7 +20,7 @@
 
 namespace quorate::control {
 
-/// Returns "slot 12: …".
+/// Returns "slot 12: …", and names the key if that is known.
 std::string damage_text(const quorum::ServerDamage& damage);
 
 class WorkerSymptoms {
@@ -41,7 +41,8 @@ class WorkerSymptoms {
   }
   /// Returns why commands fail for lack of a connection, although the health checks pass, or "".
   std::string connection_problem(cluster::BackendId id) const;
-  std::string damage_at(cluster::BackendSerial serial) const;
+  /// Returns nullptr if no worker has found damage. Other damage goes before that of a drill.
+  const quorum::ServerDamage* damage_at(cluster::BackendSerial serial) const;
   uint32_t unowned_slots(cluster::PoolId pool) const;
   /// Returns the highest quorum::Alarms::gc_lag of the workers.
   base::Duration gc_lag(cluster::PoolId pool) const;
@@ -88,7 +89,7 @@ class WorkerSymptoms {
                       uint64_t now_ms);
 
   std::map<cluster::BackendId, Backend> backends_;
-  std::map<cluster::BackendSerial, std::string> damage_;
+  std::map<cluster::BackendSerial, quorum::ServerDamage> damage_;
   std::map<cluster::PoolId, Unowned> unowned_;
   std::map<cluster::PoolId, base::Duration> gc_lags_;
   std::map<cluster::PoolId, std::array<DecodeErrors, link::kDecodeErrorNames.size()>>

@@ -280,7 +280,9 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
     backends[id].down = !reports.empty();
     const cluster::RebalanceStatus* motion = find_motion(motions, pool);
     if (motion == nullptr) continue;
-    backends[id].damaged = relay::find_damage(reports, backend->serial) != nullptr;
+    const cluster::ReplicaBackend* replica = pool.replica_table->find_backend(backend->serial);
+    backends[id].damaged = relay::find_damage(reports, backend->serial) != nullptr ||
+                           (replica != nullptr && replica->is_faulty);
     const auto slots = motion->backends.find(backend->serial);
     if (slots != motion->backends.end()) backends[id].slots = &slots->second;
   }

@@ -29,6 +29,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->protocol = from.protocol;
   pool->consistency = from.consistency;
   pool->replicas_per_key = from.replicas;
+  pool->mac_key = codec::parse_key(from.mac_key);
   pool->limits = from.limits;
   pool->password = from.password;
   pool->operator_commands = from.operator_commands;
@@ -169,6 +170,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const cluster::Pool& agreed) {
   // The map overrides the file. A proxy that used another mode would bypass the copies.
   pool.consistency = agreed.spec.consistency;
+  if (trusts_servers(pool.consistency) || from.mac_key_id() != agreed.spec.mac_key_id)
+    pool.mac_key.reset();
   pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||
                     agreed.spec.on_eject != cluster::OnEject::kKeep;
   for (const cluster::PrefixRule& rule : agreed.spec.prefixes) pool.add_prefix(rule);

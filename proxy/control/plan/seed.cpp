@@ -33,6 +33,15 @@ std::string refusal_for_hash(const config::PoolSettings& pool, const cluster::Po
          "and run quorate import";
 }
 
+std::string refusal_for_mac_key(const cluster::PoolSpec& agreed, cluster::KeyId in_file) {
+  if (trusts_servers(agreed.consistency) || agreed.mac_key_id == in_file) return {};
+  return "its mac_key cannot change: the cluster uses the key with the id " +
+         to_string(agreed.mac_key_id) + ", and the file has " +
+         (in_file == cluster::KeyId{} ? "none" : to_string(in_file)) +
+         "; put the pool's key into the file, or add a pool with another name, and copy the keys "
+         "with quorate backup and quorate restore";
+}
+
 bool has_seed(const config::PoolSettings& pool) {
   return pool.discovery == config::Discovery::kNone && pool.resolve != config::Resolve::kAll;
 }
@@ -56,6 +65,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   spec.protocol = pool.protocol;
   spec.consistency = pool.consistency;
   spec.replicas = pool.replicas;
+  spec.mac_key_id = pool.mac_key_id();
   spec.bounded_loss = pool.bounded_loss;
   spec.prefixes = pool.prefix_rules();
   spec.policies = pool.policies();
@@ -109,6 +119,11 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     if (agreed != nullptr && old != running.pools.end() && old->hash != pool.hash) {
       if (std::string why = refusal_for_hash(pool, agreed->spec); !why.empty()) return why;
+    }
+    // A running coordinator keeps its key, so only a start can bring a wrong key.
+    if (agreed != nullptr && (old == running.pools.end() || old->mac_key != pool.mac_key)) {
+      const std::string why = refusal_for_mac_key(agreed->spec, pool.mac_key_id());
+      if (!why.empty()) return "pool " + pool.name + ": " + why;
     }
     const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
     if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;

@@ -25,6 +25,9 @@ std::string wait_for_version(const config::Settings& settings, std::string_view 
 /// Returns why a quorum pool of the cluster cannot get the hash of the file, or an empty text.
 std::string refusal_for_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed);
 
+/// Returns why a byzantine pool of the cluster cannot get the key of a file, or an empty text.
+std::string refusal_for_mac_key(const cluster::PoolSpec& agreed, cluster::KeyId in_file);
+
 /// Returns why the pools of `wanted` cannot replace those of `running`, or an empty text.
 std::string refusal_for_reload(const config::Settings& running, const config::Settings& wanted,
                                const cluster::ClusterMap& map);

@@ -11,11 +11,13 @@ std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,
     return serial != cluster::BackendSerial{} &&
            (result == results.end() || !result->second.empty());
   };
-  // A proxy needs a majority of a slot's replicas.
+  // A proxy needs a majority of a slot's replicas. A faulty server may only claim to be fenced.
+  const int faulty = trusts_servers(pool.spec.consistency) ? 0 : 1;
   const auto is_in_open_majority = [&](cluster::BackendSerial serial) {
     return std::ranges::any_of(pool.replica_sets, [&](const cluster::SlotReplicas& set) {
       return set.contains(serial) &&
-             std::ranges::count_if(set.all(), is_open, &cluster::SlotReplicas::Place::backend) >
+             std::ranges::count_if(set.all(), is_open, &cluster::SlotReplicas::Place::backend) +
+                     faulty >
                  set.count / 2;
     });
   };

@@ -17,6 +17,7 @@
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/plan/where.h"
+#include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
 #include "proxy/member/joining.h"
 #include "proxy/process/status/pages.h"
@@ -159,7 +160,8 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
-               control::render_migration_metrics(from_.topology.map()) + incident_metrics() +
+               control::render_migration_metrics(from_.topology.map()) +
+               control::render_faulty_metrics(from_.topology.map()) + incident_metrics() +
                control::render_value_metrics(from_.topology.plan(), reports) +
                control::render_cache_metrics(from_.topology.plan(), reports) +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),

@@ -82,7 +82,9 @@ void IncidentPages::describe(cluster::BackendId backend, nlohmann::ordered_json&
   std::string reason = condition->reason();
   uint64_t since_ms = condition->problem_since_ms();
   if (reason.empty()) reason = workers.connection_problem(backend);
-  if (reason.empty()) reason = workers.damage_at(condition->serial);
+  if (const auto* damage = workers.damage_at(condition->serial);
+      reason.empty() && damage != nullptr)
+    reason = control::damage_text(*damage);
   if (const std::string_view code = workers.write_error(backend); reason.empty() && !code.empty()) {
     reason = "answers writes with " + std::string(code);
     since_ms = workers.write_error_since_ms(backend);

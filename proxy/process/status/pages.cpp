@@ -21,6 +21,7 @@
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/group_log.h"
 
@@ -155,7 +156,14 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                          {"arriving", slots->second.arriving},
                          {"wanted", slots->second.wanted}};
       }
-      if (const auto* damage = relay::find_damage(page.reports, plan.serial)) {
+      if (backend.is_faulty()) {
+        const cluster::FaultEvidence& evidence = backend.evidence;
+        json["evidence"] = {{"what", evidence.what},
+                            {"key", evidence.key},
+                            {"seen_by", evidence.seen_by},
+                            {"time_ms", evidence.unix_seconds * 1000}};
+        json["damage"] = json["reason"] = control::evidence_text(evidence);
+      } else if (const auto* damage = relay::find_damage(page.reports, plan.serial)) {
         json["damage"] = control::damage_text(*damage);
       }
       if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {

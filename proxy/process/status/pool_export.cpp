@@ -135,6 +135,12 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
   };
   add("consistency", spec.consistency, usual.consistency);
   add("replicas", spec.replicas, usual.replicas);
+  if (!trusts_servers(spec.consistency)) {
+    text += fmt::format(
+        "mac_key = \"{}{}\"  # only the id: in a proxy's own file, keep the line that has the "
+        "key\n",
+        config::kKeyIdMark, to_string(spec.mac_key_id));
+  }
   add("bounded_loss", spec.bounded_loss, false);
   add("distribution", spec.placement.distribution, ring::Distribution::kRing);
   add("hash", spec.placement.hash, usual.hash);

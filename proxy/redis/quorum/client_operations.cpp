@@ -137,7 +137,8 @@ void ClientOperations::begin(ClientOperation& operation, const QuorumCommand& co
   if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   QuorumPool* pool = pools_.find(operation.pool);
-  if (pool == nullptr) return finish(id, quorum::End::kFailed, kUnknownPoolError, std::nullopt);
+  if (pool == nullptr)
+    return finish(id, quorum::End::kFailed, pools_.absence_error(operation.pool), std::nullopt);
   pools_.coordinator_of(*pool).submit(quorum::OperationId{number_of(id)}, command, pools_.now());
 }
 

@@ -14,7 +14,7 @@ DispatchResult KeyListings::begin(Session& session, quorum::Listing::Wanted want
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
   if (pools_.find(session.pool) == nullptr) {
-    relay_.output.answer_slot(session.id, slot, kUnknownPoolError, is_silent);
+    relay_.output.answer_slot(session.id, slot, pools_.absence_error(session.pool), is_silent);
     return kDone;
   }
   RunningListing& listing = open(session, session.pool, std::move(wanted));
@@ -33,7 +33,7 @@ bool KeyListings::has_room(Session& session, size_t count) {
 void KeyListings::begin_part(const Session& session, cluster::PoolId pool,
                              quorum::Listing::Wanted wanted, base::SlabId join, uint32_t fragment) {
   if (pools_.find(pool) == nullptr) {
-    return relay_.joins.answer_fragment(join, fragment, kUnknownPoolError);
+    return relay_.joins.answer_fragment(join, fragment, pools_.absence_error(pool));
   }
   RunningListing& listing = open(session, pool, std::move(wanted));
   listing.join = join;

@@ -39,7 +39,7 @@ void note_ended_sessions(Core& relay, QuorumPool& pool, const cluster::ReplicaTa
 void QuorumPools::adopt() {
   const relay::ServingPlan& plan = relay_.pools.plan();
   for (const auto& pool : plan.pools) {
-    if (pool == nullptr || pool->replica_table == nullptr) continue;
+    if (pool == nullptr || pool->replica_table == nullptr || pool->lacks_mac_key()) continue;
     if (pools_.size() <= pool->id) pools_.resize(pool->id + 1);
     auto& replicas = pools_[pool->id];
     if (replicas == nullptr) {
@@ -53,7 +53,8 @@ void QuorumPools::adopt() {
                           .sweep_rate = pool->limits.sweep_rate,
                           .cache_bytes = relay_.memory.share(kCacheDivisor),
                           .expiry_bytes = relay_.memory.share(kExpiriesDivisor),
-                          .value_bytes = relay_.memory.share(kValuesDivisor)});
+                          .value_bytes = relay_.memory.share(kValuesDivisor),
+                          .mac_key = pool->mac_key});
       replicas->coordinator.set_drain_stage(drain_stage_, now());
     }
     quorum::Coordinator& coordinator = coordinator_of(*replicas);
@@ -72,6 +73,14 @@ void QuorumPools::adopt() {
     coordinator.set_sweep_rate(pool->limits.sweep_rate);
     coordinator.adopt(pool->replica_table, gives_up ? cluster::SessionId{} : plan.session, now());
   }
+}
+
+std::string QuorumPools::absence_error(cluster::PoolId id) const {
+  const relay::PoolPlan& plan = *relay_.pools[id].plan;
+  if (!plan.lacks_mac_key())
+    return "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n";
+  return "-ERR this proxy does not have the mac_key of " +
+         cluster::describe_pool(plan.name, plan.consistency) + "\r\n";
 }
 
 void QuorumPools::give_up_ended_sessions(QuorumPool& pool) {

@@ -17,9 +17,6 @@
 
 namespace quorate::redis {
 
-inline constexpr std::string_view kUnknownPoolError =
-    "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n";
-
 /// Returns the number under which a coordinator knows an operation or a forwarded command.
 inline uint64_t number_of(base::SlabId id) { return uint64_t{id.generation} << 32 | id.place; }
 /// Returns the id that number_of() made `number` from.
@@ -64,6 +61,8 @@ class QuorumPools {
   QuorumPool* find(cluster::PoolId id) const {
     return id < pools_.size() ? pools_[id].get() : nullptr;
   }
+  /// Returns the error reply for a quorum pool that find() does not find.
+  std::string absence_error(cluster::PoolId id) const;
   /// REQUIRES: find() finds the pool.
   QuorumPool& operator[](cluster::PoolId id) const { return *pools_[id]; }
   template <class Visit>

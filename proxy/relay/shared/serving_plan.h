@@ -123,6 +123,7 @@ struct PoolPlan {
   uint32_t replicas_per_key = 1;
   /// The replicas and the owner of each slot. Null unless this is a quorum pool in the map.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
+  std::optional<codec::Key> mac_key;  ///< only the right one, and only in a byzantine pool
   ring::Placement placement;
   /// The backend that serves each node of `placement`. The backend may be a spare.
   std::vector<cluster::BackendId> nodes;
@@ -197,7 +198,9 @@ struct PoolPlan {
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if a backend may answer anything. Its links then carry only acceptor requests,
   /// and nothing that it says reaches a client unchecked.
-  bool distrusts_backends() const { return consistency == cluster::Consistency::kByzantine; }
+  bool distrusts_backends() const { return !cluster::trusts_servers(consistency); }
+  /// Returns true if this proxy must run no coordinator: it would accuse every server.
+  bool lacks_mac_key() const { return distrusts_backends() && !mac_key; }
   /// Returns true if a replica of a shard may be promoted.
   bool has_shard_replicas() const {
     return !shards.empty() && cluster::has_shard_replicas(consistency);

@@ -23,7 +23,9 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
   for (const config::PoolSettings& pool : settings.pools) {
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (agreed != nullptr && agreed->spec.protocol != pool.protocol) continue;
-    pools.push_back({pool.name, config::has_backend_tls(pool)});
+    pools.push_back({.name = pool.name,
+                     .has_tls = config::has_backend_tls(pool),
+                     .mac_key_id = pool.mac_key_id()});
     if (agreed == nullptr) continue;
     const auto address = advertised_address(settings.cluster, pool, *agreed);
     if (!address || address->text().size() > cluster::kMaxNameBytes) continue;

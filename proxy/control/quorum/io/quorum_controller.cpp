@@ -1,13 +1,17 @@
 #include "proxy/control/quorum/io/quorum_controller.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/control/quorum/faulty_servers.h"
 
 namespace quorate::control {
 
 namespace {
+
+constexpr base::Duration kTimeBetweenDrains = std::chrono::milliseconds(500);
 
 void log_loss(const CopyAlarms::Loss& loss) {
   for (const std::string& key : loss.keys) {
@@ -49,12 +53,25 @@ void QuorumController::admit_and_move(base::Instant now) {
     return !id || health_.answers(*id);
   };
   mover_.on_tick(*membership_, settings_.cluster.moving_slots, answers, now);
+  if (now < next_drains_ || !membership_->member_status().leads) return;
+  next_drains_ = now + kTimeBetweenDrains;
+  membership_->request_all(due_drains(topology_.map(), answers));
+}
+
+void QuorumController::note_evidence(const std::vector<relay::WorkerReport>& reports,
+                                     const cluster::ClusterMap& map) {
+  // Such an observer may not change the map. Only its own status shows its evidence.
+  const config::ClusterSettings& own = settings_.cluster;
+  if (own.secret.empty() && !own.observer_secret.empty()) return;
+  membership_->request_all(new_evidence(reports, map, own.member, common::unix_seconds()));
 }
 
 void QuorumController::watch_copies(base::Instant now) {
   if (!topology_.has_replicas() || !copy_alarms_.wants_reports(now)) return;
-  queries_.gather_reports([this](const std::vector<relay::WorkerReport>& reports) {
+  queries_.gather_reports([this, asked_with = topology_.shared_map()](
+                              const std::vector<relay::WorkerReport>& reports) {
     if (phase_ == Phase::kStopping) return;
+    note_evidence(reports, *asked_with);
     const auto news = copy_alarms_.on_reports(reports, topology_.plan(), topology_.map(),
                                               common::monotonic_now());
     for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);

@@ -4,6 +4,7 @@
 //   ReplicaAdmission   decides which servers may hold replicas
 //   SlotMover          moves slots to the backends where they belong
 //   CopyAlarms         reports failed copies and lost keys
+//   faulty_servers.h   records evidence against a server, and drains that server
 //
 // Runs on the control loop. A component of Process.
 #pragma once
@@ -40,6 +41,8 @@ class QuorumController final : public Component {
  private:
   void watch_copies(base::Instant now);
   void admit_and_move(base::Instant now);
+  void note_evidence(const std::vector<relay::WorkerReport>& reports,
+                     const cluster::ClusterMap& map);
 
   const Phase& phase_;
   const config::Settings& settings_;
@@ -51,6 +54,7 @@ class QuorumController final : public Component {
   SlotMover mover_;
   SlotRequests slot_requests_{topology_, mover_};
   CopyAlarms copy_alarms_;
+  base::Instant next_drains_{};
 };
 
 }  // namespace quorate::control

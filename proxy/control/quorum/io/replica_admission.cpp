@@ -8,6 +8,7 @@
 #include "consensus/base/pacing.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
+#include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/ring/hash.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -27,6 +28,15 @@ constexpr base::Duration kPoll = 1s;
 constexpr base::Duration kSoon = 100ms;
 /// Keeps the leader at 333 checks a second.
 constexpr base::Duration kTimePerCheck = 3ms;
+/// A faulty server can feign one restart after another. Each would grow the Raft log and give its
+/// slots new terms. So after kChangesAtOnce, a backend of a byzantine pool waits between changes.
+constexpr base::Duration kTimePerChange = 5s;
+constexpr int kChangesAtOnce = 16;
+constexpr size_t kMaxRefusalBytes = 1024;
+
+bool may_lie(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  return !trusts_servers(map.pools.at(backend.pool).spec.consistency);
+}
 
 /// Returns true if the backend must keep its data when it is admitted. Slots rely on a backend that
 /// is not admitted after ThawSlots, and in a new pool (where the backend is empty).
@@ -76,8 +86,9 @@ void ReplicaAdmission::check(const cluster::ClusterMap& map, const cluster::Back
   });
   if (plan == plan_->backends.end()) return;
   Seen& seen = seen_[backend.serial];
-  const bool is_urgent =
-      !backend.incarnation && membership_->member_status().leads && seen.refused.empty();
+  const bool is_refused =
+      !seen.refused.empty() || (may_lie(map, backend) && !standing_refusal(backend.serial).empty());
+  const bool is_urgent = !backend.incarnation && membership_->member_status().leads && !is_refused;
   const base::Instant now = common::monotonic_now();
   seen.next_check = now + (is_urgent ? kSoon : check_interval());
   if (client_.is_asking(backend.serial)) return;
@@ -141,13 +152,18 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
   }
   const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
   const uint64_t keys = who.all_keys - std::min(who.all_keys, marks);
-  const std::string twin = holds ? std::string() : duplicate_of(*map, backend, who.run_id);
+  const std::string twin = holds ? std::string() : duplicate_of(*map, backend, result);
   std::string refusal = !result.failure.empty() ? result.failure : result.refusal;
   if (is_foreign) {
     refusal = refusal_of_foreign(*map, backend, result.mark, keys, who.run_id);
   } else if (result.failure.empty() && !twin.empty()) {
-    refusal = "is the same server as " + twin +
-              ", whose keys would be deleted: remove that backend, or restart this server";
+    refusal =
+        may_lie(*map, backend)
+            ? "reports the run_id of " + twin +
+                  ", which came first and stays: one of the two is faulty, or both addresses "
+                  "lead to one server; restart or replace this server"
+            : "is the same server as " + twin +
+                  ", whose keys would be deleted: remove that backend, or restart this server";
   } else if (refusal.empty() && is_known && !holds && result.marker.empty() && who.keys > marks &&
              !result.is_being_emptied && !is_adopted) {
     // The server would refuse admission anyway. This check lets every voter show the reason.
@@ -164,7 +180,8 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
         "of the other replicas answers; see `quorate pool recover`";
   }
   seen.has_failed = !result.failure.empty();
-  log_refusal(backend, seen, refusal.empty() ? seen.refused : refusal);
+  log_refusal(backend, seen,
+              (refusal.empty() ? seen.refused : refusal).substr(0, kMaxRefusalBytes));
   if (!result.failure.empty() || !membership_->member_status().leads) return;
   const bool follows = !who.role.empty() && who.role != "master";
   if ((who.evicted_keys != 0 || follows) && backend.incarnation && !is_other) {
@@ -250,11 +267,14 @@ std::vector<cluster::ThawSlots::Returned> ReplicaAdmission::returned(
 /// admission would delete that backend's keys. If both are empty, the lower serial is admitted.
 std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
                                            const cluster::Backend& backend,
-                                           const std::string& run_id) {
+                                           const AdmitResult& result) {
+  const std::string& run_id = result.who.run_id;
   if (run_id.empty()) return {};
   for (const auto& [serial, other] : map.backends) {
     if (serial == backend.serial || other.state == cluster::BackendState::kRemoved) continue;
     if (!other.run_id.starts_with(run_id)) continue;
+    const bool has_its_fence = result.marker == redis::acceptor::to_text(other.incarnation);
+    if (is_run_id_in_doubt(map, other) && !has_its_fence) continue;
     const cluster::Pool& pool = map.pools.at(other.pool);
     const bool has_keys = !pool.spec.is_quorum() || other.incarnation;
     if (has_keys || serial < backend.serial) return other.spec.name + " of pool " + pool.spec.name;
@@ -263,11 +283,18 @@ std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
 }
 
 void ReplicaAdmission::propose(const cluster::Change& change, cluster::BackendSerial backend) {
-  seen_[backend].proposing = true;
+  const auto map = membership_->map();
+  Seen& proposer = seen_[backend];
+  proposer.proposing = true;
+  if (may_lie(*map, map->backends.at(backend))) {
+    proposer.changes_paid_until =
+        std::max(proposer.changes_paid_until, common::monotonic_now()) + kTimePerChange;
+  }
   membership_->request(change, [this, backend](const group::Outcome& outcome) {
     Seen& seen = seen_[backend];
     seen.proposing = false;
-    seen.next_check = common::monotonic_now();
+    seen.next_check = std::max(common::monotonic_now(),
+                               seen.changes_paid_until - kChangesAtOnce * kTimePerChange);
     if (std::holds_alternative<group::Done>(outcome)) return;
     common::log_debug("admission proposal failed", {{"why", member::text_of(outcome)}});
     seen.next_check += kSoon;

@@ -68,6 +68,7 @@ class ReplicaAdmission {
     std::string refused;     ///< why a try or an admission has failed; it stands until the next one
     Asked asked;             ///< the latest check
     bool proposing = false;
+    base::Instant changes_paid_until{};  ///< each proposal adds kTimePerChange
     base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
     std::string returned_as;  ///< the process that had a fence and keys of a former incarnation
     base::Instant returned_at{};
@@ -76,7 +77,7 @@ class ReplicaAdmission {
   void check(const cluster::ClusterMap& map, const cluster::Backend& backend,
              AdmitTask::Action action);
   static std::string duplicate_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                                  const std::string& run_id);
+                                  const AdmitResult& result);
   void on_result(const AdmitResult& result);
   bool is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
                   const AdmitResult& result, const Seen& seen) const;

@@ -17,6 +17,8 @@ void SlotRequests::add(const std::vector<relay::PoolSlotRequest>& slot_requests,
   for (const relay::PoolSlotRequest& one : slot_requests) {
     if (one.slot_request.kind == Kind::kEndMove) {
       mover_.end_move(one.pool, one.slot_request.slot, one.slot_request.configuration);
+    } else if (one.slot_request.kind == Kind::kRaiseWatermark) {
+      renewed_[one.pool].watermarks[one.slot_request.slot] = one.slot_request.watermark;
     } else {
       const auto [known, is_new] =
           waiting_.try_emplace({one.pool, one.slot_request.slot}, Waiting{one.slot_request, now});
@@ -51,6 +53,30 @@ void SlotRequests::propose_due(member::Membership& membership, base::Instant now
       ++proposed;
     }
     it = waiting_.erase(it);
+  }
+  propose_watermarks(membership);
+}
+
+void SlotRequests::propose_watermarks(member::Membership& membership) {
+  const cluster::ClusterMap& map = topology_.map();
+  std::erase_if(renewed_, [&](const auto& one) { return !map.pools.contains(one.first); });
+  for (auto& [serial, renewed] : renewed_) {
+    if (renewed.is_proposing) continue;
+    const cluster::Pool& pool = map.pools.at(serial);
+    cluster::RaiseGcWatermarks raise{.pool = serial, .slots = {}};
+    while (!renewed.watermarks.empty() && raise.slots.size() < cluster::kMaxSlotsInMove) {
+      const auto next = renewed.watermarks.extract(renewed.watermarks.begin());
+      if (cluster::run_of(pool, next.key()).configuration == next.mapped().term.configuration())
+        raise.slots.push_back({next.key(), next.mapped()});
+    }
+    if (raise.slots.empty()) continue;
+    renewed.is_proposing = true;
+    membership.request(cluster::Change(std::move(raise)),
+                       [this, serial = serial](const group::Outcome&) {
+                         const auto found = renewed_.find(serial);
+                         if (found != renewed_.end()) found->second.is_proposing = false;
+                       });
+    return;  // the request may have replaced the map
   }
 }
 

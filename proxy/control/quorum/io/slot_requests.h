@@ -1,10 +1,11 @@
 // SlotRequests: turns the coordinators' slot requests (another owner or configuration for a slot,
-// the end of a move) into proposals to the group.
+// the end of a move, a GC watermark) into proposals to the group.
 //
 // A request about a slot's owner or configuration waits for a second first. Most such requests
 // follow the death of a proxy, and the end of its session fulfils them all with one change.
 //
-// Bounds: one request for each slot. Runs on the control loop. Called by QuorumController.
+// Bounds: one request and one watermark for each slot. Runs on the control loop. Called by
+// QuorumController.
 #pragma once
 
 #include <map>
@@ -30,10 +31,18 @@ class SlotRequests {
     quorum::Output::SlotRequest slot_request;
     base::Instant since{};
   };
+  struct Renewed {
+    std::map<uint16_t, base::Version> watermarks;  ///< by slot
+    bool is_proposing = false;
+  };
+
+  /// A failed proposal is not repeated here, because the coordinators repeat their requests.
+  void propose_watermarks(member::Membership& membership);
 
   const Topology& topology_;
   SlotMover& mover_;
   std::map<std::pair<cluster::PoolSerial, uint16_t>, Waiting> waiting_;  ///< by pool and slot
+  std::map<cluster::PoolSerial, Renewed> renewed_;
 };
 
 }  // namespace quorate::control

@@ -22,6 +22,8 @@ namespace {
 
 constexpr base::Duration kFenceRetry = std::chrono::milliseconds(300);
 constexpr base::Duration kFenceRenewal = std::chrono::seconds(10);
+/// A faulty server could answer byte by byte, and so keep the other servers from their fences.
+constexpr base::Duration kLongestVisit = std::chrono::seconds(5);
 /// The lease of the workers, and the time in which a proxy notices that it has no leader.
 constexpr base::Duration kMemcachedWait = relay::FenceLease::kLongest + std::chrono::seconds(2);
 /// A proxy without a session notes nothing. It gets this time for each state, before it is fenced.
@@ -164,6 +166,7 @@ void RolloutRunner::begin_attempt(const cluster::Pool& pool) {
     ServerToFence target{server->serial, endpoint_of_node(*server, std::chrono::seconds(1)),
                          shard_of(map, backend) != nullptr && !is_primary(map, backend)};
     target.endpoint.client_command = redis::CommandNames{own->rename_commands}("CLIENT");
+    if (!trusts_servers(pool.spec.consistency)) target.endpoint.lifetime = kLongestVisit;
     servers.insert(target.is_replica ? servers.end() : servers.begin(), std::move(target));
   }
   Attempt& attempt = attempts_[pool.serial];
