@@ -270,7 +270,11 @@ void Proposer::judge(Operation& operation) {
   }
   const ReplicaMask outstanding = operation.outstanding();
   if (slots_.is_term_over(operation)) {
-    if (outstanding == 0) executor_.give_up(operation);
+    // The last answers could only show that the write has failed, if refusals are trusted.
+    const bool is_decided =
+        !context_.faults().trusts_refusals() &&
+        !operation.set.is_write_quorum(static_cast<ReplicaMask>(accepted | outstanding));
+    if (outstanding == 0 || is_decided) executor_.give_up(operation);
     return;
   }
   if (proposal.effects == Proposal::Effects::kKnown) return sender_.spread_effects(operation);

@@ -1,7 +1,9 @@
 #include "proxy/quorum/byzantine/byzantine_validator.h"
 
 #include <algorithm>
+#include <array>
 
+#include "backends/wire/resp_cursor.h"
 #include "proxy/quorum/byzantine/evidence.h"
 #include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/operations.h"
@@ -37,6 +39,7 @@ acceptor::Answer ByzantineValidator::validate(const AcceptorRequest& request,
   if (about == About::kInstall) {
     const bool is_outbid = answer.kind == Kind::kStale && answer.fence_term > request.term;
     if (!is_outbid && !is_applied(&answer)) return kRefusal;
+    if (!is_outbid) terms_.note_installed(request.slot, request.backend, request.term);
     answer.reply = {};
   }
   return answer;
@@ -55,6 +58,9 @@ acceptor::Answer ByzantineValidator::validate_read(const AcceptorRequest& reques
     if (!is_first) return kRefusal;
     answer = {.kind = acceptor::AnswerKind::kOk, .blank = true};
   }
+  // The watermark of a later configuration could make a blank key agree with any tombstone.
+  const uint32_t configuration = context_.table().slot(request.slot).configuration;
+  if (answer.blank && configuration != operation->set.configuration) return kRefusal;
   answer.meta.reply = {};
   if (!mutated(Mutation::kBelieveWatermarks)) {
     answer.gc_watermark = context_.table().gc_watermark(request.slot);

@@ -22,7 +22,7 @@ bool UnconfirmedTerms::is_believed(uint16_t slot, cluster::BackendSerial backend
   if (state.stage == Slot::Stage::kNotOurs || term.configuration() != state.term.configuration()) {
     return false;
   }
-  Entry& entry = entries_[slot];
+  Entry& entry = entries_[replica_of(slot, backend)];
   if (entry.configuration != term.configuration()) {
     entry = {.not_before = context_.now() + limits::kOutbidPause,
              .configuration = term.configuration()};
@@ -35,19 +35,34 @@ bool UnconfirmedTerms::is_believed(uint16_t slot, cluster::BackendSerial backend
   return false;
 }
 
+void UnconfirmedTerms::note_installed(uint16_t slot, cluster::BackendSerial backend,
+                                      base::Term term) {
+  if (entries_.empty() || term != slots_[slot].term) return;
+  const auto found = entries_.find(replica_of(slot, backend));
+  if (found != entries_.end()) found->second.has_ignored_bid = false;
+}
+
 void UnconfirmedTerms::outbid(uint16_t slot, bool lacks_quorum) {
-  const auto found = entries_.find(slot);
-  if (found == entries_.end()) return;
-  Entry& entry = found->second;
   const Slot& state = slots_[slot];
-  if (state.stage == Slot::Stage::kNotOurs || entry.term <= state.term ||
-      entry.not_before > context_.now() || (entry.bids != 0 && !lacks_quorum)) {
-    return;
+  if (state.stage == Slot::Stage::kNotOurs) return;
+  for (auto it = entries_.lower_bound({slot, 0}); it != entries_.end() && it->first.first == slot;
+       ++it) {
+    Entry& entry = it->second;
+    if (entry.term <= state.term || entry.not_before > context_.now() ||
+        (entry.has_ignored_bid && !lacks_quorum)) {
+      continue;
+    }
+    entry.not_before = context_.now() + limits::kOutbidPause * (1 << entry.bids);
+    if (entry.bids < limits::kLargestOutbidShift) ++entry.bids;
+    entry.has_ignored_bid = true;  // until note_installed()
+    const base::Term limit{state.term.number + limits::kLargestOutbidStep, 0};
+    return slots_.bump_term(slot, std::min(std::exchange(entry.term, {}), limit));
   }
-  entry.not_before = context_.now() + limits::kOutbidPause * (1 << entry.bids);
-  if (entry.bids < limits::kLargestOutbidShift) ++entry.bids;
-  const base::Term limit{state.term.number + limits::kLargestOutbidStep, 0};
-  slots_.bump_term(slot, std::min(std::exchange(entry.term, {}), limit));
+}
+
+UnconfirmedTerms::Replica UnconfirmedTerms::replica_of(uint16_t slot,
+                                                       cluster::BackendSerial backend) const {
+  return {slot, ReplicaSet(context_.table(), slot).mask_of(backend)};
 }
 
 }  // namespace quorate::quorum

@@ -142,10 +142,11 @@ void OwnerReader::judge(Operation& operation) {
   const bool exactly = !operation.command.is_read();
   if (!operation.attempt.damage.is_suspected &&
       find_agreement(operation, exactly, replica, agreeing)) {
-    // If a minority is ahead, only its value was kept. That state is then reconciled.
+    // If a minority is ahead, only its value was kept. A command that needs the value must then
+    // reconcile the key.
     const ReadRound& round = operation.round();
     if (!round.keeps_newest || (agreeing & bit_of(round.value_replica)) != 0 ||
-        operation.votes[replica].type == acceptor::Type::kNone) {
+        operation.votes[replica].type == acceptor::Type::kNone || !wants_value(operation)) {
       return conclude(operation, replica, agreeing);
     }
   }
@@ -183,6 +184,11 @@ bool OwnerReader::checks_values(const Operation& operation) {
          !operation.attempt.damage.is_suspected;
 }
 
+bool OwnerReader::wants_value(const Operation& operation) {
+  return operation.command.is_read() ||
+         (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
+}
+
 void OwnerReader::on_torn_read(Operation& operation, uint8_t replica) {
   ReadRound& round = operation.round();
   operation.attempt.damage.is_suspected = true;
@@ -199,15 +205,12 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
   const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
   const bool has_expired = is_present && context_.has_expired(vote.expires_at_ms) && !is_kept;
   if (holder != nullptr && !has_expired && lock_waits_.blocks(operation, *holder)) return;
-  const bool wants_value =
-      operation.command.is_read() ||
-      (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
   const bool has_value =
       (agreeing & 1u << operation.round().value_replica) != 0 && operation.round().has_value;
   // Only a server knows the errors of a command, so its reply is needed for an absent key too.
   const bool runs_on_server =
       operation.command.is_read() && operation.command.read_form() == acceptor::ReadForm::kCommand;
-  const bool lacks_value = wants_value && (is_present || runs_on_server) && !has_value;
+  const bool lacks_value = wants_value(operation) && (is_present || runs_on_server) && !has_value;
   const auto ask_for_value = [&](uint8_t source) { ask(operation, source); };
   if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {
     return;
@@ -246,7 +249,8 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
         has_value ? value : std::string_view());
   }
   const ReadRound& round = operation.round();
-  const bool has_read = (operation.attempt.is_plan_made || round.keeps_newest) && round.has_value;
+  const bool has_read =
+      round.keeps_newest ? has_value : operation.attempt.is_plan_made && round.has_value;
   executor_.make_plan(operation, has_read ? value : std::string_view());
 }
 

@@ -49,6 +49,7 @@ class OwnerReader {
  private:
   /// Returns true if every replica is asked whether its value exists: in a sweep of a moving slot.
   static bool checks_values(const Operation& operation);
+  static bool wants_value(const Operation& operation);
   void judge_for_withdrawal(Operation& operation);
   void on_torn_read(Operation& operation, uint8_t replica);
   void conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing);

@@ -32,6 +32,9 @@ Reconciler::Reconciler(const Context& context, Counters& counters, Operations& o
       proposer_(proposer) {}
 
 bool Reconciler::awaits_tiebreaker(const Operation& operation) const {
+  // MACs and the group's watermarks leave nothing to dispute, and the last replica may never
+  // answer.
+  if (!context_.faults().waits_for_every_replica()) return false;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
     if (!vote.is_outstanding && vote.kind != Vote::Kind::kUnsent) continue;

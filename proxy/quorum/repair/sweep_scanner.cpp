@@ -50,13 +50,15 @@ void SweepScanner::begin_pass() {
 }
 
 bool SweepScanner::advance(bool is_copying) {
-  if (!context_.faults().trusts_lists()) leave_out_straggler();
+  const bool trusts_lists = context_.faults().trusts_lists();
+  if (!trusts_lists) leave_out_straggler();
   const bool is_listed = !is_any_before(Stage::kListed);
   const bool are_compared = bulk_.advance(is_listed);
   const bool are_checked = checks_.advance(is_copying) && are_compared;
   // Batches must know which servers answer, and must find the term there.
-  const bool may_list = !is_any_before(Stage::kListing);
+  const bool may_list = !is_any_before(Stage::kListing) || !trusts_lists;
   bool is_waiting = false;
+  bool shares_turn = false;  // otherwise one endless list could use up the whole rate
   for (Scan& scan : scans_) {
     if (scan.stage == Stage::kListed && is_listed && are_checked) {
       const bool is_done = scan.slots.empty() || mutated(Mutation::kListWithoutConfirmation);
@@ -69,7 +71,8 @@ bool SweepScanner::advance(bool is_copying) {
       schedule_.wake_at(scan.not_before);
     } else if (scan.stage == Stage::kFencing || scan.stage == Stage::kConfirming ||
                (scan.stage == Stage::kListing && may_list && bulk_.has_room() &&
-                schedule_.may_work())) {
+                (shares_turn || schedule_.may_work()))) {
+      shares_turn |= !trusts_lists && scan.stage == Stage::kListing;
       ask(scan);
     }
   }
