@@ -91,7 +91,9 @@ class Record:
     """The running clients and their recorded operations."""
 
     def __init__(self, addresses, clients=8, keys=40, seed=1, pause=0.002, client_timeout=8,
-                 new_keys_every=5.0, refusals=CERTAINLY_NOT):
+                 new_keys_every=5.0, refusals=CERTAINLY_NOT,
+                 kinds=("register", "register", "counter", "log", "hash")):
+        self.kinds = kinds
         self.refusals = refusals
         self.addresses = addresses
         self.seed = seed
@@ -114,7 +116,7 @@ class Record:
         """Returns a random current key. The keys change over time to keep each history short."""
         period = int((time.monotonic() - self.began) / self.new_keys_every)
         number = draw.randrange(self.keys)
-        kind = ("register", "register", "counter", "log", "hash")[number % 5]
+        kind = self.kinds[number % len(self.kinds)]
         return f"{kind}-{period}-{number}", kind
 
     def note(self, key, operation, outcome):
