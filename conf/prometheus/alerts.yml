@@ -44,12 +44,21 @@ groups:
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateProxyDown.md
 
       - alert: QuorateDataDamaged
-        expr: count by (job, pool, backend) (quorate_backend_damaged == 1)
+        expr: |
+          count by (job, pool, backend) (quorate_backend_damaged == 1)
+            unless on (job, pool, backend) quorate_backend_faulty == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has damaged data'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDataDamaged.md
+
+      - alert: QuorateServerFaulty
+        expr: count by (job, pool, backend, evidence) (quorate_backend_faulty == 1)
+        labels: {severity: critical}
+        annotations:
+          summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} is faulty: {{ $labels.evidence }}'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateServerFaulty.md
 
       - alert: QuorateWritesLost
         expr: |

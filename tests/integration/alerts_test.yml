@@ -80,6 +80,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_backend_damaged{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 1x9}
+      - {series: 'quorate_backend_faulty{job="quorate",instance="a:9180",pool="p",backend="r1:6379",evidence="a wrong MAC"}', values: _ 1x9}
+      - {series: 'quorate_backend_faulty{job="quorate",instance="a:9180",pool="p",backend="r2:6379",evidence=""}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateServerFaulty, eval_time: 0m, exp_alerts: []}
+      - {alertname: QuorateDataDamaged, eval_time: 3m, exp_alerts: []}
+      - alertname: QuorateServerFaulty
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p", backend: "r1:6379", evidence: "a wrong MAC"}
+            exp_annotations:
+              summary: 'Backend r1:6379 of pool p is faulty: a wrong MAC'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateServerFaulty.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_lost_writes_total{job="quorate",instance="a:9180",pool="p"}', values: 5x40}
       - {series: 'quorate_lost_writes_estimated{job="quorate",instance="a:9180",pool="p"}', values: 0x19 7x20}
       - {series: 'quorate_lost_writes_total{job="quorate",instance="a:9180",pool="q"}', values: 9x40}

@@ -70,6 +70,13 @@ class Init(ShardsTest):
         ask(empty, "SET", "~q:view", f"1 1 0 {'1' * 32} 1 p s")
         self.assert_refused("FLUSHALL deletes the mark", empty)
 
+    def test_a_byzantine_pool_gets_a_key_in_a_file_of_its_own(self):
+        servers = [self.redis() for _ in range(4)]
+        self.assert_refused("at least four servers", *servers[:3], "--consistency", "byzantine")
+        self.ok(self.init(*servers, "--consistency", "byzantine"))
+        self.assertEqual(os.stat(self.path("mac-key")).st_mode & 0o777, 0o600)
+        self.ok(run(QUORATE, "check", self.path("quorate.toml")))
+
     def test_a_primary_and_its_replica_are_found_from_either(self):
         primary = self.full()
         replica = self.replica_of(primary)

@@ -82,7 +82,7 @@ Verdict check(const ClusterMap& map, const DrainFaultyBackend& change) {
     takers += can_take_slots(other) ? 1 : 0;
   }
   if (takers < kByzantineReplicas)
-    return refuse(RefusalKind::kFloor, "the pool has no other server in service for its slots");
+    return refuse(RefusalKind::kFloor, "fewer than four other servers are in service");
   return check(map, DrainBackend{change.backend});
 }
 

@@ -36,14 +36,14 @@ bool leads_to_proxy(const PoolAccess& pool, const Options& options, RetryPolicy&
 }
 
 void require_small_string(const PoolAccess& pool, const Record& record) {
-  if (record.is_string()) {
+  if (record.is_string() && record.key.size() <= quorum::limits::kLargestByzantineKey) {
     const std::string& value = record.commands[0][2];
     const size_t overhead = codec::format_of(value) ? codec::kMaxOverhead : 0;
     if (value.size() <= quorum::limits::kLargestByzantineValue + overhead) return;
   }
   throw Error(fmt::format(
-      "{} is {}, and {}, takes only strings of at most 1 MiB", named_key(record.key),
-      record.is_string() ? "too large" : "not a string",
+      "{} is {}, and {}, takes only strings of at most 1 MiB, with keys of at most 4 KiB",
+      named_key(record.key), record.is_string() ? "too large" : "not a string",
       cluster::describe_pool(pool.holder_of(record.key), cluster::Consistency::kByzantine)));
 }
 

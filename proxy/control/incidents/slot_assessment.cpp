@@ -281,7 +281,7 @@ void PoolAssessment::refuse_for_mac_key() {
   Finding& finding = add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeys), Ids());
   finding.certainty = Certainty::kAgreed;
   Incident& incident = finding.incident;
-  incident.why = "this proxy lacks the pool's mac_key, whose id is " +
+  incident.why = "the proxy's file lacks the pool's mac_key, whose id is " +
                  to_string(situation_.map.find_pool(pool_.name)->spec.mac_key_id);
   incident.advice =
       fmt::format("copy consistency and mac_key from a proxy that serves the pool to {}, then",

@@ -439,7 +439,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
          [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*metric.counter); });
   }
   page.family("quorate_backend_damaged", "gauge",
-              "1 if the backend recently sent a reply that shows damaged data.");
+              "1 if the backend recently sent a reply that shows damaged data, or is faulty.");
   for (const BackendSum& backend : backends) {
     if (backend.slots != nullptr) page.detail(backend.labels, backend.damaged ? 1 : 0);
   }

@@ -58,15 +58,14 @@ std::string evidence_text(const cluster::FaultEvidence& evidence) {
                      base::format_date_ms(static_cast<int64_t>(evidence.unix_seconds * 1000)));
 }
 
-std::string render_faulty_metrics(const cluster::ClusterMap& map) {
-  MetricsPage page;
+std::string render_faulty_metrics(const cluster::ClusterMap& map, bool is_compact) {
+  MetricsPage page(is_compact);
   page.family("quorate_backend_faulty", "gauge",
               "1 for a server of a byzantine pool against which the cluster has evidence.");
   for (const auto& [serial, backend] : map.backends) {
     const cluster::PoolSpec& pool = map.pools.at(backend.pool).spec;
-    if (trusts_servers(pool.consistency) || backend.state == cluster::BackendState::kRemoved)
-      continue;
-    page.sample(fmt::format(R"(pool="{}",backend="{}",evidence="{}")", escaped(pool.name),
+    if (!pool.is_quorum() || backend.state == cluster::BackendState::kRemoved) continue;
+    page.detail(fmt::format(R"(pool="{}",backend="{}",evidence="{}")", escaped(pool.name),
                             escaped(backend.spec.address), escaped(backend.evidence.what)),
                 backend.is_faulty() ? 1 : 0);
   }

@@ -26,6 +26,6 @@ std::vector<cluster::Change> due_drains(const cluster::ClusterMap& map,
 std::string evidence_text(const cluster::FaultEvidence& evidence);
 
 /// Returns quorate_backend_faulty.
-std::string render_faulty_metrics(const cluster::ClusterMap& map);
+std::string render_faulty_metrics(const cluster::ClusterMap& map, bool is_compact);
 
 }  // namespace quorate::control

@@ -161,8 +161,8 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
                control::render_migration_metrics(from_.topology.map()) +
-               control::render_faulty_metrics(from_.topology.map()) + incident_metrics() +
-               control::render_value_metrics(from_.topology.plan(), reports) +
+               control::render_faulty_metrics(from_.topology.map(), is_compact) +
+               incident_metrics() + control::render_value_metrics(from_.topology.plan(), reports) +
                control::render_cache_metrics(from_.topology.plan(), reports) +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
                                            common::calendar_now()) +

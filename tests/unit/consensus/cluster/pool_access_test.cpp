@@ -12,7 +12,7 @@ namespace {
 struct Files {
   ClusterMap map;
 
-  Files() {
+  explicit Files(const DefinePool& pool = pool_of(3)) {
     done(map, RaiseVersion{3});
     raft::Configuration voters;
     for (uint64_t id = 1; id <= 3; ++id) {
@@ -25,7 +25,7 @@ struct Files {
       open.member = MemberId{id};
       done(map, open);
     }
-    done(map, pool_of(3));
+    done(map, pool);
   }
   void has(uint64_t member, bool has_tls) {
     done(map, NotePools{MemberId{member}, {{kPoolName, has_tls}}});
@@ -37,6 +37,19 @@ struct Files {
     return found;
   }
 };
+
+TEST_CASE("only the voters that have the mac_key own slots of a byzantine pool") {
+  Files files(byzantine_pool_of(4));
+  const auto has_key = [&files](uint64_t member, KeyId id) {
+    done(files.map, NotePools{MemberId{member}, {{.name = kPoolName, .mac_key_id = id}}});
+  };
+  has_key(1, store(files.map).spec.mac_key_id);
+  has_key(2, KeyId{8});
+  files.lacks(3);
+  CHECK(files.owners() == std::set<uint32_t>{1});
+  has_key(2, store(files.map).spec.mac_key_id);
+  CHECK(files.owners() == std::set<uint32_t>{1, 2});
+}
 
 TEST_CASE("only the voters that have a pool with TLS own its slots, and one of them should lead") {
   Files files;

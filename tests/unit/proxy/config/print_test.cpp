@@ -21,6 +21,11 @@ TEST_CASE("what is printed loads to the same settings, and prints the same again
       pool.users.clear();
       pool.encrypt_prefixes.clear();
       pool.encrypt_keys.clear();
+      if (pool.consistency == Consistency::kByzantine) {
+        pool.consistency = Consistency::kQuorum;
+        pool.replicas = 3;
+        pool.mac_key.clear();
+      }
       pool.rename_commands.clear();
       for (BackendSettings& backend : pool.backends) {
         backend.user.clear();

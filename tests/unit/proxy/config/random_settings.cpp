@@ -128,6 +128,11 @@ void Draw::replicate(PoolSettings& pool) {
   pool.protocol = Protocol::kRedis;
   pool.consistency = Consistency::kQuorum;
   pool.replicas = coin() ? 3 : 5;
+  if (random_.below(4) == 0) {
+    pool.consistency = Consistency::kByzantine;
+    pool.replicas = cluster::kByzantineReplicas;
+    pool.mac_key = std::string(42, 'c') + "A=";
+  }
   if (pool.hash != HashKind::kRedisCluster || pool.hash_tag != "{}") pool.hash = HashKind::kXxh3;
   pool.distribution = Distribution::kRing;
   pool.on_eject = OnEject::kKeep;
@@ -169,6 +174,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.consistency = Consistency::kNone;
   pool.replicas = 1;
   pool.bounded_loss = false;
+  pool.mac_key.clear();
   if (pool.reads == Reads::kEarly) pool.reads = Reads::kPrimary;
   if (cluster.grouped() && coin()) replicate(pool);
   if (pool.hash == HashKind::kRedisCluster && !pool.is_quorum()) pool.hash = HashKind::kXxh3;

@@ -133,7 +133,7 @@ TEST_CASE("passwords, users' hashes, keys and the cluster's secret are secret, a
   });
   CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
                                              "sentinel_password", "key_password", "rename_commands",
-                                             "encrypt_keys"});
+                                             "encrypt_keys", "mac_key"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {

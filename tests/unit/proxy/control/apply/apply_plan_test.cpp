@@ -42,6 +42,17 @@ bool refuses_with(const std::string& from, const std::string& to, const char* wo
 
 }  // namespace
 
+TEST_CASE("a byzantine pool keeps its mode and its key, and no step rewrites its values") {
+  const std::string servers = "backends = ['a:1', 'b:1', 'c:1', 'd:1']\n";
+  const std::string pool = servers + "consistency = 'byzantine'\nmac_key = 'id:0000000a'\n";
+  CHECK(steps_between(pool, pool).empty());
+  CHECK(refuses_with(pool, servers + "consistency = 'byzantine'\nmac_key = 'id:0000000b'",
+                     "its mac_key cannot change"));
+  CHECK(refuses_with(pool, servers + "consistency = 'quorum'", "to or from \"byzantine\""));
+  CHECK(refuses_with(servers + "consistency = 'quorum'", pool, "to or from \"byzantine\""));
+  CHECK(refuses_with(pool + "compress_prefixes = ['z']", pool, "reencrypt is not available"));
+}
+
 TEST_CASE("the order of a shard's servers, and of the shards, is no difference") {
   CHECK(steps_between("consistency = 'all'\nbackends = [['a:1', 'b:1'], ['c:1', 'd:1']]",
                       "consistency = 'all'\nbackends = [['d:1', 'c:1'], ['b:1', 'a:1']]")
