@@ -4,7 +4,7 @@ sweeps, a pool is recovered, and keys are imported."""
 import harness
 from byzantine_operations_test import KEYS, OperationsTest
 from certificates import Authority
-from harness import wait_until
+from harness import QUORATE, run, wait_until
 from quorum_moves_test import META
 from quorum_test import MAC_KEY
 from resp import Resp
@@ -60,7 +60,7 @@ class Import(OperationsTest):
         self.wait_until_settled([member])
         with Resp(source.address) as client:
             client.ask_all([("SET", key, key) for key in KEYS])
-        self.ok(member.cli("import", "redis", source.address, "-p", "p"))
+        self.ok(run(QUORATE, "import", "redis", source.address, "--admin", member.admin, stdin="\n", env=self.env))
         self.assert_intact(member)
 
 

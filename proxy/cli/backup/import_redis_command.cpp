@@ -188,8 +188,10 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
     if (mirror.leased() != 0) report(leased_keys_line(mirror.leased()));
     aftermath = "the pool may lack the last changes; import again with --replace";
-    // A replica may still have the old value of a key whose change the pool has reported.
-    if (!options.is_once && !options.skips_comparison && !pool.reads_replicas) {
+    // A replica may still have the old value of a key whose change the pool has reported. A
+    // byzantine pool reports no changes.
+    if (!options.is_once && !options.skips_comparison && !pool.reads_replicas &&
+        !pool.endpoint.is_byzantine) {
       mirror.compare_in_advance();
     }
     if (!options.is_once) follow_until_the_end(mirror, progress, signals);
