@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  bench-byzantine bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -30,6 +30,7 @@ make bench          compare with nutcracker and haproxy (20 min; BENCH=quick: 3 
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a quorum pool: cost, failover times, lost writes, steady states (150 min)
+make bench-byzantine  compare the cost of a byzantine pool with that of a quorum pool (2 min)
 make bench-shards   measure pools with replicas: lost writes, cost, failover times (15 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
@@ -109,7 +110,7 @@ bench-near-cache: deps-bench
 	$(NEAR_CACHE_BENCH)
 bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
-bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench
+bench-byzantine bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-bench
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)

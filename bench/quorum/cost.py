@@ -2,17 +2,17 @@
 without replicas. The load generator's CPU time is not counted."""
 import statistics
 
-from setting import benchmark, cpu_ns, fill, setting
+from setting import KEYS, benchmark, cpu_ns, fill, setting
 
 SHAPES = ((1, 50), (16, 20), (64, 10))  # pipeline, connections
 
 
-def measure_one(on, pool, operation, requests, pipeline, connections):
+def measure_one(on, pool, operation, requests, pipeline, connections, keys=KEYS):
     servers = [one.child for one in on.servers(pool)]
     proxies = [one.proxy for one in on.members]
     before = [sum(map(cpu_ns, group)) for group in (proxies, servers)]
     rate, p50, p99 = benchmark(on.members[0].proxy.address(pool), operation, requests, connections,
-                               pipeline)
+                               pipeline, keys)
     after = [sum(map(cpu_ns, group)) for group in (proxies, servers)]
     proxies_us, servers_us = ((b - a) / requests / 1000 for a, b in zip(before, after))
     return {"proxies_us": proxies_us, "servers_us": servers_us, "rate": rate, "p50": p50, "p99": p99}
