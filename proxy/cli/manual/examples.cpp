@@ -131,6 +131,8 @@ constexpr Example kExamples[] = {
      "Let a server seem dead for a minute, and check that no write is lost."},
     {R"(quorate drill backend 10.0.1.1:6379 --slow 200ms --abort-if "errors > 1%")",
      "Delay a server's replies, and stop if more than 1 % of the commands fail."},
+    {"quorate drill backend 10.0.1.1:6379 --corrupt",
+     "Let a server return changed values, and check that a byzantine pool names it."},
     {"quorate drill zone eu-1a --for 2m --dry-run",
      "Show what the loss of a zone would do, without injecting it."},
     {"quorate drill proxy b --frozen --admin 127.0.0.1:9180 --admin 10.0.0.2:9180",

@@ -45,6 +45,8 @@ TEST_CASE("a fault that the proxies cannot inject is refused with the reason") {
       {R"("kind":"dead","backends":["\u001b"])", "invalid backend"},
       {R"("kind":"dead","zone":"east","proxies":["a"])", "one target"},
       {R"("kind":"slow","proxies":["a"],"delay_ms":1)", "only backends can be slow"},
+      {R"("kind":"corrupt","backends":["cache:1"])", "cache:1 is none"},
+      {R"("kind":"rollback","zone":"east")", "need backends"},
       {R"("kind":"slow","backends":["cache:1"])", "needs a delay"},
       {R"("kind":"flaky","backends":["cache:1"])", "would change nothing"},
       {R"("kind":"dead","zone":"east","clients":0.5)", "the quorum pool store"},

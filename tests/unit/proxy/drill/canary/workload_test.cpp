@@ -111,6 +111,7 @@ void check_no_alarm(const drill::CanaryResults& found) {
   CHECK(found.lost == 0);
   CHECK(found.stale_reads == 0);
   CHECK(found.unexpected == 0);
+  CHECK(found.wrong_replies == 0);
   CHECK(found.violation == "");
 }
 
@@ -156,6 +157,33 @@ TEST_CASE("canaries: they keep to their rate, reach every node, and leave no key
   CHECK(found.linearizable == true);
   CHECK(found.longest_pause < 5ms);
   CHECK(stage.store.empty());
+}
+
+TEST_CASE("canaries: a pool without sets gets only commands for strings") {
+  Stage stage({.only_strings = true});
+  std::map<KeyType, int> by_shape;
+  stage.fate = [&](const Operation& operation) {
+    ++by_shape[operation.key.shape];
+    return Fate();
+  };
+  stage.run(10s);
+  check_no_alarm(stage.finish());
+  CHECK(by_shape.size() == 2);
+  CHECK_FALSE(by_shape.contains(KeyType::kSet));
+}
+
+TEST_CASE("canaries: one changed or old value is one wrong reply, and no loss") {
+  for (const bool is_foreign : {true, false}) {
+    Stage stage;
+    stage.run(1s);
+    plant(stage, {.shown = ObservedValue{.is_foreign = is_foreign}},
+          [](const Operation& operation) { return operation.action == Action::kRead; });
+    stage.run(1s);
+    const drill::CanaryResults found = stage.finish();
+    CHECK(found.wrong_replies == 1);
+    CHECK(found.lost == 0);
+    CHECK(found.linearizable == false);
+  }
 }
 
 TEST_CASE("canaries: errors, unknown outcomes and late effects raise no alarm") {

@@ -115,6 +115,42 @@ TEST_CASE("a quorum pool survives a minority of each key's copies, and what is d
   CHECK(impact_on(pool, against({"4"})).refusal.empty());
 }
 
+TEST_CASE("a byzantine pool survives one fault of a key's servers, with what is down or faulty") {
+  using enum control::FaultKind;
+  for (const auto kind : {kDead, kFrozen, kCorrupt, kRollback}) {
+    FleetPool pool = pool_with("byzantine", {"1234", "2345"});
+    CHECK(impact_on(pool, against({"1", "5"}, kind)).refusal.empty());
+    CHECK(impact_on(pool, against({"2"}, kind)).hypothesis.lost_writes == 0);
+    CHECK(mentions({impact_on(pool, against({"1", "2"}, kind)).refusal}, " of 4 co"));
+    pool.backends[0].is_faulty = true;
+    CHECK(impact_on(pool, against({"1"}, kind)).refusal.empty());
+    CHECK(impact_on(pool, against({"5"}, kind)).refusal.empty());
+    CHECK(mentions({impact_on(pool, against({"2"}, kind)).refusal}, "(faulty already: 1)"));
+    pool.backends[4].in_use = false;
+    CHECK(mentions({impact_on(pool, against({"2"}, kind)).refusal}, "(not in use already: 5)"));
+  }
+}
+
+TEST_CASE("wrong answers have one hypothesis in both kinds of pool, and the plan says who fails") {
+  const Scenario scenario{.steps = {against({"1"}, control::FaultKind::kRollback)}};
+  const auto lines_for = [&](const FleetPool& pool) {
+    const Texts lines = plan_lines(scenario, plan_drill(scenario, {.pools = {pool}}));
+    CHECK(mentions(lines, "p: no wrong reply, the faulty server is named, no write lost"));
+    return lines;
+  };
+  CHECK(mentions(lines_for(pool_with("byzantine", {"1234"})), "outvote the faulty one"));
+  CHECK(mentions(lines_for(pool_with("quorum", {"123"})), "the drill will fail"));
+  CHECK(mentions(lines_for(pool_with("quorum", {"123"})), "another server seems to lag"));
+}
+
+TEST_CASE("the fleet has not recovered while a server is newly named as faulty") {
+  const FleetSnapshot before{.pools = {pool_with("byzantine", {"1234"})}};
+  FleetSnapshot now = before;
+  now.pools[0].backends[0].is_faulty = true;
+  CHECK(still_missing(before, now) == "1 is named as faulty");
+  CHECK(still_missing(now, now).empty());
+}
+
 TEST_CASE("a failover keeps the writes of all, and may lose those of async") {
   FleetPool pool = pool_with("all", {"12", "34"});
   CHECK(impact_on(pool, against({"1"})).hypothesis.lost_writes == 0);

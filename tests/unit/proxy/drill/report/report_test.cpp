@@ -59,6 +59,62 @@ void add_loss(DrillRecord& record, uint64_t count, bool is_exact) {
   record.observations = encode(observations);
 }
 
+/// Makes the good drill one in which the server of a byzantine pool is corrupt. Proxy b names
+/// `named` 120 ms after the fault's start, unless that is empty.
+void make_corrupt(DrillRecord& record, const std::string& named = records::kBackend) {
+  Observations observations = records::observations();
+  observations.events.clear();
+  if (!named.empty()) {
+    observations.add_event({.kind = kNamedEvent,
+                            .pool = "sessions",
+                            .backend = named,
+                            .seen = {{"b", records::kFaultBegan + 120}}});
+  }
+  record.observations = encode(observations);
+  record.windows[0].changes_answers = true;
+  record.pools[0].consistency = "byzantine";
+  record.pools[0].faulty_servers = {records::kBackend};
+}
+
+TEST_CASE("the report says how soon a faulty server was named, and that no reply was wrong") {
+  DrillRecord record = records::record();
+  make_corrupt(record);
+  const std::string text = flat_text(record);
+  CHECK(has(text, "named sessions: 10.0.1.1:6379 after 120 ms by b"));
+  CHECK(has(text, "passed no wrong reply: 16,000 commands checked"));
+  CHECK(has(text, "passed the faulty server is named: 10.0.1.1:6379 was named after 120 ms"));
+  const auto json = nlohmann::json::parse(make_report(record));
+  CHECK(json.at("verdict") == "passed");
+  CHECK(json.at("pools")[0].at("named_after_ms") == 120);
+}
+
+TEST_CASE(
+    "a drill with a faulty server fails by a wrong reply, and unless just that one is named") {
+  const auto verdict = [](const char* named, const std::function<void(DrillRecord&)>& spoil = {}) {
+    return verdict_after([&](DrillRecord& record) {
+      make_corrupt(record, named);
+      if (spoil) spoil(record);
+    });
+  };
+  const std::string naming = "failed | sessions: expected the faulty server is named; found: ";
+  CHECK(verdict("") == naming + "no proxy has reported evidence against 10.0.1.1:6379");
+  CHECK(verdict("h:2") == naming + "the drill did not touch h:2, but it was named");
+  CHECK(has(verdict("", [](DrillRecord& record) { record.aborted = "stopped"; }), "aborted"));
+  CHECK(has(verdict(records::kBackend,
+                    [](DrillRecord& record) {
+                      record.windows.push_back(record.windows[0]);
+                      record.windows[1].began_ms = records::kFaultEnded;
+                    }),
+            naming));
+  const auto answer_wrongly = [](DrillRecord& record) {
+    record.pools[0].consistency = "quorum";
+    canaries(record).wrong_replies = 37;
+  };
+  CHECK(verdict("", answer_wrongly) ==
+        "failed | sessions: expected no wrong reply; found: 37 wrong replies. A quorum pool "
+        R"(believes what its servers return. A pool with consistency = "byzantine" checks it)");
+}
+
 TEST_CASE("the report of a good drill reads like this") {
   CHECK(render_text(make_report(records::record()), false) ==
         R"(Drill 14: backend 10.0.1.1:6379 dead for 60s   PASSED
