@@ -52,7 +52,8 @@ class FaultyServers(DrillCommandTest):
         wait_until(lambda: not any(map(canary_values, self.servers)), "the drill's keys to be deleted")
         self.wait_until_ready_for_drills(self.members)
         for member in self.members:
-            wait_until(lambda one=member: not one.proxy.status()["incidents"]["active"], "the incidents to end")
+            wait_until(lambda one=member: not any(incident["pool"] for incident in
+                                                  one.proxy.status()["incidents"]["active"]), "the incidents to end")
             for backend in member.proxy.status()["pools"][0]["backends"]:
                 self.assertEqual((backend["state"], backend.get("damage")), ("up", None))
                 self.assertGreater(backend["slots"]["held"], 0)

@@ -99,7 +99,7 @@ void KeyTracker::evaluate(const Read& read) {
 
   const bool lacks_more = (lacking & ~lacking_) != 0;
   if (lacks_more) lacking_since_ = read.ended;
-  if (lacks_more && (lacking & ~forgotten) != 0 && gaps_.size() < kMaxReads) {
+  if (lacks_more && !is_foreign && (lacking & ~forgotten) != 0 && gaps_.size() < kMaxReads) {
     gaps_.push_back(lacking & ~forgotten);
   }
   lacking_ = lacking;

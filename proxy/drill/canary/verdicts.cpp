@@ -48,8 +48,9 @@ void Verdicts::add(const TrackedKey& tracked, bool is_checked, const WorkloadOpt
 }
 
 void Verdicts::search(const TrackedKey& tracked, const WorkloadOptions& options) {
+  // A history cannot show a foreign value. add() reports that one.
   if (!options.checks_linearizability || !sum_.violation.empty() ||
-      tracked.tracker.was_forgotten()) {
+      tracked.tracker.was_forgotten() || tracked.tracker.has_foreign_value()) {
     return;
   }
   const History history = tracked.tracker.history(tracked.created);

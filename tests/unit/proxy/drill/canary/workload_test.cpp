@@ -181,6 +181,8 @@ TEST_CASE("canaries: one changed or old value is one wrong reply, and no loss") 
     stage.run(1s);
     const drill::CanaryResults found = stage.finish();
     CHECK(found.wrong_replies == 1);
+    CHECK(found.stale_reads == (is_foreign ? 0 : 1));
+    CHECK(found.violation.ends_with("no canary wrote") == is_foreign);
     CHECK(found.lost == 0);
     CHECK(found.linearizable == false);
   }
