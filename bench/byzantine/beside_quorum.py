@@ -6,17 +6,21 @@ import os
 import statistics
 
 from cost import measure_one
+from harness import wait_until
 from memory import used
-from setting import Setting, benchmark, fill, setting
+from setting import benchmark, fill, setting
+from transactions import Calm
 
 SERVERS = {"quorum": 3, "byzantine": 4}
 
 
-class OnePool(Setting):
+class OnePool(Calm):
     def build(self, proxies, consistency):
         self.quorum_servers = [self.redis() for _ in range(SERVERS[consistency])]
         key = {"mac_key": base64.b64encode(os.urandom(32)).decode()} if consistency == "byzantine" else {}
         self.serve(proxies, [one.address for one in self.quorum_servers], consistency=consistency, **key)
+        wait_until(lambda: sum(one.proxy.status()["pools"][0]["replication"]["sweep"]["in_sync"]
+                               for one in self.members) == 4096, "all slots to have their owners", 60)
         self.address = self.members[0].proxy.address()
         return self
 

@@ -1,6 +1,5 @@
 """Tests `quorate drill` with a faulty server, against a byzantine pool and a quorum pool."""
 
-import base64
 import contextlib
 import itertools
 import threading
@@ -8,9 +7,9 @@ import threading
 import harness
 from drill_commands import LENIENT, QUICK, DrillCommandTest, admins
 from harness import slow, wait_until
+from quorum_test import MAC_KEY
 from resp import Resp
 
-MAC_KEY = base64.b64encode(bytes(range(32))).decode()
 # A busy machine sends few commands, and the fault must meet some of them.
 LENGTH = f"{2 * harness.TIME_FACTOR:.0f}s"
 
@@ -22,6 +21,11 @@ class FaultyServers(DrillCommandTest):
         self.members = self.found(names, {"backends": [one.address for one in self.servers], **settings})
         self.wait_until_ready_for_drills(self.members)
         self.admin = admins(*self.members)
+
+    def wait_until_swept(self):
+        """An owner can prove a rollback only in a slot that it has swept."""
+        wait_until(lambda: sum(one.proxy.status()["pools"][0]["replication"]["sweep"]["in_sync"]
+                               for one in self.members) == 4096, "all slots to be swept", 60)
 
     @contextlib.contextmanager
     def correct_client(self):
@@ -61,14 +65,15 @@ class FaultyServers(DrillCommandTest):
     @slow
     def test_a_byzantine_pool_names_the_faulty_server_and_gives_no_wrong_reply(self):
         self.pool("ab", 5, consistency="byzantine", mac_key=MAC_KEY)
+        self.wait_until_swept()
         self.write("faults.toml", f"""
 [[step]]
 backend = "{self.first}"
-corrupt = true
+rollback = true
 for = "{LENGTH}"
 [[step]]
 backend = "{self.second}"
-rollback = true
+corrupt = true
 for = "{LENGTH}"
 """)
         with self.correct_client():
