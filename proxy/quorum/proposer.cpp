@@ -294,8 +294,11 @@ void Proposer::judge(Operation& operation) {
     if (operation.fetch().is_outstanding) return;
     if (holders != 0) return sender_.fetch(operation, holders);
   }
-  if (outstanding != 0) return;
-  if (const ReplicaMask full = full_quorum(operation)) return executor_.withdraw(operation, full);
+  if (outstanding != 0 && !repeats_early(operation)) return;
+  // In a withdrawal the servers give their own state a new version.
+  const ReplicaMask full =
+      context_.faults().trusts_values() ? full_quorum(operation) : ReplicaMask{};
+  if (full != 0) return executor_.withdraw(operation, full);
   timers_.retry_later(operation);
 }
 
@@ -342,6 +345,12 @@ bool Proposer::is_refused_in_doubt(const Operation& operation) const {
   return refused_by != 0 && !context_.faults().trusts_refusals() &&
          !operation.set.is_write_quorum(
              static_cast<ReplicaMask>(operation.set.all() & ~refused_by));
+}
+
+bool Proposer::repeats_early(const Operation& operation) const {
+  if (context_.faults().waits_for_every_replica() || operation.proposal.is_repeated) return false;
+  return operation.set.is_write_quorum(
+      static_cast<ReplicaMask>(operation.voted(Vote::Kind::kAccepted) | operation.behind()));
 }
 
 void Proposer::begin_proposal(Operation& operation, Purpose purpose) {

@@ -61,6 +61,9 @@ class Proposer {
  private:
   /// Returns true if lasting refusals leave no quorum, but a server may have kept the state.
   bool is_refused_in_doubt(const Operation& operation) const;
+  /// Returns true if an OLD leads to a new version although answers are missing, which may never
+  /// come. This happens only once, so that a false OLD cannot outrun a slow replica for ever.
+  bool repeats_early(const Operation& operation) const;
   void begin_proposal(Operation& operation, Purpose purpose);
   void on_accepted(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
   void propose_again(Operation& operation);

@@ -32,7 +32,7 @@ class FaultModel {
   /// Returns true if a list of names ends in time, and has about the length that was asked for.
   bool trusts_lists() const { return !mac_; }
   /// Returns true if a repair is repeated until it succeeds. Otherwise a replica that lags or
-  /// differs gets one repair in each sweep, and delays no other operation.
+  /// differs gets one repair in each sweep, and a silent one delays no operation.
   bool waits_for_every_replica() const { return !mac_; }
 
   bool serves(const redis::QuorumCommand& command) const {

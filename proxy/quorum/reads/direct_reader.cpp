@@ -124,7 +124,10 @@ void DirectReader::judge(Operation& operation) {
   }
   if (operation.outstanding() != 0) {
     // The answers so far disagree. Wait kValueDelay for the slow replicas, then ask the owner.
-    if (!operation.set.is_read_quorum(read)) return;
+    const auto refused = context_.faults().waits_for_every_replica()
+                             ? ReplicaMask{}
+                             : operation.voted(Vote::Kind::kRefused);
+    if (!operation.set.is_read_quorum(static_cast<ReplicaMask>(read | refused))) return;
     const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
     return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
   }
@@ -134,7 +137,8 @@ void DirectReader::judge(Operation& operation) {
     ask(operation, i, false);
     asked_more = true;
   }
-  if (!asked_more) leave_to_owner(operation);
+  if (!asked_more) return leave_to_owner(operation);
+  if (!context_.faults().waits_for_every_replica()) timers_.judge_later(operation);
 }
 
 void DirectReader::conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing) {
