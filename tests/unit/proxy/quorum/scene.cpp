@@ -25,7 +25,9 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
   cluster::Pool pool;
   pool.serial = kPool;
   pool.spec.name = "p";
-  pool.spec.consistency = cluster::Consistency::kQuorum;
+  const bool is_byzantine = replicas == 4;
+  pool.spec.consistency =
+      is_byzantine ? cluster::Consistency::kByzantine : cluster::Consistency::kQuorum;
   pool.spec.replicas = replicas;
   pool.spec.placement.hash_tag = "{}";
   pool.slots = {{.first = 0, .count = cluster::kSlots}};
@@ -65,6 +67,7 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
     options.sweep_pause = 1s;
     options.part_size = part_size;
     options.cache_bytes = options.expiry_bytes = cache_bytes;
+    if (is_byzantine) options.mac_key = codec::Key{.bytes = {1, 2, 3}};
     proxy.coordinator = std::make_unique<quorum::Coordinator>(options);
     cluster::Session session;
     session.id = proxy.session;
@@ -203,8 +206,10 @@ bool Scene::deliver_one(uint32_t proxy, uint32_t backend) {
       carry_out(proxy);
       return true;
     }
-    message.answer =
-        std::make_shared<OwnedAnswer>(backends_[backend].model.handle(message.request->request));
+    Backend& to = backends_[backend];
+    const acceptor::Request& request = message.request->request;
+    message.answer = std::make_shared<OwnedAnswer>(to.lie ? to.lie(request, to.model)
+                                                          : to.model.handle(request));
     it.answers.push_back(std::move(message));
     if (it.mode != Mode::kFlows) return true;
   }
@@ -406,6 +411,13 @@ void Scene::exclude(uint32_t proxy) {
 void Scene::raise_configuration() {
   ++run().configuration;
   publish();
+}
+
+void Scene::raise_watermark(const base::Version& watermark) {
+  std::vector<base::Version>& watermarks = map_.pools.at(kPool).gc_watermarks;
+  watermarks.resize(cluster::kSlots);
+  watermarks[slot_] = watermark;
+  raise_configuration();
 }
 
 void Scene::begin_move(const std::vector<uint32_t>& backends) {

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -37,7 +38,7 @@ class Scene {
  public:
   /// The first `replicas` backends hold the slot. All proxies know that proxy 0 owns it.
   /// `part_size` and `cache_bytes` go into each proxy's quorum::Options. Every collection has
-  /// the size kMemoryOfValue.
+  /// the size kMemoryOfValue. A pool with four replicas is byzantine.
   explicit Scene(uint32_t proxies = 2, uint32_t backends = 3, uint32_t replicas = 3,
                  uint64_t part_size = quorum::limits::kPartSize,
                  size_t cache_bytes = quorum::Options{}.cache_bytes);
@@ -78,6 +79,10 @@ class Scene {
   /// Delays all further answers that contain a value.
   void slow_values(Duration delay) { value_delay_ = delay; }
 
+  using Lie = std::function<acceptor::Answer(const acceptor::Request&, AcceptorModel&)>;
+  /// From now on this function answers in place of the backend. An empty function ends that.
+  void lie(uint32_t backend, Lie answer) { backends_[backend].lie = std::move(answer); }
+
   /// Drops the connection from `proxy` to `other`, which then receives no forwards for a second.
   void lose_peer(uint32_t proxy, uint32_t other);
 
@@ -102,6 +107,8 @@ class Scene {
   /// Records that the proxy has broken links, and may own no slots.
   void exclude(uint32_t proxy);
   void raise_configuration();
+  /// Raises the configuration, too.
+  void raise_watermark(const base::Version& watermark);
   /// Starts moving the slot to these backends.
   void begin_move(const std::vector<uint32_t>& backends);
   void end_move();
@@ -137,6 +144,7 @@ class Scene {
   uint16_t slot() const { return slot_; }
   /// Returns the number of slot requests of this kind so far.
   size_t slot_requests(quorum::Output::SlotRequest::Kind kind) const;
+  const quorum::Output::SlotRequest& last_slot_request() const { return slot_requests_.back(); }
   bool is_sweeping(uint32_t proxy) const {
     return proxies_[proxy].coordinator->sweep_progress().is_under_way;
   }
@@ -162,6 +170,7 @@ class Scene {
     AcceptorModel model;
     cluster::Nonce incarnation;
     std::deque<std::shared_ptr<OwnedRequest>> late;
+    Lie lie;
   };
   struct Proxy {
     std::unique_ptr<quorum::Coordinator> coordinator;
