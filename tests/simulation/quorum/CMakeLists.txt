@@ -19,13 +19,15 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(again 10)
   set(scripted 10)
   set(transactions 15 --allow-zero)
-  set(few_transactions 5)
+  set(few 5)
+  set(byzantine 30 --allow-zero)
 else()
   set(seeds 4000)
   set(again 200)
   set(scripted 2000)
   set(transactions 2000)
-  set(few_transactions 100)
+  set(few 100)
+  set(byzantine 2000)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 foreach(library acceptor_model keyspace scripted_server serial_history single_server)
@@ -44,5 +46,10 @@ add_test(NAME simulation/quorum/scripts
 add_test(NAME simulation/quorum/transactions
          COMMAND quorum_simulation --mix transactions --seeds ${transactions})
 add_test(NAME simulation/quorum/transactions/scripts
-         COMMAND quorum_simulation --mix transactions --seeds ${few_transactions} --from 70000
+         COMMAND quorum_simulation --mix transactions --seeds ${few} --from 70000
+                 --scripts --twice --allow-zero)
+add_test(NAME simulation/quorum/byzantine
+         COMMAND quorum_simulation --mix byzantine --seeds ${byzantine})
+add_test(NAME simulation/quorum/byzantine/scripts
+         COMMAND quorum_simulation --mix byzantine --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)

@@ -1,5 +1,6 @@
-// The clients of a world with transactions. A client waits for its replies before its next call, as
-// a session does around a command on several keys. Only commands on one key are sent in a pipeline.
+// The clients of a world with transactions or with a liar. A client waits for its replies before
+// its next call, as a session does around a command on several keys. Only commands on one key are
+// sent in a pipeline.
 #include <algorithm>
 #include <utility>
 
@@ -46,6 +47,12 @@ std::string_view message_of(const Call& call) {
 }
 
 }  // namespace
+
+void World::add_workload() {
+  std::vector<std::string> names;
+  for (const Key& key : keys_) names.push_back(key.name);
+  workload_.emplace(profile_, random_, std::move(names));
+}
 
 void World::call_turn(uint32_t client) {
   Client& me = clients_[client];

@@ -1,7 +1,6 @@
 // Locks and records on the backends: their audit, and the faults that strike just when one is
 // written. Faults at random times seldom hit the few moments that matter to a transaction.
 #include <algorithm>
-#include <utility>
 
 #include "backends/redis/quorum/lock_mark.h"
 #include "consensus/cluster/record_keys.h"
@@ -17,10 +16,7 @@ redis::TransactionId holder_in(const test::AcceptorModel::Register& entry) {
 
 }  // namespace
 
-void World::add_transactions() {
-  std::vector<std::string> names;
-  for (const Key& key : keys_) names.push_back(key.name);
-  workload_.emplace(profile_, random_, std::move(names));
+void World::add_record_keys() {
   for (uint32_t record_key = 0; record_key < profile_.record_keys; ++record_key) {
     keys_.push_back({.name = std::string(cluster::kRecordPrefix) + std::to_string(record_key)});
   }

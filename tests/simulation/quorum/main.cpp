@@ -5,7 +5,7 @@
 //   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
 #include <array>
 #include <cstdio>
-#include <span>
+#include <vector>
 
 #include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/quorum/world.h"
@@ -13,14 +13,27 @@
 namespace quorate::quorum_simulation {
 namespace {
 
-/// Returns the entries, of counts or of their names, that the worlds of this mix report.
-template <class Entry, size_t kSize>
-std::span<const Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
-  return has_transactions(mix) ? std::span(all).subspan(static_cast<size_t>(Count::kCuts))
-                               : std::span(all).first(static_cast<size_t>(Count::kStrikes));
+bool is_reported(Count count, Mix mix) {
+  using enum Count;
+  if (has_transactions(mix)) return count >= kCuts && count < kLies;
+  if (mix != Mix::kByzantine) return count < kStrikes;
+  // Only whole states are proposed, and none is withdrawn.
+  const bool is_impossible =
+      count == kNeedState || count == kTransfers || count == kWithdrawals || count == kCopies;
+  return (count < kStrikes && !is_impossible) || count >= kLies;
 }
 
-std::span<const std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
+/// Returns the entries, of counts or of their names, that the worlds of this mix report.
+template <class Entry, size_t kSize>
+std::vector<Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
+  std::vector<Entry> entries;
+  for (size_t i = 0; i < kSize; ++i) {
+    if (is_reported(static_cast<Count>(i), mix)) entries.push_back(all[i]);
+  }
+  return entries;
+}
+
+std::vector<std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
 
 kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
   World world(seed, mix, verbose, runs_scripts);
@@ -31,8 +44,7 @@ kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64
     outcome.violation = violation.what;
   }
   if (world.is_undecided()) ++undecided;
-  const auto counts = reported(world.counts().of, mix);
-  outcome.counts.assign(counts.begin(), counts.end());
+  outcome.counts = reported(world.counts().of, mix);
   outcome.trace = world.trace();
   return outcome;
 }
@@ -46,12 +58,13 @@ int main(int argc, char** argv) {
   Mix mix = Mix::kAny;
   bool runs_scripts = false;
   uint64_t undecided = 0;
+  auto names = quorum_simulation::names_of_counts(mix);
   kit::Simulation simulation{.run =
                                  [&](uint64_t seed, bool verbose) {
                                    return quorum_simulation::run(seed, mix, verbose, runs_scripts,
                                                                  undecided);
                                  },
-                             .names = quorum_simulation::names_of_counts(mix),
+                             .names = names,
                              .repeat = "make quorum-sim",
                              .options = " [--mix NAME] [--scripts]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
@@ -59,7 +72,7 @@ int main(int argc, char** argv) {
     const auto named = value != nullptr ? quorum_simulation::mix_named(value) : std::nullopt;
     if (option != "--mix" || !named) return false;
     mix = *named;
-    simulation.names = quorum_simulation::names_of_counts(mix);
+    simulation.names = names = quorum_simulation::names_of_counts(mix);
     simulation.repeat = "make quorum-sim MIX=" + std::string(value);
     return took_value = true;
   };

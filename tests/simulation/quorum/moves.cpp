@@ -275,7 +275,7 @@ void World::check_members(bool are_forgotten) {
     }
     std::optional<std::string> common;
     for (uint32_t i = 0; i < backends_.size(); ++i) {
-      if (is_damaged(i)) continue;
+      if (is_faulty(i)) continue;
       const std::string state = state_at(i, key.name);
       const auto orphan = late_writes_.find({i, key.name});
       const bool is_orphan =

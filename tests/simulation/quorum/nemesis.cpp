@@ -28,15 +28,17 @@ void World::start_proxy(uint32_t index) {
     ++between.epoch;
   }
   quorum::Options options;
-  options.request_timeout = 400ms;
+  options.request_timeout = std::chrono::microseconds(profile_.timeout_us);
   options.seed = random_.next();
   options.pool = cluster::PoolSerial{1};
   options.sweep_pause = std::chrono::microseconds(profile_.sweep_pause_us);
   if (profile_.part_size != 0) options.part_size = profile_.part_size;
   // Strings then travel in parts, too, and most collections as pieces of their dump.
   if (profile_.part_size == 2) options.value_bytes = 1;
-  if (workload_) options.record_keys = static_cast<uint16_t>(profile_.record_keys);
+  if (has_transactions(profile_.mix))
+    options.record_keys = static_cast<uint16_t>(profile_.record_keys);
   if (profile_.forgets_idle_keys) options.cache_bytes = 100;
+  if (liar_) options.mac_key = codec::Key{.bytes = {1, 2, 3}};
   proxy.coordinator = std::make_unique<quorum::Coordinator>(options);
   proxy.coordinator->adopt(table_, proxy.session, now_of(proxy));
   proxy.coordinator->carried_out();
@@ -53,6 +55,7 @@ void World::kill_proxy(uint32_t index) {
   Proxy& proxy = proxies_[index];
   if (proxy.coordinator == nullptr) return;
   note("proxy " + std::to_string(index) + " dies");
+  if (liar_) check_damage_reports();
   for (const auto& [id, pending] : proxy.pending) {
     (workload_ ? calls_.at(pending.event).known
                : keys_[pending.key].history.at(pending.event).known) = EventOutcome::kUnknown;
@@ -155,7 +158,9 @@ void World::tell(uint32_t index) {
 void World::slot_request(uint32_t proxy, const quorum::Output::SlotRequest& slot_request) {
   const bool is_slow = profile_.has_slow_slot_requests &&
                        slot_request.kind == quorum::Output::SlotRequest::Kind::kRecordOwner;
+  ++open_slot_requests_;
   after((is_slow ? 1000ms : 5ms) + delay(), [this, proxy, slot_request] {
+    --open_slot_requests_;
     if (is_verbose()) {
       note("proxy " + std::to_string(proxy) + " wishes " +
            std::to_string(static_cast<int>(slot_request.kind)) + " of slot " +
@@ -168,6 +173,10 @@ void World::slot_request(uint32_t proxy, const quorum::Output::SlotRequest& slot
     }
     for (cluster::SlotRun& run : pool().slots) {
       if (run.first != slot_request.slot) continue;
+      if (slot_request.kind == quorum::Output::SlotRequest::Kind::kRaiseWatermark) {
+        if (slot_request.watermark.term.configuration() != run.configuration) return;
+        return raise_watermark(run, slot_request.watermark);
+      }
       if (slot_request.kind == quorum::Output::SlotRequest::Kind::kRaiseConfiguration) {
         ++run.configuration;
       } else if (may_own(slot_request.owner)) {

@@ -149,7 +149,8 @@ void World::arrive(const Journey& journey, bool is_late) {
   for (const std::string& key : keys_written_by(request->request)) {
     before[key] = version_at(backend, key);
   }
-  const auto answer = std::make_shared<OwnedAnswer>(to.server.handle(request->request));
+  const Liar::Reply reply = answer_of(backend, proxy, request->request);
+  const auto answer = std::make_shared<OwnedAnswer>(reply.answer.value_or(acceptor::Answer{}));
   if (is_verbose()) {
     const std::string& key = before.begin()->first;
     const auto* install = std::get_if<redis::acceptor::Install>(&request->request.what);
@@ -163,24 +164,31 @@ void World::arrive(const Journey& journey, bool is_late) {
          base::to_string(version_at(backend, key)));
   }
   for (const auto& [key, version] : before) {
-    check_version(backend, key);
+    if (!is_liar(backend)) check_version(backend, key);
     if (version_at(backend, key) == version) continue;
     if (is_late || !is_member(backend, key))
       late_writes_[{backend, key}] = version_at(backend, key);
-    if (workload_) on_written(proxy, backend, key);
+    if (has_transactions(profile_.mix)) on_written(proxy, backend, key);
   }
-  if (std::holds_alternative<acceptor::RaiseWatermark>(request->request.what)) {
+  if (!liar_ && std::holds_alternative<acceptor::RaiseWatermark>(request->request.what)) {
     check_watermark(backend, request->request.target.slot);
   }
-  if (!is_connected) return;
-  Connection& connection = from.connections[backend];
+  if (is_connected) send_back(journey, reply.answer ? answer : nullptr, reply.delay);
+}
+
+void World::send_back(const Journey& journey, std::shared_ptr<OwnedAnswer> answer, Duration wait) {
+  Connection& connection = proxies_[journey.proxy].connections[journey.backend];
   connection.last_back = std::max(connection.last_back, now() + delay());
-  on_proxy_later(proxy, life, connection.last_back, [this, journey, answer](Proxy& it) {
-    Connection& back = it.connections[journey.backend];
-    if (!back.up || back.epoch != journey.epoch) return;
-    std::erase(back.unanswered, journey.id);
-    it.coordinator->on_answer(journey.id, answer->answer, now_of(it));
-  });
+  if (answer == nullptr) wait = std::chrono::microseconds(profile_.timeout_us);
+  on_proxy_later(journey.proxy, journey.life, connection.last_back + wait,
+                 [this, journey, answer = std::move(answer)](Proxy& it) {
+                   Connection& back = it.connections[journey.backend];
+                   if (!back.up || back.epoch != journey.epoch) return;
+                   std::erase(back.unanswered, journey.id);
+                   if (answer == nullptr)
+                     return it.coordinator->on_request_lost(journey.id, false, now_of(it));
+                   it.coordinator->on_answer(journey.id, answer->answer, now_of(it));
+                 });
 }
 
 void World::check_version(uint32_t backend, std::string_view key) {

@@ -169,6 +169,37 @@ Profile restarts(base::Random& random) {
   return profile;
 }
 
+Profile byzantine(base::Random& random) {
+  Draw draw(random);
+  Profile profile = swarm(random);
+  profile.mix = Mix::kByzantine;
+  profile.backends = 4;
+  profile.spares = draw.small(0, 1, 1, 1);
+  profile.proxies = draw.small(2, 2, 3);
+  profile.keys = draw.small(1, 1, 2, 2, 3);
+  profile.operations = static_cast<uint32_t>(random.between(12, 36));
+  profile.delay_us = draw.one_of(500, 2000, 5000, 15'000);
+  profile.think_us = draw.one_of(3000, 20'000, 60'000);
+  profile.faults = draw.small(0, 3, 6, 10, 20);
+  profile.cuts = draw.small(0, 30, 50);
+  profile.moves = draw.small(0, 0, 15);
+  profile.duels = draw.small(0, 0, 25);
+  profile.restarts = profile.loses_memory ? 10 : 0;
+  profile.late_news = draw.small(12, 60);
+  profile.fault_us = draw.one_of(20'000, 60'000, 300'000, 900'000);
+  profile.sweep_pause_us =
+      random.below(8) == 0 ? 20'000 : draw.one_of(300'000, 1'000'000, 3'000'000);
+  profile.part_size = 0;
+  profile.shares = {.alone = 1};
+  profile.forgets_idle_keys = random.below(4) == 0;
+  profile.rests = random.below(4) == 0;
+  profile.liar = static_cast<uint32_t>(random.below(profile.backends + profile.spares));
+  profile.liar_stalls = random.below(4) == 0;
+  // A command may wait behind a sweep's check, which waits for a slow server in each round.
+  if (profile.liar_stalls) profile.timeout_us = 3'000'000;
+  return profile;
+}
+
 Profile draw_by(base::Random& random, Mix mix) {
   switch (mix) {
     case Mix::kForgetting: return forgetting(random);
@@ -315,6 +346,7 @@ std::optional<Mix> mix_named(std::string_view name) {
 
 Profile draw_profile(base::Random& random, Mix mix) {
   if (has_transactions(mix)) return draw_transactions(random, mix);
+  if (mix == Mix::kByzantine) return byzantine(random);
   if (mix == Mix::kAny) {
     const Mix list[] = {Mix::kSwarm, Mix::kSwarm,  Mix::kForgetting, Mix::kMoves,
                         Mix::kDuels, Mix::kExpiry, Mix::kStranded,   Mix::kRestarts};

@@ -24,6 +24,7 @@ enum class Mix : uint8_t {
   kStranded,    ///< connections are lost while lists are being transferred
   kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
   kExclusions,  ///< as kDuels, and the group takes all slots from living proxies
+  kByzantine,   ///< four replicas, and one backend lies (liar.h); kAny does not draw it
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
   kTurmoil,       ///< the faults of one of the mixes above
@@ -36,9 +37,9 @@ enum class Mix : uint8_t {
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any",      "swarm",    "forgetting", "moves",        "duels",   "expiry",
-    "stranded", "restarts", "exclusions", "transactions", "turmoil", "flawless",
-    "commits",  "locks",    "snapshots",  "watches",      "absences"};
+    "any",      "swarm",    "forgetting", "moves",     "duels",        "expiry",
+    "stranded", "restarts", "exclusions", "byzantine", "transactions", "turmoil",
+    "flawless", "commits",  "locks",      "snapshots", "watches",      "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
 inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
@@ -60,10 +61,11 @@ struct Profile {
   uint32_t proxies = 2;
   uint32_t clients = 3;
   uint32_t keys = 1;
-  uint32_t operations = 12;  ///< for each key; with transactions, for all keys together
-  uint32_t depth = 1;        ///< commands in flight per client
-  int64_t delay_us = 500;    ///< the longest normal network delay
-  int64_t think_us = 5000;   ///< the longest pause between two commands
+  uint32_t operations = 12;      ///< for each key; with transactions, for all keys together
+  uint32_t depth = 1;            ///< commands in flight per client
+  int64_t delay_us = 500;        ///< the longest normal network delay
+  int64_t think_us = 5000;       ///< the longest pause between two commands
+  int64_t timeout_us = 400'000;  ///< of a command
   uint32_t faults = 4;
   uint32_t cuts = 0;        ///< extra percent of faults that cut connections to backends
   uint32_t moves = 0;       ///< extra percent of faults that move slots or lose data
@@ -74,7 +76,7 @@ struct Profile {
   bool group_may_fail = false;
   bool loses_memory = false;
   bool same_slot = false;  ///< all keys are in one slot
-  uint32_t strings = 100;  ///< percent of keys; the other keys are lists
+  uint32_t strings = 100;  ///< percent of keys; the others are lists, or with a liar counters
   uint32_t reads = 40;     ///< percent of commands
   uint32_t deletes = 10;
   uint32_t wrong_types = 2;  ///< percent of commands that do not fit the key's type
@@ -88,6 +90,10 @@ struct Profile {
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
   bool has_slow_slot_requests = false;  ///< they wait for a second, as in the program
   bool damages_fence = false;           ///< backend 0 gets a fence with a nonexistent configuration
+
+  // Only for byzantine worlds.
+  uint32_t liar = 0;  ///< a backend
+  bool liar_stalls = false;
 
   // Only for worlds with transactions.
   Shares shares;

@@ -32,7 +32,8 @@ std::vector<std::string> keys_in(const Words& command) {
 }
 
 bool may_write(const Words& command) {
-  return !is_named(command, {"get", "mget", "exists", "lrange", "sismember", "watch", "publish"});
+  return !is_named(command,
+                   {"get", "mget", "exists", "strlen", "lrange", "sismember", "watch", "publish"});
 }
 
 std::string SingleServer::run(const Words& command, std::vector<std::string>& changed) {
@@ -52,6 +53,11 @@ std::string SingleServer::dispatch(const Words& command) {
   if (command[0] == "watch") return "+OK\r\n";
   if (command[0] == "publish") return ":0\r\n";
   if (command[0] == "set") return set(command);
+  if (command[0] == "getset") {
+    std::string old = on_one_key({"get", command[1]});
+    if (!old.starts_with('-')) set(command);
+    return old;
+  }
   if (command[0] == "lmove") return move_element(command);
   if (command[0] == "smove") return move_member(command);
   if (is_named(command, {"mset", "msetnx"})) return set_several(command);
@@ -67,11 +73,11 @@ std::string SingleServer::on_one_key(const std::vector<std::string_view>& words)
   return run_command(keys_, words);
 }
 
-/// SET key value [NX | PXAT time]
+/// SET key value [PXAT time] [NX]
 std::string SingleServer::set(const Words& command) {
   if (command.back() == "nx" && keys_.contains(command[1])) return "_\r\n";
   expiries_ms_.erase(command[1]);
-  if (command.size() == 5) expiries_ms_[command[1]] = std::stoll(command[4]);
+  if (command.size() >= 5) expiries_ms_[command[1]] = std::stoll(command[4]);
   return on_one_key({"set", command[1], command[2]});
 }
 

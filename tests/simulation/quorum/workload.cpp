@@ -66,6 +66,24 @@ Call Workload::read_all() const {
   return call;
 }
 
+Words Workload::on_string(size_t key, int64_t wall_ms) {
+  const std::string& name = keys_[key];
+  if (chance(profile_.reads)) return {chance(75) ? "get" : chance(50) ? "strlen" : "exists", name};
+  if (chance(profile_.deletes)) return {chance(60) ? "del" : "getdel", name};
+  const bool is_counter = types_[key] != Type::kString;
+  const std::string value = is_counter ? std::to_string(next_text_++ * 1000) : text();
+  if (chance(profile_.expiring)) {
+    const std::string time = std::to_string(wall_ms + random_.between(5, 100));
+    if (chance(30)) return {"pexpireat", name, time};
+    Words set = {"set", name, value, "pxat", time};
+    if (chance(50)) set.emplace_back("nx");
+    return set;
+  }
+  if (chance(is_counter ? 80 : profile_.wrong_types)) return {"incr", name};
+  if (chance(40)) return {"set", name, value};
+  return chance(60) ? Words{"getset", name, value} : Words{"set", name, value, "nx"};
+}
+
 size_t Workload::other_key(size_t key) {
   return (key + 1 + random_.below(keys_.size() - 1)) % keys_.size();
 }
@@ -97,6 +115,7 @@ std::vector<Call> Workload::pipeline(int64_t wall_ms) {
 }
 
 Words Workload::alone(size_t key, int64_t wall_ms) {
+  if (profile_.mix == Mix::kByzantine) return on_string(key, wall_ms);
   if (chance(profile_.reads)) return read(key);
   if (chance(profile_.expiring)) {
     const std::string time = std::to_string(wall_ms + random_.between(5, 100));

@@ -16,7 +16,8 @@ namespace quorate::quorum_simulation {
 
 class Workload {
  public:
-  /// `profile` and `random` must outlive the workload. REQUIRES: at least two keys.
+  /// `profile` and `random` must outlive the workload. REQUIRES: at least two keys,
+  /// unless all calls are on one key.
   Workload(const Profile& profile, base::Random& random, std::vector<std::string> keys);
 
   /// Returns the calls that a client sends next, one after the other: a pipeline on one key, or any
@@ -29,6 +30,8 @@ class Workload {
   test::Call delete_all() const;
   /// Returns a MULTI that reads all that the keys can hold.
   test::Call read_all() const;
+  /// Returns a command that a byzantine pool serves.
+  test::Words on_string(size_t key, int64_t wall_ms);
 
  private:
   enum class Type : uint8_t { kString, kList, kSet };

@@ -13,8 +13,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr Duration kRequestTimeout = 400ms;
-
 constexpr const char* kNames[] = {"get", "set",   "set",  "set",   "append",
                                   "del", "rpush", "lpop", "lrange"};
 
@@ -36,12 +34,15 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     : EventQueue({}, verbose), random_(seed), profile_(draw_profile(random_, mix)) {
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
+  const bool is_byzantine = mix == Mix::kByzantine;
   // In the first cluster version, owners write no marks.
-  if (has_transactions(mix) || seed % 4 != 0) map_.cluster_version = cluster::kNewestClusterVersion;
+  if (has_transactions(mix) || is_byzantine || seed % 4 != 0)
+    map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;
   pool.spec.name = "p";
-  pool.spec.consistency = cluster::Consistency::kQuorum;
+  pool.spec.consistency =
+      is_byzantine ? cluster::Consistency::kByzantine : cluster::Consistency::kQuorum;
   pool.spec.replicas = profile_.backends;
   pool.spec.placement.hash_tag = "{}";
   for (uint32_t i = 0; i < profile_.backends + profile_.spares; ++i) {
@@ -73,7 +74,9 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     key.is_list = random_.below(100) >= profile_.strings;
     keys_.push_back(std::move(key));
   }
-  if (has_transactions(profile_.mix)) add_transactions();
+  if (has_transactions(mix) || is_byzantine) add_workload();
+  if (has_transactions(mix)) add_record_keys();
+  if (is_byzantine) add_liar();
   proxies_.resize(profile_.proxies);
   for (uint32_t i = 0; i < profile_.proxies; ++i) {
     start_proxy(i);
@@ -110,6 +113,10 @@ void World::run() {
   }
   if (profile_.damages_fence) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { damage_fence(); });
+  }
+  if (liar_) {
+    run_for(std::chrono::microseconds(span_us));
+    return outlast_liar();
   }
   Instant calm_at = now() + std::chrono::microseconds(span_us) + 2s;
   at(calm_at, [this] { heal(); });
@@ -246,7 +253,7 @@ void World::check_owners() const {
     recorded[owner].insert(slot);
     for (uint32_t i = 0; i < backends_.size(); ++i) {
       const base::Term fence = backends_[i].server.model().fence_term_of(slot);
-      if (!is_member(i, key.name) || is_damaged(i) || fence.session == number(owner)) continue;
+      if (!is_member(i, key.name) || is_faulty(i) || fence.session == number(owner)) continue;
       throw Violation{"after the faults, slot " + std::to_string(slot) + " of session " +
                       std::to_string(number(owner)) + " has the fence " + base::to_string(fence)};
     }
@@ -260,9 +267,11 @@ void World::check_owners() const {
 
 void World::check_damage_reports() const {
   for (const Proxy& proxy : proxies_) {
+    if (proxy.coordinator == nullptr) continue;
     const quorum::Alarms alarms = proxy.coordinator->alarms();
     for (const quorum::ServerDamage& damage : alarms.damage) {
-      if (is_damaged(number(damage.backend) - 1)) continue;
+      const uint32_t backend = number(damage.backend) - 1;
+      if (is_damaged(backend) || is_liar(backend)) continue;
       throw Violation{"a correct server is accused: " + std::string(damage.what)};
     }
   }

@@ -14,6 +14,8 @@
 // (serial_history.h), locks and records must follow their rules (lock_audit.h), and none may be
 // left at the end. The slot of the records suffers the same faults as the other slots.
 //
+// A byzantine world has a liar among its backends, and an end of its own (byzantine.cpp).
+//
 // Not simulated: several workers in a proxy, slots without keys, the group's own choice of owners,
 // a live proxy whose session ends, `pool recover`, and the relay between clients and coordinator.
 #pragma once
@@ -31,6 +33,7 @@
 #include "proxy/quorum/coordinator.h"
 #include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/quorum/counts.h"
+#include "tests/simulation/quorum/liar.h"
 #include "tests/simulation/quorum/lock_audit.h"
 #include "tests/simulation/quorum/owned.h"
 #include "tests/simulation/quorum/profile.h"
@@ -143,7 +146,8 @@ class World : private kit::EventQueue {
   void add_counters();
   bool all_ended() const;
 
-  // calls.cpp: the clients of a world with transactions
+  // calls.cpp: the clients of a world with transactions or with a liar
+  void add_workload();
   void call_turn(uint32_t client);
   void submit_call(uint32_t client, test::Call call);
   void end_call(size_t place, EventOutcome known, std::string_view reply);
@@ -153,10 +157,27 @@ class World : private kit::EventQueue {
   void check_calls();
 
   // locks.cpp: locks and records on the backends
-  void add_transactions();
+  void add_record_keys();
   void on_written(uint32_t proxy, uint32_t backend, const std::string& key);
   void strike(uint32_t proxy, uint16_t slot);
   void check_nothing_left() const;
+
+  // byzantine.cpp: the liar, renewals, and the end of a byzantine world
+  void add_liar();
+  bool is_liar(uint32_t backend) const { return liar_ && backend == profile_.liar; }
+  Liar::Reply answer_of(uint32_t backend, uint32_t proxy, const acceptor::Request& request);
+  bool has_vacant_place() const;
+  void raise_watermark(cluster::SlotRun& run, const base::Version& watermark);
+  void outlast_liar();
+  /// Runs the world until `check` passes. Throws its Violation if that takes too long.
+  void wait_for(const std::function<void()>& check);
+  void check_settled();
+  void call_on_each_key(const std::function<test::Words(size_t)>& command_on);
+  bool is_liar_accused() const;
+  void check_forger_is_accused();
+  void end_lies();
+  void wait_until_freed();
+  void damage_once(const std::string& key);
 
   // network.cpp: carrying out the coordinators' output
   void on_proxy(uint32_t proxy, std::function<void(Proxy&)> what);
@@ -176,6 +197,8 @@ class World : private kit::EventQueue {
     std::shared_ptr<test::OwnedRequest> request;
   };
   void arrive(const Journey& journey, bool is_late);
+  /// Without an answer, the request is lost after its timeout.
+  void send_back(const Journey& journey, std::shared_ptr<test::OwnedAnswer> answer, Duration wait);
   void cut(uint32_t proxy, uint32_t backend);
   PeerLink& link(uint32_t a, uint32_t b) { return links_[{std::min(a, b), std::max(a, b)}]; }
   void forward(uint32_t proxy, const quorum::Output::Forwarded& forwarded);
@@ -207,6 +230,9 @@ class World : private kit::EventQueue {
   void change_slots();
   void damage_fence();
   bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
+  bool is_faulty(uint32_t backend) const {
+    return is_damaged(backend) || (is_liar(backend) && !has_liar_stopped_);
+  }
   void heal();
 
   // moves.cpp: moving slots, backends that lose their data
@@ -224,6 +250,9 @@ class World : private kit::EventQueue {
   void readmit(uint32_t backend);
   void evict(uint32_t backend);
   void fill_places();
+  const test::AcceptorModel& model_of(uint32_t backend) const {
+    return backends_[backend].server.model();
+  }
   base::Version version_at(uint32_t backend, const std::string& key) const;
   bool is_member(uint32_t backend, const std::string& key) const;
   std::string state_at(uint32_t backend, const std::string& key) const;
@@ -240,12 +269,14 @@ class World : private kit::EventQueue {
   std::map<std::pair<uint32_t, uint32_t>, PeerLink> links_;
   std::vector<Client> clients_;
   std::vector<Key> keys_;             // with transactions, the keys of the records come last
-  std::optional<Workload> workload_;  // only with transactions, like the next five
+  std::optional<Workload> workload_;  // only with transactions or a liar, like the next five
   test::SerialHistory calls_;
   size_t first_final_call_ = 0;
   std::map<std::string, Instant> published_;
   LockAudit audit_{counts_};
   bool is_undecided_ = false;
+  std::optional<Liar> liar_;
+  bool has_liar_stopped_ = false;
   uint64_t next_operation_ = 1;
   uint64_t next_forwarded_ = 1;
   uint64_t next_value_ = 1;
@@ -253,6 +284,7 @@ class World : private kit::EventQueue {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
+  uint32_t open_slot_requests_ = 0;
   bool are_swapped_ = false;                   // two servers have each other's address
   std::map<std::string, std::string> states_;  // by key and version
   // Writes that no pass can wait for: on former replicas, or from connections that were cut.
