@@ -169,6 +169,36 @@ inline constexpr std::array kQuorumFaults = {
           "a write passes for new although a higher counter was sent outside of a batch"),
     Fault(quorum::Mutation::kWriteBeforeNewGeneration, "write_before_new_generation",
           "a new connection writes while a batch from a cut one may still run unchecked"),
+    // Byzantine pools.
+    Fault(quorum::Mutation::kNoMac, "no_mac", "a state counts without its MAC", "byzantine", 15),
+    Fault(quorum::Mutation::kNoMacOnTombstones, "no_mac_on_tombstones",
+          "a tombstone counts without its MAC", "byzantine", 52),
+    Fault(quorum::Mutation::kMacWithoutKey, "mac_without_key",
+          "the state of one key passes for that of another", "byzantine", 18),
+    Fault(quorum::Mutation::kMacWithoutVersion, "mac_without_version",
+          "an old state passes under a new version", "byzantine", 15),
+    Fault(quorum::Mutation::kTypeNotCompared, "type_not_compared",
+          "a tombstone agrees with a value of the same version", "byzantine", 512),
+    Fault(quorum::Mutation::kBelieveWatermarks, "believe_watermarks",
+          "a server's GC watermark counts", "byzantine", 5),
+    Fault(quorum::Mutation::kBelieveRefusals, "believe_refusals",
+          "reports a write as failed because all servers have refused it", "byzantine", 477),
+    Fault(quorum::Mutation::kBelieveOneStale, "believe_one_stale", "one STALE stops the owner",
+          "byzantine", 5),
+    Fault(quorum::Mutation::kOwnerReadsTwo, "owner_reads_two",
+          "two equal answers are enough for the owner", "byzantine", 26),
+    Fault(quorum::Mutation::kDirectReadOfTwo, "direct_read_of_two",
+          "two equal answers are enough for a direct read", "byzantine", 5),
+    Fault(quorum::Mutation::kTwoAccept, "two_accept",
+          "acknowledges a write that two servers have accepted", "byzantine", 164),
+    Fault(quorum::Mutation::kNamesFromTwo, "names_from_two",
+          "the lists of two servers are enough for a sweep", "byzantine"),
+    Fault(quorum::Mutation::kMoveEndsThoughKeyFailed, "move_ends_though_key_failed",
+          "a sweep counts although the check of a key has failed", "byzantine"),
+    Fault(quorum::Mutation::kDropTombstonesEarly, "drop_tombstones_early",
+          "drops tombstones without a renewal", "byzantine", 26),
+    Fault(quorum::Mutation::kSkipRenewal, "skip_renewal",
+          "the watermark rises over values that were not written again", "byzantine", 2),
     // The acceptor.
     Fault(quorum::Mutation::kNoFenceCheck, "no_fence_check", "older owners may write", "duels"),
     Fault(quorum::Mutation::kNoBaseCheck, "no_base_check", "commands run on any state"),
@@ -203,5 +233,19 @@ inline constexpr std::array kQuorumFaults = {
 static_assert(kQuorumFaults.size() == static_cast<size_t>(quorum::Mutation::kEnd) -
                                           static_cast<size_t>(quorum::Mutation::kNone) - 1,
               "each one is described");
+
+/// Faults of the list above that the tests of byzantine pools must catch, too.
+inline constexpr std::array kFaultsInByzantinePools = {
+    Fault(quorum::Mutation::kReuseVersion, "byzantine_reuse_version",
+          "one version stands for two states", "byzantine", 2),
+    Fault(quorum::Mutation::kSkipReconciliation, "byzantine_skip_reconciliation",
+          "builds on a state that no quorum has", "byzantine", 19),
+    Fault(quorum::Mutation::kMaximumOfMajority, "byzantine_maximum_of_majority",
+          "returns the newest of three states that differ", "byzantine", 91),
+    Fault(quorum::Mutation::kOwnerReadWithoutTerm, "byzantine_owner_read_without_term",
+          "reads a state that an earlier owner can still change", "byzantine"),
+    Fault(quorum::Mutation::kNoIncarnationCheck, "byzantine_no_incarnation_check",
+          "a replica that lost its data still answers", "byzantine"),
+};
 
 }  // namespace quorate::mutations

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tests/mutations/quorum/faults.h"
 #include "tests/simulation/kit/planted_faults.h"
@@ -17,8 +18,10 @@ std::string simulation_of(const kit::Options& options, std::string_view mix) {
   return options.folder + "quorum_simulation_mutant --allow-zero --mix " + std::string(mix);
 }
 
-void run_cases(const kit::Options& options, int mutation, kit::Failures& failures) {
-  const kit::Run cases = kit::run(options.folder + "quorum_cases_mutant", mutation, 10);
+void run_cases(const kit::Options& options, int mutation, std::string_view mix,
+               kit::Failures& failures) {
+  const std::string filter = mix == "byzantine" ? " '--test-case=byzantine:*'" : "";
+  const kit::Run cases = kit::run(options.folder + "quorum_cases_mutant" + filter, mutation, 10);
   if (cases.has_failed()) failures.push_back("case: " + first_with(cases, "TEST CASE:  "));
 }
 
@@ -33,7 +36,7 @@ void run_simulation(const kit::Options& options, int mutation, std::string_view 
 
 kit::Failures without_fault(const kit::Options& options) {
   kit::Failures failures;
-  run_cases(options, kit::kNoFault, failures);
+  run_cases(options, kit::kNoFault, "any", failures);
   std::set<std::string_view> mixes;
   for (const Fault& fault : kQuorumFaults) mixes.insert(options.is_quick ? "any" : fault.mix);
   for (const std::string_view mix : mixes) run_simulation(options, kit::kNoFault, mix, failures);
@@ -50,7 +53,7 @@ kit::Failures with_fault(const kit::Options& options, const Fault& fault) {
     }
   }
   kit::Failures failures;
-  run_cases(options, fault.number, failures);
+  run_cases(options, fault.number, fault.mix, failures);
   if (failures.empty() || !options.is_quick) {
     run_simulation(options, fault.number, fault.mix, failures);
   }
@@ -62,6 +65,7 @@ kit::Failures with_fault(const kit::Options& options, const Fault& fault) {
 
 int main(int argc, char** argv) {
   using namespace quorate::mutations;  // NOLINT
-  return quorate::kit::plant_faults(
-      {{kQuorumFaults.begin(), kQuorumFaults.end()}, 3000, without_fault, with_fault}, argc, argv);
+  std::vector<Fault> faults(kQuorumFaults.begin(), kQuorumFaults.end());
+  faults.insert(faults.end(), kFaultsInByzantinePools.begin(), kFaultsInByzantinePools.end());
+  return quorate::kit::plant_faults({faults, 3000, without_fault, with_fault}, argc, argv);
 }
