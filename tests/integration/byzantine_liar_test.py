@@ -10,7 +10,7 @@ import random
 
 import harness
 from byzantine_pools import ByzantineTest, scanned
-from harness import slow, wait_until
+from harness import QUORATE, run, slow, wait_until
 from liar import MARK, MODES, Liar
 from resp import Resp
 
@@ -67,13 +67,14 @@ class Lies(ByzantineTest):
         member.start()
         self.load.addresses[number] = member.proxy.address()
         wait_until(lambda: all(self.serves(one) for one in self.members), "the proxies to serve again", 30)
+        self.leader(self.members)
 
     def replace_server(self):
         """Moves every slot from a correct server to a new one."""
         number = self.draw.randrange(3)
         old, new = self.correct[number], self.redis()
-        self.ok(self.members[0].cli("backend", "replace", old.address, new.address, "--yes"))
-        wait_until(lambda: self.members[0].state(old.address) in (None, "removed"), "the move to end", 120)
+        self.ok(run(QUORATE, "backend", "replace", old.address, new.address, "--yes", "--admin", self.members[0].admin,
+                    env=self.env, timeout=300))
         old.kill()
         self.correct[number] = new
 
@@ -87,7 +88,7 @@ class Lies(ByzantineTest):
             outcomes = self.during(mode, self.lie_alone)
             self.assertEqual((outcomes["refused"], outcomes["unknown"]), (0, 0), mode)
             self.assertEqual(self.load.failures, [], mode)
-        self.assertLess(self.liar.longest_reply, 64 << 20)
+        self.assertLess(self.liar.longest_reply, 160 << 20)  # 64 values, and the sockets' buffers
         if not harness.SANITIZED:
             self.assertLess(max(one.proxy.peak() for one in self.members), 200 << 20)
         for mode in MODES if IS_SOAK else ["two faces"]:

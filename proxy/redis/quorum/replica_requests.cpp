@@ -503,8 +503,9 @@ bool ReplicaRequests::keeps_large_reply(AcceptorRequest& open, size_t size, bool
 void ReplicaRequests::drop_piece(AcceptorRequest& open, link::Pending& pending, size_t size,
                                  bool is_last_piece) {
   const bool is_bounded = distrusts(open.pool);
-  const bool is_impossible =
-      is_bounded && size > largest_reply(open) * std::max<size_t>(open.reads.size(), 1);
+  const auto values = static_cast<size_t>(std::ranges::count(
+      open.reads.list().reads, acceptor::ReadForm::kString, &acceptor::BatchedRead::form));
+  const bool is_impossible = is_bounded && size > largest_reply(open) * std::max<size_t>(values, 1);
   // The reads are repeated only after the last piece, because the link may have to be closed.
   if (is_bounded && !is_impossible && !is_last_piece) {
     open.dropped = size;
