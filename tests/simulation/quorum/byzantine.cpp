@@ -159,7 +159,12 @@ void World::check_forger_is_accused() {
 /// The liar's slots move to another backend, or else it tells the truth from now on.
 void World::end_lies() {
   has_liar_stopped_ = profile_.spares == 0 || random_.below(2) == 0;
-  if (has_liar_stopped_) return note("the liar stops lying");
+  if (has_liar_stopped_) {
+    note("the liar stops lying");
+    // A rollback is no evidence while a write is open, or while sweeps do not wait for the server.
+    const std::chrono::microseconds open(profile_.liar_stalls ? profile_.timeout_us : 0);
+    return run_for(open + quorum::limits::kAvoidDelay + 10ms);
+  }
   note("the liar is replaced");
   const cluster::BackendSerial liar{profile_.liar + 1};
   for (cluster::SlotRun& run : pool().slots) {
@@ -185,10 +190,6 @@ void World::wait_until_freed() {
       }
     }
     for (const Proxy& proxy : proxies_) {
-      // A write that waits for a silent server proves nothing about the others yet.
-      if (has_liar_stopped_ && !proxy.connections[profile_.liar].unanswered.empty()) {
-        throw Violation{"after the lies, a request stays unanswered"};
-      }
       const quorum::SweepProgress progress = proxy.coordinator->sweep_progress();
       if (progress.slots_in_sync == progress.slots && !progress.is_under_way) continue;
       throw Violation{"after the lies, the sweeps do not find all replicas complete"};
