@@ -209,11 +209,12 @@ TEST_CASE("byzantine: a server that always answers STALE is outbid once, and the
   // The pauses of the liar do not delay the bid for a correct server.
   scene.flow(0, 2);
   scene.pass(1s);
-  const base::Term term = scene.backend(0).fence_term_of(scene.slot());
-  scene.backend(1).damage_fence(scene.slot(), {term.number + 1, 77});
   scene.lie(3, [](const acceptor::Request&, AcceptorModel&) -> acceptor::Answer {
     return {.kind = AnswerKind::kNoFence};
   });
+  scene.pass(2s);  // its last STALE can confirm no term now
+  const base::Term term = scene.backend(0).fence_term_of(scene.slot());
+  scene.backend(1).damage_fence(scene.slot(), {term.number + 1, 77});
   scene.submit(0, {"set", "{k}", "v"});
   scene.pass(1500ms);
   CHECK(scene.soon(0, {"set", "{k}", "w"}) == "ok +OK");
