@@ -18,9 +18,11 @@ std::string simulation_of(const kit::Options& options, std::string_view mix) {
   return options.folder + "quorum_simulation_mutant --allow-zero --mix " + std::string(mix);
 }
 
+/// The cases of one kind of pool do not stand in for those of the other.
 void run_cases(const kit::Options& options, int mutation, std::string_view mix,
                kit::Failures& failures) {
-  const std::string filter = mix == "byzantine" ? " '--test-case=byzantine:*'" : "";
+  const std::string filter =
+      mix == "byzantine" ? " '--test-case=byzantine:*'" : " '--test-case-exclude=byzantine:*'";
   const kit::Run cases = kit::run(options.folder + "quorum_cases_mutant" + filter, mutation, 10);
   if (cases.has_failed()) failures.push_back("case: " + first_with(cases, "TEST CASE:  "));
 }
@@ -36,7 +38,7 @@ void run_simulation(const kit::Options& options, int mutation, std::string_view 
 
 kit::Failures without_fault(const kit::Options& options) {
   kit::Failures failures;
-  run_cases(options, kit::kNoFault, "any", failures);
+  for (const char* mix : {"any", "byzantine"}) run_cases(options, kit::kNoFault, mix, failures);
   std::set<std::string_view> mixes;
   for (const Fault& fault : kQuorumFaults) mixes.insert(options.is_quick ? "any" : fault.mix);
   for (const std::string_view mix : mixes) run_simulation(options, kit::kNoFault, mix, failures);
