@@ -181,9 +181,9 @@ class ByHand(ByzantineTest):
         self.clients = [self.enterContext(Resp(one.proxy.address())) for one in self.members]
         self.faulty, self.lagging = (self.enterContext(Resp(one.address)) for one in self.servers[:2])
 
-    def write_old(self, name):
+    def write_old(self, name, damages=tuple(DAMAGES)):
         """Returns {key: its meta} of one key for each damage."""
-        keys = [f"{name}/{damage}" for damage in DAMAGES]
+        keys = [f"{name}/{damage}" for damage in damages]
         self.assertEqual(self.clients[0].ask_all([("SET", key, "old") for key in keys]), [b"OK"] * len(keys))
         wait_until(lambda: self.faulty.ask("MGET", *keys) == self.lagging.ask("MGET", *keys) == [b"old"] * len(keys),
                    "the servers to have the old values")
@@ -212,13 +212,13 @@ class ByHand(ByzantineTest):
         rounds = effort(10)
         commands = [("INCR", key) for key in keys] * rounds
         replies = []
-        threads = [threading.Thread(target=lambda client=client: replies.extend(client.ask_all(commands)))
+        threads = [threading.Thread(target=lambda client=client: replies.extend(zip(commands, client.ask_all(commands))))
                    for client in self.clients]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
-        self.assertEqual([one for one in replies if not isinstance(one, int)], [])
+        self.assertEqual({key: reply for (_, key), reply in reversed(replies) if not isinstance(reply, int)}, {})
         for key in keys:
             self.assertEqual(int(self.clients[2].ask("GET", key)), int(self.right_value(key) or 0) + 3 * rounds, key)
 
@@ -240,6 +240,20 @@ class ByHand(ByzantineTest):
         unread, read, counted = self.write_old("unread"), self.write_old("read"), self.write_old("counted")
         self.write_new({**unread, **read, **counted})
         self.assertEqual(self.named(self.members), set())
+
+        with self.subTest("while a correct server is paused"):
+            # Commands may fail if the faulty server's connection is closed meanwhile, as for an oversize value.
+            paused = self.write_old("paused", ["changed", "put back", "deleted", "brought back"])
+            self.servers[1].freeze()
+            try:
+                self.write_new(paused)
+                self.damage(paused)
+                self.assert_right(paused)
+                self.assert_exact_sums(paused)
+            finally:
+                self.servers[1].thaw()
+            self.wait_until_settled(self.members)
+
         self.damage({**unread, **read, **counted})
         self.assert_right(read)
         self.assert_exact_sums(counted)
@@ -253,17 +267,6 @@ class ByHand(ByzantineTest):
             self.lagging.ask("CONFIG", "SET", "min-replicas-to-write", 0)
             self.assert_right(missed)
             self.assert_exact_sums(missed_counted)
-
-        with self.subTest("while a correct server is paused"):
-            paused = self.write_old("paused")
-            self.servers[1].freeze()
-            try:
-                self.write_new(paused)
-                self.damage(paused)
-                self.assert_right(paused)
-                self.assert_exact_sums(paused)
-            finally:
-                self.servers[1].thaw()
 
         self.wait_for_repair([*unread, *read, *counted, *missed, *missed_counted, *paused])
         self.assert_right(unread)
