@@ -45,11 +45,13 @@ void UnconfirmedTerms::note_installed(uint16_t slot, cluster::BackendSerial back
 void UnconfirmedTerms::outbid(uint16_t slot, bool lacks_quorum) {
   const Slot& state = slots_[slot];
   if (state.stage == Slot::Stage::kNotOurs) return;
+  bool is_paused = false;
   for (auto it = entries_.lower_bound({slot, 0}); it != entries_.end() && it->first.first == slot;
        ++it) {
     Entry& entry = it->second;
-    if (entry.term <= state.term || entry.not_before > context_.now() ||
-        (entry.has_ignored_bid && !lacks_quorum)) {
+    if (entry.term <= state.term || (entry.has_ignored_bid && !lacks_quorum)) continue;
+    if (entry.not_before > context_.now()) {
+      is_paused = true;
       continue;
     }
     entry.not_before = context_.now() + limits::kOutbidPause * (1 << entry.bids);
@@ -58,6 +60,8 @@ void UnconfirmedTerms::outbid(uint16_t slot, bool lacks_quorum) {
     const base::Term limit{state.term.number + limits::kLargestOutbidStep, 0};
     return slots_.bump_term(slot, std::min(std::exchange(entry.term, {}), limit));
   }
+  // The replicas that have accepted a write are not asked again, but may have the term by now.
+  if (is_paused && lacks_quorum && slots_.is_owned(slot)) slots_.check_fences(slot);
 }
 
 UnconfirmedTerms::Replica UnconfirmedTerms::replica_of(uint16_t slot,

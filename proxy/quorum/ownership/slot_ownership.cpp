@@ -341,8 +341,10 @@ void SlotOwnership::send_install(uint16_t slot, const ReplicaSet::Replica& repli
 void SlotOwnership::send_installs(uint16_t slot) {
   Slot& state = slots_[slot];
   const ReplicaSet set(context_.table(), slot);
+  // If one STALE is not believed, the replicas that have accepted the term may have to confirm it.
+  const unsigned done = context_.faults().waits_for_every_replica() ? state.installed : 0u;
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (((state.installed | state.asked) & 1u << i) != 0) continue;
+    if (((done | state.asked) & 1u << i) != 0) continue;
     state.asked |= bit_of(i);
     send_install(slot, set.replicas[i]);
   }

@@ -110,6 +110,8 @@ class SlotOwnership {
 
   /// Installs the current term again on one replica. This raises the fence if it lags.
   void check_fence(uint16_t slot, cluster::BackendSerial backend);
+  /// Installs the current term again. This raises lagging fences and leaves the others unchanged.
+  void check_fences(uint16_t slot);
   void hurry_ownership_check() { ownership_check_.hurry(context_.now()); }
   void on_time();
   base::Instant next_deadline() const {
@@ -129,8 +131,6 @@ class SlotOwnership {
   /// Returns true if the group has recorded this worker, which neither holds nor takes the slot.
   bool is_unheld(uint16_t slot) const;
   void check_ownership();
-  /// Installs the current term again. This raises lagging fences and leaves the others unchanged.
-  void check_fences(uint16_t slot);
 
   const Context& context_;
   Output& output_;

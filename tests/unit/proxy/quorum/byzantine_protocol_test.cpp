@@ -180,6 +180,20 @@ TEST_CASE("byzantine: one OLD repeats a write once, before the last server has a
   }
 }
 
+TEST_CASE("byzantine: the replicas that have already accepted confirm a higher term at once") {
+  ByzantineScene scene;
+  scene.cut(0, 3);
+  scene.hold(0, 2);
+  SUBCASE("of an install") {
+    scene.raise_configuration();
+    scene.tell_all();
+  }
+  SUBCASE("of a write") { scene.submit(0, {"set", "{k}", "v"}); }
+  for (const uint32_t index : {0u, 1u, 2u}) scene.outdo(index);
+  scene.flow(0, 2);
+  CHECK(scene.soon(0, {"set", "{k}", "w"}) == "ok +OK");
+}
+
 TEST_CASE("byzantine: a term that only one server has is outbid, each time") {
   ByzantineScene scene;
   for (const uint64_t times : {1u, 2u}) {
