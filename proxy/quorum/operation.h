@@ -58,6 +58,12 @@ struct Operation {
     bool is_suspected = false;  ///< the key is reconciled even if the metas agree
     bool is_loss = false;       ///< the proposal gives up the newest value
   };
+  /// What the replicas that an owner's read has not waited for must show (byzantine/evidence.h).
+  struct LateReads {
+    uint32_t step = 0;
+    ReplicaMask up_to_date = 0;
+    base::Version oldest{};
+  };
   /// The owner's attempt to execute the command under one term.
   struct Attempt {
     base::Term term;
@@ -66,6 +72,7 @@ struct Operation {
     bool has_withdrawn = false;           ///< a withdrawal has begun (proposer.h)
     bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
     Damage damage{};
+    LateReads late_reads{};
   };
   /// The progress of a sweep's check.
   struct Check {

@@ -35,7 +35,9 @@ void SuspectServers::note_denial(uint16_t slot, cluster::BackendSerial backend) 
 }
 
 void SuspectServers::report_damage(const ServerDamage& damage, base::Instant now) {
-  ServerDamage& entry = damage_entries_[{damage.backend, damage.is_of_drill()}] = damage;
+  ServerDamage& entry = damage_entries_[{damage.backend, damage.is_of_drill()}];
+  if (damage.key.empty() && !entry.key.empty() && now - entry.found_at < kMemory) return;
+  entry = damage;
   entry.found_at = now;
 }
 

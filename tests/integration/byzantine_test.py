@@ -168,6 +168,7 @@ DAMAGES = {
     "huge version": lambda server, key, old: server.ask("MSET", key, "666", meta(key),
                                                         b"a4000000000000:1:1" + old[old.index(b"|"):]),
     "other type": lambda server, key, old: server.ask_all([("DEL", key), ("HSET", key, "f", "v")]),
+    "meta of a meta": lambda server, key, old: server.ask("HSET", meta(meta(key)), "f", "v"),
     "oversize": lambda server, key, old: server.ask("SET", key, b"x" * (10 * MIB)),
 }
 

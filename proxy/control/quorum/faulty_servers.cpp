@@ -21,7 +21,8 @@ std::vector<cluster::Change> new_evidence(const std::vector<relay::WorkerReport>
     for (const relay::WorkerReport::Pool& pool : report.pools) {
       for (const quorum::ServerDamage& damage : pool.alarms.damage) {
         const auto backend = map.backends.find(damage.backend);
-        if (damage.is_of_drill() || backend == map.backends.end()) continue;
+        // A damaged fence has no key, and is no proof.
+        if (damage.key.empty() || damage.is_of_drill() || backend == map.backends.end()) continue;
         cluster::Change note =
             cluster::NoteEvidence{damage.backend,
                                   backend->second.evidence_cleared,

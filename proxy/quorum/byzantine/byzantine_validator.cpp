@@ -36,7 +36,7 @@ acceptor::Answer ByzantineValidator::validate(const AcceptorRequest& request,
   }
   if (request.read_form) return validate_read(request, answer);
   if (!fits_a_write(answer.kind)) return kRefusal;
-  if (about == About::kInstall) {
+  if (about == About::kInstall && answer.kind != Kind::kBroken) {
     const bool is_outbid = answer.kind == Kind::kStale && answer.fence_term > request.term;
     if (!is_outbid && !is_applied(&answer)) return kRefusal;
     if (!is_outbid) terms_.note_installed(request.slot, request.backend, request.term);
@@ -64,6 +64,9 @@ acceptor::Answer ByzantineValidator::validate_read(const AcceptorRequest& reques
   answer.meta.reply = {};
   if (!mutated(Mutation::kBelieveWatermarks)) {
     answer.gc_watermark = context_.table().gc_watermark(request.slot);
+  }
+  if (operation->step != request.step && answer.kind == acceptor::AnswerKind::kOk) {
+    evidence_.find_late_rollback(*operation, request, answer);
   }
   return answer;
 }

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "consensus/base/format.h"
+#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
@@ -15,22 +16,23 @@
 namespace quorate::quorum {
 namespace {
 
-/// Returns true if the replica's answer is older than a state that it must have.
-bool is_rolled_back(const Operation& operation, const Acknowledged& known, uint8_t replica) {
-  const Vote& vote = operation.votes[replica];
-  const base::Version shown = vote.effective_version();
-  if ((known.proposal & bit_of(replica)) != 0 && shown < operation.proposal.version) return true;
-  if ((known.up_to_date & bit_of(replica)) == 0) return false;
+/// Returns the answer of two replicas that have every write, or nullptr. One of them is correct.
+const Vote* proven_state(const Operation& operation, const Acknowledged& known) {
+  const Vote* newest = nullptr;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const Vote& other = operation.votes[i];
-    const base::Version held = other.effective_version();
-    if (other.kind != Vote::Kind::kRead || held <= shown || held > known.closed_through) continue;
-    // The replicas drop a tombstone at different times.
-    if (other.is_blank && vote.type == acceptor::Type::kNone) continue;
+    const Vote& vote = operation.votes[i];
+    const base::Version held = vote.effective_version();
+    if (vote.kind != Vote::Kind::kRead || held > known.closed_through) continue;
     const unsigned holders = agreeing_with(operation, i, true) & known.up_to_date;
-    if (std::popcount(holders) >= 2) return true;
+    if (std::popcount(holders) < 2) continue;
+    if (newest == nullptr || held > newest->effective_version()) newest = &vote;
   }
-  return false;
+  return newest;
+}
+
+std::string_view rollback_text(bool is_blank) {
+  return is_blank ? "the server has lost a write that it had acknowledged"
+                  : "the server shows an older version than it had acknowledged";
 }
 
 }  // namespace
@@ -68,14 +70,32 @@ Acknowledged Evidence::acknowledged_for(const Operation& operation) const {
 void Evidence::find_rollbacks(Operation& operation) {
   const Acknowledged& known = operation.as<OwnerReading>().acknowledged;
   if ((known.up_to_date | known.proposal) == 0) return;
+  const Vote* proven = proven_state(operation, known);
+  if (proven != nullptr && !proven->is_blank) {
+    operation.attempt.late_reads = {operation.step, known.up_to_date, proven->version};
+  }
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
-    if (vote.kind != Vote::Kind::kRead || vote.is_forged || !is_rolled_back(operation, known, i)) {
-      continue;
+    if (vote.kind != Vote::Kind::kRead || vote.is_forged) continue;
+    const base::Version shown = vote.effective_version();
+    const bool lacks_proposal =
+        (known.proposal & bit_of(i)) != 0 && shown < operation.proposal.version;
+    // A tombstone beside blank replicas is no rollback: they drop it at different times.
+    const bool lacks_proven = proven != nullptr && (known.up_to_date & bit_of(i)) != 0 &&
+                              shown < proven->effective_version() &&
+                              (!proven->is_blank || vote.type != acceptor::Type::kNone);
+    if (lacks_proposal || lacks_proven) {
+      accuse(operation.set.replicas[i].serial, *operation.key, rollback_text(vote.is_blank));
     }
-    accuse(operation.set.replicas[i].serial, *operation.key,
-           vote.is_blank ? "the server has lost a write that it had acknowledged"
-                         : "the server shows an older version than it had acknowledged");
+  }
+}
+
+void Evidence::find_late_rollback(const Operation& operation, const AcceptorRequest& request,
+                                  const acceptor::Answer& answer) {
+  const Operation::LateReads& late = operation.attempt.late_reads;
+  if (late.step != request.step || (late.up_to_date & bit_of(request.replica)) == 0) return;
+  if ((answer.blank ? answer.gc_watermark : answer.meta.version) < late.oldest) {
+    accuse(request.backend, *operation.key, rollback_text(answer.blank));
   }
 }
 

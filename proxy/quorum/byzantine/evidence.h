@@ -14,6 +14,7 @@
 
 namespace quorate::quorum {
 
+struct AcceptorRequest;
 class Servers;
 class SlotOwnership;
 class SuspectServers;
@@ -34,6 +35,9 @@ class Evidence {
   Acknowledged acknowledged_for(const Operation& operation) const;
   /// Accuses the replicas whose answers to that read are rollbacks.
   void find_rollbacks(Operation& operation);
+  /// The same for an answer that arrives after the operation has gone on. `answer` is valid.
+  void find_late_rollback(const Operation& operation, const AcceptorRequest& request,
+                          const acceptor::Answer& answer);
 
  private:
   const Context& context_;

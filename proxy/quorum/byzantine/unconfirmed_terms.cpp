@@ -14,10 +14,19 @@ UnconfirmedTerms::UnconfirmedTerms(const Context& context, SlotOwnership& slots,
 bool UnconfirmedTerms::is_believed(uint16_t slot, cluster::BackendSerial backend, base::Term term) {
   const Slot& state = slots_[slot];
   if (term <= std::max(state.seen, state.term) || mutated(Mutation::kBelieveOneStale)) return true;
-  if (const auto lower =
-          suspects_.note_unconfirmed(slot, backend, term, context_.now()).confirmed) {
-    slots_.note_confirmed(slot, *lower);
+  const auto verdict = suspects_.note_unconfirmed(slot, backend, term, context_.now());
+  if (verdict.confirmed) {
+    slots_.note_confirmed(slot, *verdict.confirmed);
     if (term <= state.seen) return true;
+  }
+  // No bid helps against a later configuration. That is no evidence: this proxy's map may be old.
+  if (slots_.is_owned(slot) && term.configuration() > state.term.configuration()) {
+    if (verdict.is_new) slots_.hurry_ownership_check();
+    if (verdict.is_suspect && context_.has_leader()) {
+      suspects_.report_damage(
+          {backend, slot, "the fence has a term that neither the group nor another server knows"},
+          context_.now());
+    }
   }
   if (state.stage == Slot::Stage::kNotOurs || term.configuration() != state.term.configuration()) {
     return false;
@@ -37,7 +46,9 @@ bool UnconfirmedTerms::is_believed(uint16_t slot, cluster::BackendSerial backend
 
 void UnconfirmedTerms::note_installed(uint16_t slot, cluster::BackendSerial backend,
                                       base::Term term) {
-  if (entries_.empty() || term != slots_[slot].term) return;
+  if (term != slots_[slot].term) return;
+  suspects_.note_denial(slot, backend);
+  if (entries_.empty()) return;
   const auto found = entries_.find(replica_of(slot, backend));
   if (found != entries_.end()) found->second.has_ignored_bid = false;
 }

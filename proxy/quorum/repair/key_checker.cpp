@@ -1,5 +1,7 @@
 #include "proxy/quorum/repair/key_checker.h"
 
+#include <algorithm>
+
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/byzantine/renewal.h"
 #include "proxy/quorum/gc/expirer.h"
@@ -117,6 +119,8 @@ void KeyChecker::judge(Operation& operation) {
 }
 
 void KeyChecker::purge_forged(const Operation& operation) {
+  // Several forged states are outside the fault model, so nothing is known about them.
+  if (std::ranges::count_if(operation.votes, &Vote::is_forged) != 1) return;
   const Key& key = *operation.key;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if (!operation.votes[i].is_forged) continue;

@@ -5,6 +5,7 @@
 
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/ring/hash.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
@@ -16,6 +17,16 @@
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
+namespace {
+
+/// Returns false if no client of a byzantine pool can have made this key. A faulty server may list
+/// the name of another key's meta, which would look like a forged value on each correct server.
+bool may_be_written(std::string_view key) {
+  return key.size() <= limits::kLargestByzantineKey &&
+         (!key.starts_with(acceptor::kReservedPrefix) || cluster::is_canary_key(key));
+}
+
+}  // namespace
 
 SweepScanner::SweepScanner(const Context& context, Counters& counters, AcceptorRequests& requests,
                            SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
@@ -195,6 +206,7 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
   for (wire::RespElement name; names.read(name);) {
     if (!name.text.starts_with(acceptor::kMetaPrefix)) continue;
     const std::string_view key = name.text.substr(acceptor::kMetaPrefix.size());
+    if (!context_.faults().trusts_lists() && !may_be_written(key)) continue;
     const uint16_t slot = context_.table().slot_of(key);
     if (!sweep_state_.in_pass(slot)) continue;
     if (!std::ranges::binary_search(scan.slots, slot)) {

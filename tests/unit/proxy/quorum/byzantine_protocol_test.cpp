@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <set>
 #include <variant>
 
 #include "tests/unit/proxy/quorum/scene.h"
@@ -282,6 +283,44 @@ TEST_CASE("byzantine: a sweep names and repairs a damaged server, though no clie
   CHECK(scene.alarms(0).damage[0].what.find(what) != std::string_view::npos);
   CHECK(scene.is_repaired(3));
   CHECK(scene.backend(3).value_of("{k}") != snapshot.value_of("{k}"));
+}
+
+TEST_CASE("byzantine: a rollback is named also if its answer is the last, and a write repairs it") {
+  ByzantineScene scene;
+  scene.set("1");
+  scene.lie(3, only_pretends);
+  scene.set("2");
+  scene.lie(3, {});
+  CHECK(scene.accused().empty());
+  CHECK(scene.call(0, {"incr", "{k}"}) == "ok :3");
+  CHECK(scene.accused() == "3");
+}
+
+TEST_CASE("byzantine: a sweep does not take the name of a meta for a key") {
+  ByzantineScene scene;
+  scene.set("v");
+  std::set<std::string> read;
+  scene.lie(0, [&read](const acceptor::Request& request, AcceptorModel& model) {
+    if (std::holds_alternative<acceptor::Read>(request.what)) read.emplace(request.target.key);
+    return model.handle(request);
+  });
+  scene.lie(3, [](const acceptor::Request& request, AcceptorModel& model) -> acceptor::Answer {
+    if (!std::holds_alternative<acceptor::ListKeys>(request.what)) return model.handle(request);
+    return {
+        .kind = AnswerKind::kOk, .elements = 1, .reply = "$13\r\n~q:m:~q:m:{k}\r\n", .cursor = "0"};
+  });
+  scene.pass(11s);
+  CHECK(read == std::set<std::string>{"{k}"});
+}
+
+TEST_CASE("byzantine: a fence of an unknown configuration is reported, but is no evidence") {
+  ByzantineScene scene;
+  scene.set("v");
+  scene.backend(3).damage_fence(scene.slot(), base::Term::of(4000, 0, 1));
+  scene.pass(15s);
+  REQUIRE(scene.accused() == "3");
+  CHECK(scene.alarms(0).damage[0].key.empty());
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
 TEST_CASE("byzantine: lag, silence and refusals are no evidence") {
