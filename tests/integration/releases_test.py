@@ -71,7 +71,8 @@ class Recorded(QuorumTest):
         # The servers have restarted, so their data counts only when an operator says so.
         wait_until(lambda: "4096 of 4096 slots have a majority again" in
                    a.cli("pool", "recover", "-p", "p", "--dry-run").stdout, "the plan", 30)
-        self.ok(a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait"))
+        # The third server's restart may be noticed only now. The command is then refused for a moment.
+        wait_until(lambda: a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait").returncode == 0, "the recovery", 30)
         self.ok(a.cli("member", "remove", "c", "--yes"))
         self.wait_for_voters([a, b], "ab")
         # The command is refused until the leader has a recent report of each member.
