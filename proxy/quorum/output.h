@@ -150,7 +150,7 @@ struct ServerDamage {
   cluster::BackendSerial backend{};
   uint16_t slot = 0;
   std::string_view what;     ///< a string literal, for the operator
-  std::string key{};         ///< printable; only in a byzantine pool, where each damage is evidence
+  std::string key{};         ///< printable; set if the damage is evidence (byzantine/evidence.h)
   base::Instant found_at{};  ///< set by SuspectServers
 
   /// Returns true if a drill may have injected the damage, so that the server may be correct.

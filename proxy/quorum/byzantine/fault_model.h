@@ -29,7 +29,8 @@ class FaultModel {
   bool trusts_refusals() const { return !mac_ || mutated(Mutation::kBelieveRefusals); }
   /// Returns true if servers keep the GC watermarks. Otherwise the group does (renewal.h).
   bool trusts_watermarks() const { return !mac_ || mutated(Mutation::kDropTombstonesEarly); }
-  /// Returns true if a list of names ends in time, and has about the length that was asked for.
+  /// Returns true if a list of names ends in time, has about the length that was asked for, and
+  /// names only keys that a client can have made.
   bool trusts_lists() const { return !mac_; }
   /// Returns true if a repair is repeated until it succeeds. Otherwise a replica that lags or
   /// differs gets one repair in each sweep, and a silent one delays no operation.

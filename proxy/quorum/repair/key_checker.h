@@ -44,7 +44,7 @@ class KeyChecker {
   void judge(Operation& operation);
 
  private:
-  /// Removes the forged states. A server might refuse to overwrite one with a false version.
+  /// Removes a single forged state. Its server might refuse to overwrite a false version.
   void purge_forged(const Operation& operation);
   void conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync);
 
