@@ -40,8 +40,11 @@ class SuspectServers {
   /// Records that a server has shown the expected fence, which contradicts an unconfirmed term.
   void note_denial(uint16_t slot, cluster::BackendSerial backend);
 
+  /// Records the damage. Damage without a key does not replace remembered damage with a key,
+  /// because the operator needs the key.
   void report_damage(const ServerDamage& damage, base::Instant now);
-  /// Returns the last damage of each server, ascending by server.
+  /// Returns the remembered damage, ascending by server. Damage in the keys of a drill is a second
+  /// entry, so a drill does not hide real damage.
   std::vector<ServerDamage> damage(base::Instant now) const;
 
   /// Forgets servers that were emptied, removed or cleared by an operator, and the unconfirmed
