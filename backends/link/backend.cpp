@@ -98,6 +98,7 @@ void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
 }
 
 void Backend::learn(const GreetingVerdict& verdict, base::Instant now) {
+  is_busy_late = verdict.is_busy_late.value_or(is_busy_late);
   if (verdict.server_version.empty()) return;
   server_version = verdict.server_version;
   description = verdict.description;

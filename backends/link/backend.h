@@ -160,6 +160,12 @@ class Backend {
     }
     return *ack_feed_;
   }
+  /// Returns the link for the keys of sleeping pops. The link may be closed.
+  Link& waits_link() {
+    if (waits_ == nullptr)
+      waits_ = std::make_unique<Link>(number_, Flavor::kResp3, LinkKind::kWaits);
+    return *waits_;
+  }
   /// Returns the link for the commands that a busy server answers. The link may be closed.
   Link& urgent_link() {
     if (urgent_ == nullptr)
@@ -222,6 +228,7 @@ class Backend {
     if (feed_ != nullptr) visit(*feed_);
     if (tracking_ != nullptr) visit(*tracking_);
     if (ack_feed_ != nullptr) visit(*ack_feed_);
+    if (waits_ != nullptr) visit(*waits_);
     if (urgent_ != nullptr) visit(*urgent_);
     for (auto& link : lingering_) visit(*link);
   }
@@ -240,6 +247,10 @@ class Backend {
   uint64_t newer_fence = 0;       ///< the server's migration fence if it is above the plan's, or 0
   uint64_t rollout_fence = 0;  ///< memcached: the highest Rollout::fence that the server has shown
 
+  /// a shard's primary: commands wait for their outcome (relay/shards/settlement.h)
+  bool has_requests_in_doubt = false;
+  bool is_busy_late =
+      false;  ///< redis: busy-reply-threshold is above its default; from a handshake
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
   /// redis: the latest refusal that no script can have written (relay/backends/script_errors.h)
@@ -296,6 +307,7 @@ class Backend {
   std::unique_ptr<Link> feed_;
   std::unique_ptr<Link> tracking_;
   std::unique_ptr<Link> ack_feed_;
+  std::unique_ptr<Link> waits_;
   std::unique_ptr<Link> urgent_;
   std::vector<std::unique_ptr<Link>> lingering_;
 

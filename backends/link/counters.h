@@ -106,6 +106,7 @@ struct BackendCounters {
   uint64_t unavailable = 0;       ///< refused: certainly not executed
   uint64_t unknown = 0;           ///< writes sent and not answered
   uint64_t unknown_pops = 0;      ///< the blocking commands among `unknown`
+  uint64_t settled = 0;           ///< commands in doubt that were answered or sent again
   uint64_t timed_out = 0;         ///< reads not answered in time
   uint64_t retried = 0;           ///< reads sent a second time
   uint64_t connects = 0;          ///< connections that became ready

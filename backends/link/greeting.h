@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -30,10 +31,11 @@ struct Greeting {
 
 /// The meaning of one reply in the handshake.
 struct GreetingVerdict {
-  std::string refusal;            ///< the reason why the connection is unusable, or empty
-  std::string server_version;     ///< empty unless this reply has the version
-  uint64_t client_id = 0;         ///< redis: the connection's id; 0 unless this reply has it
-  ServerDescription description;  ///< redis: comes with the version
+  std::string refusal;               ///< the reason why the connection is unusable, or empty
+  std::string server_version;        ///< empty unless this reply has the version
+  uint64_t client_id = 0;            ///< redis: the connection's id; 0 unless this reply has it
+  ServerDescription description;     ///< redis: comes with the version
+  std::optional<bool> is_busy_late;  ///< see Backend::is_busy_late
 };
 
 }  // namespace quorate::link

@@ -43,6 +43,7 @@ void Link::close(base::ChunkPool& pool) {
   framer.on_closed();
   partly_delivered_ = false;
   is_gated = false;
+  gated_reply.clear(pool);
   wants_reading = true;
   wants_close = false;
 }

@@ -35,6 +35,7 @@ enum class LinkKind : uint8_t {
   kFeed,       ///< receives the worker's pub/sub messages; has no pendings
   kTracking,   ///< receives the invalidations of the keys that the worker has read on it
   kAcks,       ///< receives the worker's acks from a replica; at a primary, carries only rounds
+  kWaits,      ///< checks the keys of sleeping pops, and receives their invalidations
   kUrgent,     ///< has only the handshake and the commands that a busy Redis answers
   kLingering,  ///< the socket of a closed link, kept to see if the server answers its scripts
   kSide,       ///< lent to one session for a value above 64 KiB
@@ -61,8 +62,12 @@ struct RedisLinkState {
   // For replies that wait for replicas (proxy/relay/shards/replica_acks.h).
   bool awaits_acks = false;  ///< the pool has keys with consistency "all"
   bool is_carry_acked =
-      false;              ///< a lent link: the replies that are left of the last read may leave
-  uint32_t examined = 0;  ///< pushed() when the requests were last looked at
+      false;                 ///< a lent link: the replies that are left of the last read may leave
+  uint32_t examined = 0;     ///< pushed() when the requests were last looked at
+  uint64_t gated_round = 0;  ///< the round that Link::gated_reply waits for
+  bool needs_end_marker = false;  ///< a marker has preceded the writes of this turn
+  uint64_t last_marker = 0;       ///< the position of the last marker that the server has accepted
+  uint64_t whole_from = 0;  ///< an upload may have freed a part of the requests before this offset
   // For migrations (proxy/relay/backends/migration_pause.h).
   uint64_t first_fence = 0;  ///< the migration fence in the name that the handshake sets
   uint64_t fence = 0;        ///< the migration fence in the last name that was queued
@@ -75,6 +80,7 @@ struct LinkTimes {
   base::Instant opened{};
   base::Instant last_received{};  ///< the server sent bytes, or reading resumed
   base::Instant progress{};    ///< a piece of a large reply arrived, or a lent link's client read
+  base::Instant pinged{};      ///< a feed of acks: the last PING was sent
   base::Instant not_before{};  ///< the end of the backoff; no command reopens the link earlier
 };
 
@@ -109,6 +115,8 @@ class Link : public Channel {
     redis.queueing_error.clear();
     redis.probe_error = ErrorCode::kOther;
     redis.examined = 0;
+    redis.needs_end_marker = false;
+    redis.last_marker = redis.whole_from = 0;
     redis.renamed_at = 0;
     redis.is_interrupted = false;
   }
@@ -189,8 +197,10 @@ class Link : public Channel {
   }
   /// Returns the number of Pendings that this connection has had. The number wraps, as popped()
   /// does.
-  uint32_t pushed() const { return popped_ + pendings_.size(); }
-  uint32_t popped() const { return popped_; }
+  uint32_t pushed() const { return popped() + pendings_.size(); }
+  uint32_t popped() const { return static_cast<uint32_t>(popped_); }
+  /// Returns the position of the oldest request. The first request of a connection has 1.
+  uint64_t front_position() const { return popped_ + 1; }
   /// Returns the bytes of the oldest request, or an empty view if the bytes are not kept. A request
   /// that is not contiguous is copied to `room`.
   std::string_view front_request(base::ChunkPool& pool, std::string& room) {
@@ -264,6 +274,7 @@ class Link : public Channel {
   base::SlabId owner{};  ///< the session that a lent link is lent to, if any
   /// A lent link is not read, because the reply to its oldest request waits for replicas.
   bool is_gated = false;
+  base::ByteChain gated_reply;  ///< the last piece of that reply
   /// Set by the io layer with `io`: makes the socket's events go to the given link.
   void (*bind_socket)(Link&) = nullptr;
   ReplyFramer framer;
@@ -285,7 +296,7 @@ class Link : public Channel {
   uint32_t greeting_replies_left_ = 0;
   uint32_t left_at_mark_ = 0;
   uint32_t left_at_fence_ = 0;
-  uint32_t popped_ = 0;
+  uint64_t popped_ = 0;
   uint32_t max_commands_ = limits::kPendingPerLink;
   size_t max_bytes_ = SIZE_MAX;
   size_t surely_fitting_bytes_ = limits::kRequestHighWater;

@@ -38,7 +38,8 @@ std::string copier_name(uint64_t epoch, uint32_t view) {
   return std::string(kCopierName) + std::to_string(epoch) + ':' + std::to_string(view);
 }
 
-std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence) {
+std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence,
+                                           bool is_former_primary) {
   std::set<std::string_view> current;
   std::vector<std::pair<std::string_view, uint64_t>> older;
   for_each_name(clients, [&](uint64_t id, std::string_view name) {
@@ -54,7 +55,7 @@ std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fe
   });
   std::vector<uint64_t> ids;
   for (const auto& [worker, id] : older) {
-    if (!current.contains(worker)) ids.push_back(id);
+    if (is_former_primary || !current.contains(worker)) ids.push_back(id);
   }
   return ids;
 }

@@ -28,7 +28,9 @@ std::string copier_name(uint64_t epoch, uint32_t view);
 
 /// Returns the ids of the connections of each worker or copier that has no connection with a view
 /// from `fence` on. `clients` is the text of CLIENT LIST, and may be hostile.
-std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence);
+/// At a former primary, also returns the older connections of the other workers.
+std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence,
+                                           bool is_former_primary = false);
 
 /// Returns the last part of a name: "/POOL:EPOCH".
 std::string migration_suffix(std::string_view pool, uint64_t epoch);

@@ -14,6 +14,10 @@ namespace quorate::redis {
 
 namespace {
 
+/// The name of busy-reply-threshold that Redis 6 knows, too.
+constexpr std::string_view kBusyThreshold = "lua-time-limit";
+constexpr int64_t kDefaultBusyThresholdMs = 5000;
+
 std::string_view first_line(std::string_view reply) { return reply.substr(0, reply.find("\r\n")); }
 
 /// Returns the field "version" of HELLO's reply, in RESP2 or RESP3.
@@ -63,6 +67,12 @@ void for_each_field(std::string_view map, Visit&& visit) {
       visit(text_in(std::exchange(key, {})), element);
     }
   });
+}
+
+/// Returns true if `error` says that CONFIG is renamed, or denied to the user.
+bool refuses_config(std::string_view error) {
+  return error.find("'config") != std::string_view::npos ||
+         error.find(kBusyThreshold) != std::string_view::npos;
 }
 
 link::ServerModule module_in(std::string_view map) {
@@ -142,6 +152,11 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
     verdict.server_version = version_in(reply);
     verdict.client_id = client_id_in(reply);
     verdict.description = description_in(reply);
+    for_each_field(reply, [&verdict](std::string_view key, std::string_view value) {
+      if (key != kBusyThreshold) return;
+      const int64_t threshold = base::parse_integer<int64_t>(text_in(value)).value_or(0);
+      verdict.is_busy_late = threshold <= 0 || threshold > kDefaultBusyThresholdMs;
+    });
     return verdict;
   }
   const std::string_view error = first_line(reply).substr(1);
@@ -150,6 +165,10 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   const bool knows_no_hello =
       flavor == link::Flavor::kResp2 && error.starts_with("ERR unknown command");
   if (knows_no_hello || error.starts_with("LOADING")) return verdict;
+  if (refuses_config(error)) {
+    verdict.is_busy_late = true;
+    return verdict;
+  }
   // A server repeats the arguments of a command that it does not know, and so the password.
   verdict.refusal = error.substr(0, error.find(", with args beginning with"));
   return verdict;
@@ -163,6 +182,11 @@ uint64_t migration_fence_in(std::string_view reply) {
 
 bool is_fenced_out(uint64_t named, uint64_t fence) {
   return fence > named && !cluster::mutated(cluster::MigrationMutation::kHandshakeIgnoresFence);
+}
+
+void ask_for_busy_threshold(link::Greeting& handshake) {
+  wire::append_command(handshake.bytes, {"CONFIG", "GET", kBusyThreshold});
+  ++handshake.replies;
 }
 
 void ask_for_run_id(link::Greeting& handshake) {

@@ -31,6 +31,8 @@ bool is_fenced_out(uint64_t named, uint64_t fence);
 
 /// Adds the question for the server's process to the handshake of a shard's server.
 void ask_for_run_id(link::Greeting& handshake);
+/// Makes the handshake ask for GreetingVerdict::is_busy_late.
+void ask_for_busy_threshold(link::Greeting& handshake);
 /// Like the function above, and refuses another process than `run_id`, unless that is empty.
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply,
                                            std::string_view run_id);

@@ -256,7 +256,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   if (poll.counts_writes) server_state.writes = read_progress(reader.next().text).writes;
   if (poll.fence == 0) return seen;
   if (const wire::RespTree clients = reader.next(); clients.kind == ReplyKind::kText) {
-    server_state.outdated = outdated_connections(clients.text, poll.fence);
+    server_state.outdated = outdated_connections(clients.text, poll.fence, poll.is_former_primary);
   }
   return seen;
 }

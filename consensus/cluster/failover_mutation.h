@@ -38,6 +38,8 @@ enum class ShardMutation : uint8_t {
   kLiftBeforeReplicaOf,
   kOverwriteOutsideWrites,
   kIgnorePersistence,
+  kOldConnectionsStay,
+  kInSyncBeforeFence,
   kEnd,
 };
 

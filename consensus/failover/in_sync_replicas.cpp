@@ -70,6 +70,13 @@ void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
     return;
   }
   if (!seen->settings.is_locked && !mutated(cluster::ShardMutation::kKeepPassword)) return;
+  // See fencing.h. A server that denies CLIENT LIST is never fenced, and status warns of that.
+  const cluster::ManagedServer* known = servers.shard().find_managed(backend);
+  if (known != nullptr && known->fence != 0 &&
+      seen->capabilities.warning.find("CLIENT LIST") == std::string::npos &&
+      !mutated(cluster::ShardMutation::kInSyncBeforeFence)) {
+    return;
+  }
   cluster::Shard next = servers.shard();
   std::ranges::find(next.replicas, replica)->stage = cluster::ReplicaStage::kInSync;
   next.replid = primary->replid;

@@ -35,6 +35,8 @@ struct Poll {
   bool prompts = false;  ///< makes a replica tell its primary its offset now, not within a second
   bool counts_writes = false;  ///< asks for ServerState::writes
   uint32_t fence = 0;          ///< if not 0, asks for ServerState::outdated
+  bool is_former_primary =
+      false;  ///< with `fence`: every connection with an older view is outdated
 
   bool operator==(const Poll&) const = default;
 };

@@ -163,12 +163,15 @@ void ShardServers::poll(cluster::BackendSerial backend, Entry& entry) {
   entry.action.reset();
   entry.is_confirmed = false;
   entry.poll_status.silent_from = std::min(entry.poll_status.silent_from, now_);
-  output_->requests.push_back({{number_, entry.request},
-                               pool_->serial,
-                               backend,
-                               entry.address,
-                               Poll{publishes, std::exchange(entry.prompts, false), counts_writes,
-                                    std::exchange(entry.fence, 0)}});
+  output_->requests.push_back(
+      {{number_, entry.request},
+       pool_->serial,
+       backend,
+       entry.address,
+       Poll{publishes, std::exchange(entry.prompts, false), counts_writes, entry.fence,
+            entry.fence != 0 && backend != shard_->primary.backend &&
+                !mutated(cluster::ShardMutation::kOldConnectionsStay)}});
+  entry.fence = 0;
 }
 
 // ---- Answers.

@@ -93,11 +93,11 @@ struct FieldTypes<PoolSettings> {
   using LimitOrMember =
       std::variant<bool PoolLimits::*, uint32_t PoolLimits::*, uint64_t PoolLimits::*,
                    Duration PoolLimits::*, Types PoolSettings::*...>;
-  using Type = LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
-                             HashKind, Distribution, OnEject, Discovery, Reads, Resolve, Compress,
-                             RolloutStage, std::vector<Address>, std::optional<Address>,
-                             std::vector<BackendSettings>, std::vector<RuleSettings>,
-                             std::vector<std::string>, tls::Choice>;
+  using Type = LimitOrMember<bool, std::optional<bool>, uint32_t, Duration, FileMode, std::string,
+                             Protocol, Consistency, HashKind, Distribution, OnEject, Discovery,
+                             Reads, Resolve, Compress, RolloutStage, std::vector<Address>,
+                             std::optional<Address>, std::vector<BackendSettings>,
+                             std::vector<RuleSettings>, std::vector<std::string>, tls::Choice>;
 };
 template <>
 struct FieldTypes<RuleSettings> {

@@ -158,7 +158,8 @@ struct PoolSettings {
   std::string sentinel_password{};     ///< empty if the sentinels need no password
   bool emulate_cluster = false;        ///< answer the commands of cluster clients
   std::optional<Address> advertise{};  ///< for cluster clients; default: an entry of `listen`
-  bool close_on_failure = false;  ///< a backend failure closes the client, without an error reply
+  /// A backend failure closes the client, without an error reply. Default: under "async" and "all".
+  std::optional<bool> close_on_failure{};
 
   std::vector<std::string> compress_prefixes{};
   Compress compress = Compress::kOn;

@@ -23,6 +23,8 @@ template <class T>
 std::string text_of(const T& value) {
   if constexpr (std::is_same_v<T, bool>) {
     return value ? "true" : "false";
+  } else if constexpr (std::is_same_v<T, std::optional<bool>>) {
+    return value ? text_of(*value) : "its default";
   } else if constexpr (std::is_same_v<T, uint32_t>) {
     return std::to_string(value);
   } else if constexpr (std::is_same_v<T, uint64_t>) {
@@ -69,7 +71,8 @@ std::string toml_of(const T& value) {
     std::string list;
     for (const std::string& one : value) list += (list.empty() ? "" : ", ") + literal(one);
     return "[" + list + "]";
-  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t>) {
+  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, std::optional<bool>> ||
+                       std::is_same_v<T, uint32_t>) {
     return text_of(value);
   } else {
     return literal(text_of(value));

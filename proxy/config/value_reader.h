@@ -46,6 +46,10 @@ class ValueReader {
 
  protected:
   void read(const Value& value, const Field& field, SecretKeys& secrets, bool& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
+            std::optional<bool>& target) {
+    read(value, field, secrets, target.emplace());
+  }
   void read(const Value& value, const Field& field, SecretKeys& secrets, uint32_t& target);
   void read(const Value& value, const Field& field, SecretKeys& secrets, uint64_t& target);
   void read(const Value& value, const Field& field, SecretKeys& secrets, Duration& target);

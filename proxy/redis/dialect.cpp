@@ -42,6 +42,8 @@ RedisDialect::RedisDialect(Core& relay)
     if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
         [[likely]] {
       session.last_command = static_cast<uint16_t>(spec.id);
+      if (link->redis.awaits_acks) [[unlikely]]
+        before_command(relay_, *link, {session, spec, request_.arguments, raw});
       relay_.requests.forward(session, *link, raw.data(), raw.size(),
                               {.is_write = !spec.flags.has(CommandFlag::kReadonly),
                                .detail = session.database,
@@ -91,6 +93,7 @@ RedisDialect::RedisDialect(Core& relay)
   keyed_.end_command(session);
   tracking_.end_command(session);
   exec_replies_.end_command(session);
+  last_ids_.end_command(session);
 }
 
 relay::Consumed RedisDialect::step(Session& session, const char* begin, const char* end) {
@@ -168,6 +171,7 @@ std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {
 
 void RedisDialect::next_step(Session& session) {
   if (session.has_topics_left()) return pubsub_.next_step(session);
+  if (session.blocked->spec != nullptr) return pops_.next(session);
   if (session.blocked->pops.empty()) return steps_.next(session);
   quorum_blocking_.try_to_pop(session);
 }
@@ -181,6 +185,7 @@ void RedisDialect::forget(Session& session) {
 bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
                           std::string_view reply) {
   if (pending.shape == relay::kLeasedGet) return lease_waits_.take_reply(session, link, reply);
+  if (pending.shape == relay::kPop) return pops_.on_reply(session, reply);
   if (pending.is_blocking) return unblocker_.replace_reply(session, pending, reply);
   if (reply.starts_with('*')) return retries_.on_executed(session, link, reply);
   return scripts_.retry(session, link, pending, reply);
@@ -194,7 +199,9 @@ link::Greeting RedisDialect::greeting(const link::Link& link,
   }
   if (is_quorum_link(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
   link::Greeting result = redis::greeting(link.flavor(), credentials);
-  if (relay_.backends.pool_of(link).plan->has_shard_replicas()) ask_for_run_id(result);
+  if (!relay_.backends.pool_of(link).plan->has_shard_replicas()) return result;
+  if (link.kind() == link::LinkKind::kMain) ask_for_busy_threshold(result);
+  ask_for_run_id(result);
   return result;
 }
 

@@ -137,6 +137,9 @@ class RedisDialect final : public relay::Dialect {
 
   bool repeat(Session& session, link::Link& link, const link::Pending& pending,
               std::string_view reply) override;
+  std::string_view reply_of_pop(const Session& session, std::string_view piece) override {
+    return pops_.reply_of(session, piece);
+  }
   void append_end(std::string& out, const link::Backend& backend, const link::Pending&,
                   RequestEnd end) override {
     append_no_reply(out, backend, end);
@@ -269,8 +272,10 @@ class RedisDialect final : public relay::Dialect {
   WriteMarks marks_{relay_, rounds_};
   BlockingSteps steps_{relay_, key_waiters_, rounds_, key_search_, forwarder_, marks_};
   Unblocker unblocker_{relay_, rounds_};
-  Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
-                     databases_, marks_,         steps_,  unblocker_};
+  ShardPops pops_{relay_, key_waiters_, rounds_, databases_};
+  LastStreamIds last_ids_{relay_};
+  Blocking blocking_{relay_, invalidations_, rounds_,    replies_, databases_,
+                     marks_, steps_,         unblocker_, pops_,    last_ids_};
   Interrupter interrupter_{relay_};
   Rerouter rerouter_{relay_, learned_};
   ClientQuestions client_questions_{relay_, tracking_, unblocker_};

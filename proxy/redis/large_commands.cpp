@@ -121,6 +121,7 @@ DispatchResult LargeCommands::stream_held(Session& session) {
 void LargeCommands::upload(const Command& command, link::Link& link) {
   Session& session = command.session;
   const uint32_t slot = session.slots.next();
+  relay_.requests.before_command(link, may_write(command.spec) && !follows_caching(session));
   relay_.uploads.begin(session, link, command.raw,
                        {.is_write = may_write(command.spec),
                         .detail = session.database,

@@ -55,7 +55,7 @@ struct Core {
 
   // The start of a request.
   Fences fences;
-  Requests requests{chunks, turn, pools, backends, clients, fences};
+  Requests requests{chunks, turn, pools, backends, clients, fences, receivers};
   Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
   Links links{chunks, dialects, turn, backends, clients, memory, requests, primaries};
   HeldRequests held{chunks, dialects, turn,     pools, backends, clients,  memory,
@@ -65,8 +65,8 @@ struct Core {
   Losses losses{chunks, random, dialects, receivers, turn,  pools, backends, clients,
                 output, fences, requests, joins,     links, held,  primaries};
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
-  Delivery delivery{dialects, receivers, turn,  pools,  meter, backends,  clients,
-                    output,   requests,  links, losses, lent,  primaries, held};
+  Delivery delivery{dialects, receivers, turn,   pools, meter,     backends, clients, output,
+                    requests, links,     losses, lent,  primaries, held,     joins};
   Uploads uploads{chunks, dialects, turn,  pools,  backends, clients,   memory, output,
                   fences, requests, links, losses, lent,     primaries, held};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};

@@ -29,9 +29,14 @@ inline constexpr uint8_t kAsIs = 0;
 inline constexpr uint8_t kSilent = 1;     ///< the client wants no reply
 inline constexpr uint8_t kRepeat = 2;     ///< Dialect::repeat() sees the reply first
 inline constexpr uint8_t kLeasedGet = 3;  ///< like kRepeat, for a GET of a key with leases
-inline constexpr uint8_t kOwnShapes = 4;
+inline constexpr uint8_t kPop = 4;        ///< like kRepeat, for one try of session.blocked
+inline constexpr uint8_t kOwnShapes = 5;
 
-constexpr bool may_repeat(uint8_t shape) { return shape == kRepeat || shape == kLeasedGet; }
+constexpr bool may_repeat(uint8_t shape) { return shape >= kRepeat && shape <= kPop; }
+/// Returns true if the client has sent a blocking command.
+constexpr bool blocks(const link::Pending& pending) {
+  return pending.is_blocking || pending.shape == kPop;
+}
 
 /// Whether a request may go to a server now.
 struct SendDecision {
@@ -122,6 +127,9 @@ class Dialect {
   virtual bool repeat(Session&, link::Link&, const link::Pending&, std::string_view /*reply*/) {
     return false;
   }
+  /// Returns the first piece of the reply to a kPop request, in the form of the blocking command.
+  /// The view is valid until the next call.
+  virtual std::string_view reply_of_pop(const Session&, std::string_view piece) { return piece; }
   /// Appends the client's error for a request that ended without a reply.
   virtual void append_end(std::string& out, const link::Backend& backend,
                           const link::Pending& pending, RequestEnd end) = 0;

@@ -46,6 +46,11 @@ class Receiver {
 
   /// A link to the backend has finished its handshake.
   virtual void on_backend_ready(link::Backend&, const link::Link&) {}
+  /// The link is about to get its first write of the turn: see Requests::before_command().
+  virtual void on_first_write(link::Link&) {}
+  /// Precedes on_link_closing(). The receiver may take requests over, and set their kind to
+  /// kDiscard.
+  virtual void take_requests(link::Link&, LinkLoss) {}
   /// A link is about to be closed. Its requests end afterwards.
   virtual void on_link_closing(const link::Link&, LinkLoss) {}
   /// The reply to the link's oldest request says that SCRIPT KILL or FUNCTION KILL has ended it.

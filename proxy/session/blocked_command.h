@@ -1,7 +1,7 @@
 // BlockedCommand: the state of a blocking command between two steps. Such a command either asks
 // several backends in turn (WAIT), or tries its keys in rounds and sleeps between them (BLPOP with
-// keys on different backends, every pop in a quorum pool). The steps are in proxy/redis. A
-// command that waits on a single backend needs no such state.
+// keys on different backends, every pop in a quorum pool or under "all"). The steps are in
+// proxy/redis. A command that waits on a single backend needs no such state.
 #pragma once
 
 #include <cstddef>
@@ -60,15 +60,19 @@ struct BlockedCommand {
   size_t rounds = 0;                 ///< the rounds that found nothing
   bool reads_streams = false;        ///< a key that exists may still have nothing for the command
   bool is_asleep = false;            ///< no step is due until KeyWaiters wakes the command
+  bool is_asked = false;             ///< a try is in flight; not for polls
 
-  // Pools without replicas only.
+  // Consistency "all" only. `words` is the whole command.
+  const wire::CommandSpec* spec = nullptr;
+  uint64_t ticket = 0;  ///< the order of arrival in the process
+
+  // Polls only.
   size_t polled_end = 0;  ///< the poll in flight covers the keys from `next` up to this index
   std::string refusal;    ///< the backend's error when the poll was queued there
   std::optional<Redirect> redirect;
 
   // Quorum pools only.
   std::vector<redis::QuorumCommand> pops;  ///< one per key
-  bool is_asked = false;                   ///< a try is in flight
   /// BLMOVE between two keys. Its only pop reads the length of the source.
   std::optional<redis::QuorumCommand> move;
   bool is_moving = false;  ///< the source had an element, so the try is `move`

@@ -38,7 +38,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->reads_early = from.reads == config::Reads::kEarly;
   pool->fails_over = pool->follows_servers;
   pool->emulates_cluster = from.emulate_cluster;
-  pool->closes_on_failure = from.close_on_failure;
+  pool->closes_on_failure = from.close_on_failure.value_or(false);
   set_policies(*pool, from, from.policies());
   if (!from.users.empty()) {
     auto users = wire::parse_acl_users(from.users);
@@ -170,6 +170,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const cluster::Pool& agreed) {
   // The map overrides the file. A proxy that used another mode would bypass the copies.
   pool.consistency = agreed.spec.consistency;
+  pool.closes_on_failure = from.close_on_failure.value_or(
+      pool.protocol == cluster::Protocol::kRedis && pool.has_shard_replicas());
   if (trusts_servers(pool.consistency) || from.mac_key_id() != agreed.spec.mac_key_id)
     pool.mac_key.reset();
   pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||

@@ -29,12 +29,14 @@ DispatchResult Blocking::block(const Command& command) {
   if (keys.empty()) return block_on_one(command, any_to_wait_on(session));
   bool crosses = false;
   link::Backend& backend = *backend_of_keys(relay_, command, crosses);
+  const bool is_from_any_key = has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey);
+  if ((!crosses || is_from_any_key) && pops_.takes(command)) return pops_.block(command);
   const bool elsewhere = session.pin != nullptr && session.pin->backend() != backend.number();
   if (elsewhere && !session.holds_pin) {  // the replies on the old pinned link come first
     return Wait::kAnswered;
   }
   if (!crosses && !elsewhere) return block_on_one(command, backend);
-  if (!has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey) || session.holds_pin) {
+  if (!is_from_any_key || session.holds_pin) {
     return replies_.refuse(session, kCrossSlot);
   }
   return block_on_several(command);
@@ -53,6 +55,7 @@ DispatchResult Blocking::wait_for_replicas(const Command& command) {
   const bool is_valid = timeout && base::parse_integer<int64_t>(arguments[1]);
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   if (on_one || !is_valid) return block_on_one(command, any_to_wait_on(session));
+  if (session.pin != nullptr && !session.holds_pin) return Wait::kAnswered;
   if (session.pin != nullptr) return replies_.refuse(session, kCrossSlot);
   auto blocked = std::make_unique<BlockedCommand>();
   const auto& without_slots = pool.plan->without_slots;  // these nodes may have no replicas
@@ -94,6 +97,8 @@ DispatchResult Blocking::block_on_one(const Command& command, link::Backend& bac
   const CommandSpec& spec = command.spec;
   if (!backend.available()) return replies_.refuse_unavailable(session, backend, true);
   if (const Stop stop = databases_.require(session, backend)) return *stop;
+  std::string changed;
+  if (const Stop stop = last_ids_.resolve(command, backend, changed)) return *stop;
   const OrWait<PinResult> pin = relay_.links.pin(session, backend);
   if (pin.result == PinResult::kUnavailable)
     return replies_.refuse_unavailable(session, backend, true);
@@ -105,7 +110,7 @@ DispatchResult Blocking::block_on_one(const Command& command, link::Backend& bac
   const base::Instant until = deadline_of(command.raw);
   const bool is_write = !spec.flags.has(wire::CommandFlag::kReadonly) && !is_wait;
   if (!command.form().is_known) session.pin->fences.ran_unknown = true;
-  relay_.requests.forward_blocking(session, command.raw,
+  relay_.requests.forward_blocking(session, changed.empty() ? command.raw : changed,
                                    {.is_write = is_write, .detail = session.database}, until);
   if (session.has_left) unblocker_.stop_waiting(session);
   return kDone;

@@ -4,7 +4,7 @@
 // If all keys belong to one backend, the command goes there unchanged, on a pinned link, and the
 // backend applies the timeout. The session dispatches nothing meanwhile. Its socket is still read,
 // so that no element is popped for a client that has left. With several backends, BlockingSteps
-// continues the command.
+// continues the command. Under consistency "all", ShardPops has the pops.
 //
 // WAIT and WAITAOF first wait for the client's replies, and are sent behind a mark (write_marks.h).
 #pragma once
@@ -13,6 +13,8 @@
 
 #include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/blocking_steps.h"
+#include "proxy/redis/blocking/last_stream_ids.h"
+#include "proxy/redis/blocking/shard_pops.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/command.h"
@@ -26,7 +28,8 @@ namespace quorate::redis {
 class Blocking {
  public:
   Blocking(Core& relay, Invalidations& invalidations, BlockingRounds& rounds, OwnReplies& replies,
-           Databases& databases, WriteMarks& marks, BlockingSteps& steps, Unblocker& unblocker)
+           Databases& databases, WriteMarks& marks, BlockingSteps& steps, Unblocker& unblocker,
+           ShardPops& pops, LastStreamIds& last_ids)
       : relay_(relay),
         invalidations_(invalidations),
         rounds_(rounds),
@@ -34,7 +37,9 @@ class Blocking {
         databases_(databases),
         marks_(marks),
         steps_(steps),
-        unblocker_(unblocker) {}
+        unblocker_(unblocker),
+        pops_(pops),
+        last_ids_(last_ids) {}
 
   /// Starts any blocking command except WAIT and WAITAOF.
   DispatchResult block(const Command& command);
@@ -58,6 +63,8 @@ class Blocking {
   WriteMarks& marks_;
   BlockingSteps& steps_;
   Unblocker& unblocker_;
+  ShardPops& pops_;
+  LastStreamIds& last_ids_;
 };
 
 }  // namespace quorate::redis

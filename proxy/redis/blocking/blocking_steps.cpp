@@ -26,11 +26,6 @@ constexpr std::string_view kPollTimeout = "0.100";
 /// Enough for MOVED, TRYAGAIN and ASK in a row.
 constexpr uint8_t kMaxPollRedirections = 3;
 
-/// Returns true if the pop got no element.
-bool is_nothing(std::string_view reply) {
-  return reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
-}
-
 /// Returns false unless `reply` is the count of WAIT or the two counts of WAITAOF. Lowers `least`
 /// to these counts.
 bool keep_lowest(std::string_view reply, std::vector<int64_t>& least) {

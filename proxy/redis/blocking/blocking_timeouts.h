@@ -34,6 +34,10 @@ std::string with_timeout(wire::RedisCommand command, std::span<const std::string
 
 /// Returns the reply of a blocking command that has timed out.
 std::string_view nothing_of(wire::RedisCommand command, bool resp3);
+/// Returns true if a pop has got no element.
+inline bool is_nothing(std::string_view reply) {
+  return reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
+}
 
 inline constexpr std::string_view kUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 

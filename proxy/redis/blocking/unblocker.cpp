@@ -27,7 +27,8 @@ void Unblocker::unblock(Session& session, bool with_error) {
   if (session.blocked != nullptr) {
     session.blocked->unblock =
         with_error ? BlockedCommand::Unblock::kError : BlockedCommand::Unblock::kTimeout;
-    if (session.pin == nullptr) return relay_.clients.schedule(session);
+    if (session.pin == nullptr || session.blocked->spec != nullptr)
+      return relay_.clients.schedule(session);
   }
   link::Link* pin = session.pin;
   if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;

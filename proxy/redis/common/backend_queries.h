@@ -33,4 +33,15 @@ link::Backend* named_backend(Core& relay, const link::Link& link, const Redirect
 bool is_exempt_from_acks(const PoolPlan& pool, const Command& command);
 bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments);
 
+/// Calls Requests::before_command() for a write whose reply will wait for replicas. A marker must
+/// not separate CLIENT CACHING from its command.
+[[gnu::always_inline]] inline void before_command(Core& relay, link::Link& link,
+                                                  const Command& command) {
+  if (!link.redis.awaits_acks || link.redis.needs_end_marker) [[likely]]
+    return;
+  relay.requests.before_command(
+      link, may_write(command.spec) && !follows_caching(command.session) &&
+                !is_exempt_from_acks(*relay.backends.pool_of(link).plan, command));
+}
+
 }  // namespace quorate::redis

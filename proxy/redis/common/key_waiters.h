@@ -42,6 +42,10 @@ class KeyWaiters final : public Receiver {
   void sleep(Session& session);
   /// Lets the command sleep for a pause in the middle of a round.
   void pause(Session& session);
+  /// Schedules the session at `at`. Its keys are not checked.
+  void sleep_until(Session& session, base::Instant at) {
+    set_alarm(session, waiters_[session.id.place], at);
+  }
   /// Forgets the session's command, which has ended.
   void remove(const Session& session);
 

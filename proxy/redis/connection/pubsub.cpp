@@ -205,6 +205,7 @@ DispatchResult PubSub::publish(const Command& command) {
   join.is_write = true;
   join.opcode = static_cast<uint16_t>(command.spec.id);
   join.memory.keys = channel;
+  relay_.requests.before_command(*link, true);
   relay_.requests.append(*link, command.raw);
   relay_.joins.forward_fragment(session, *link, join, 0, true, command.form().wrong_types);
   return kDone;

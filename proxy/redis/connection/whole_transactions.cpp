@@ -37,6 +37,7 @@ DispatchResult Transactions::exec_whole(const Command& command) {
   link::Link& pin = *session.pin;
   if (relay_.links.waits_for(session, pin)) return Wait::kBackend;
   relay_.requests.select_database(pin, session.database);
+  relay_.requests.before_command(pin, transaction.needs_acks);
   scripts_.load_queued(session);
   if (transaction.runs_script && !follows_caching(session)) {
     probe_before_transaction(relay_, pin, 1 + transaction.queued.size());

@@ -30,6 +30,7 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   }
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[nodes.front()]);
   if (const Stop stop = pick_links(session)) return *stop;
+  for (const auto& part : parts_) before_command(relay_, *part.link, command);
   if (const uint32_t requests = requests_to_hide_keys(relay_, *pool.plan, spec.id)) {
     return send_and_hide_keys(command, requests);
   }

@@ -127,6 +127,7 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   relay_.requests.forward_quietly(session, *link, load, link->redis.database);
   relay_.requests.select_database(*link, missing->pending.detail);
+  relay_.requests.before_command(*link, missing->pending.is_write);
   if (wire::Request framed; frame_again(missing->request, framed)) {
     probe_before_script(relay_, *link, *wire::find_command(framed.name()), framed.arguments);
   }

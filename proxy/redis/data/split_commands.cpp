@@ -2,6 +2,7 @@
 
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
 
@@ -125,6 +126,7 @@ template <class Keys>
               [&](size_t part, std::string_view bytes) { texts[part].append(bytes); });
   } else {
     for (const Part& part : parts_) {
+      before_command(relay_, *part.link, command);
       text_.clear();
       append_head(text_, part);
       relay_.requests.append(*part.link, text_);

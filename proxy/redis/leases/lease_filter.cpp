@@ -7,6 +7,7 @@
 
 #include "backends/redis/lease_script.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/filters/command_hooks.h"
 #include "proxy/redis/prefixes/target_pools.h"
 
@@ -156,6 +157,7 @@ DispatchResult LeaseFilter::forward(const Command& command, LeaseClass kind,
   }
   if (kind == LeaseClass::kGet || kind == LeaseClass::kScript)
     traits.wrong_types = form.wrong_types;
+  before_command(relay_, *link, command);
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.forward(session, *link, request.data(), request.size(), traits);
   return kDone;

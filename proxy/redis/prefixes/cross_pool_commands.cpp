@@ -208,6 +208,7 @@ void CrossPoolCommands::send_part(const Command& command, const Part& part, Join
   } else {
     wire::append_command(bytes, words);
   }
+  relay_.requests.before_command(*part.link, join.is_write);
   relay_.requests.append(*part.link, bytes);
   relay_.joins.forward_fragment(session, *part.link, join, first, join.is_write, wrong_types);
 }

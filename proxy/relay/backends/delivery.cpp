@@ -31,6 +31,18 @@ bool Delivery::diverts(Link& link, const Pending& pending, Session& session,
          dialects_.of(session).repeat(session, link, pending, piece.view());
 }
 
+void Delivery::complete(const Pending& pending, std::string_view piece, bool is_whole) {
+  if (pending.kind != PendingKind::kClient)
+    return joins_.answer_fragment(pending.owner, pending.slot, piece);
+  Session* session = clients_.find_live(pending.owner);
+  if (session == nullptr) return;
+  if (is_whole) meter_.judge(*session, pending.slot, piece, pending.runs_script);
+  if (is_whole && pending.shape == kPop)
+    piece = dialects_.of(*session).reply_of_pop(*session, piece);
+  output_.fill_slot(*session, pending.slot, piece.data(),
+                    pending.shape == kSilent ? 0 : piece.size(), true);
+}
+
 void Delivery::retry_postponed(Session& session) {
   session::PostponedReads& reads = *session.postponed;
   if (session.is_output_full()) return clients_.decide_on_reading(session);
@@ -75,10 +87,16 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
     if (piece.last) output_.fill_slot(session, pending.slot, nullptr, 0, true);
     return;
   }
+  if (piece.first && pending.shape == kPop) {
+    const std::string_view first = dialects_.of(session).reply_of_pop(session, piece.view());
+    link.mark_partly_delivered();
+    return output_.fill_slot(session, pending.slot, first.data(), first.size(), false);
+  }
   output_.stream(link, session, pending.slot, piece.view(), piece.last);
 }
 
 void Delivery::fill_shaped(Session& session, Pending& pending, const ReplyPiece& piece) {
+  if (pending.shape == kPop) return complete(pending, piece.view(), true);
   const bool is_silent = is_hidden(session, pending, piece);
   meter_.judge(session, pending.slot, piece.view(), pending.runs_script);
   output_.fill_slot(session, pending.slot, piece.bytes, is_silent ? 0 : piece.size, true);

@@ -28,7 +28,7 @@ class Delivery {
  public:
   Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Meter& meter,
            Backends& backends, Clients& clients, Output& output, Requests& requests, Links& links,
-           Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held)
+           Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held, Joins& joins)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
@@ -42,7 +42,8 @@ class Delivery {
         losses_(losses),
         lent_(lent),
         primaries_(primaries),
-        held_(held) {}
+        held_(held),
+        joins_(joins) {}
 
   /// Delivers a piece of the reply to the link's oldest request. The last piece finishes the
   /// request.
@@ -53,6 +54,8 @@ class Delivery {
   /// that to_client() does with a last piece, except for filling the slot.
   bool diverts(link::Link& link, const link::Pending& pending, Session& session,
                const link::ReplyPiece& piece);
+  /// Delivers the last piece of the reply to a command that has left its link, after diverts().
+  void complete(const link::Pending& pending, std::string_view piece, bool is_whole);
   /// Counts the link's oldest request as answered, and removes it. The link may be closed
   /// afterwards.
   void finish_request(link::Link& link);
@@ -92,6 +95,7 @@ class Delivery {
   LentLinks& lent_;
   Primaries& primaries_;
   HeldRequests& held_;
+  Joins& joins_;
 };
 
 [[gnu::always_inline]] inline void Delivery::to_client(link::Link& link, link::Pending& pending,

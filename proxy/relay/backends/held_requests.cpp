@@ -36,6 +36,10 @@ HeldRequests::~HeldRequests() {
   for (HeldRequest& held : queue_) held.bytes.clear(chunks_);
 }
 
+size_t HeldRequests::max_bytes() const {
+  return std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
+}
+
 HeldRequest HeldRequests::copy_front(Link& link, std::string_view answer) {
   HeldRequest held{.pending = link.pendings().front(),
                    .bytes = {},
@@ -53,9 +57,8 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
   const uint16_t tick = tick_of(turn_.now());
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
   const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
-  const size_t max_bytes = std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
   if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
-      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > max_bytes) {
+      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > max_bytes()) {
     return give_up(held);
   }
   if (primaries_.is_in_shard(backends_[held.backend])) {
@@ -98,6 +101,13 @@ void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending, bas
   if (session == nullptr) return give_up(held);
   dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
   hold(*session, std::move(held));
+}
+
+void HeldRequests::hold_unapplied(Backend& backend, Pending pending, base::ByteChain bytes) {
+  pending.opcode = 0;  // each failover has its own wait limit
+  const size_t count = queue_.size();
+  hold_unexecuted(backend, pending, std::move(bytes));
+  if (queue_.size() > count) queue_.back().needs_client = pending.is_write;
 }
 
 void HeldRequests::dispatch_again(Session& session, const Pending& pending,
@@ -165,6 +175,7 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
     leave_tracking_link(session, pending, bytes);
   pending.is_retry = true;
   requests_.select_database(*link, pending.detail);
+  requests_.before_command(*link, pending.is_write && !pending.is_blocking);
   const Fenced fenced(fences_, *link, pending.needs_fences);
   std::string text(bytes.size(), '\0');
   bytes.copy_out(0, text.size(), text.data());
@@ -198,6 +209,9 @@ void HeldRequests::retry(bool all) {
     HeldRequest held = std::move(waiting.front());
     waiting.pop_front();
     Session* session = joins_.session_of(held.pending);
+    // A client that has timed out may repeat the write on a new connection.
+    if (session != nullptr && held.needs_client && session->has_left)
+      clients_.end_unanswered(*std::exchange(session, nullptr));
     if (session == nullptr) {
       give_up(held);
       continue;
@@ -230,6 +244,7 @@ bool HeldRequests::awaits_primary(const Session& session, const HeldRequest& hel
   Backend& from = backends_[held.backend];
   if (primaries_.primary_of(from).is_paused()) return true;
   if (!primaries_.is_in_shard(from)) return false;
+  if (primaries_.primary_of(from).has_requests_in_doubt) return true;
   if (primaries_.holds_commands(primaries_.primary_of(from))) return true;
   const auto [entry, is_new] = askers.try_emplace(held.backend);
   std::set<uint64_t>& clients = entry->second;
@@ -295,10 +310,8 @@ Backend* HeldRequests::route_again(Session& session, HeldRequest& held, std::str
 }
 
 void HeldRequests::sort_by_slots() {
-  std::ranges::stable_sort(queue_, {}, [this](const HeldRequest& held) {
-    const Session* session = joins_.session_of(held.pending);
-    return session != nullptr ? *joins_.slot_of(held.pending) - session->slots.head() : 0;
-  });
+  std::ranges::stable_sort(
+      queue_, {}, [this](const HeldRequest& held) { return joins_.commands_before(held.pending); });
 }
 
 void HeldRequests::give_up(HeldRequest& held) {
@@ -313,7 +326,7 @@ void HeldRequests::give_up(HeldRequest& held) {
   Session* session = clients_.find_live(pending.owner);
   if (session == nullptr) return;
   ++pools_[backend.pool()].counters.own_errors;
-  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, held.answer);
+  if (blocks(pending)) return output_.close_blocked(*session, pending.slot, held.answer);
   if (pending.shape == kSilent || !clients_.hang_up(*session)) answer(pending, held.answer);
 }
 

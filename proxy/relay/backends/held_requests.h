@@ -43,7 +43,8 @@ struct HeldRequest {
   std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
   bool is_lost =
       false;  ///< no server has answered, so giving up counts as a failure of the backend
-  bool is_outdated = false;  ///< a migration has paused the pool since the request was routed
+  bool is_outdated = false;   ///< a migration has paused the pool since the request was routed
+  bool needs_client = false;  ///< a write that is not sent again if its client has ended its input
 };
 
 class HeldRequests {
@@ -69,6 +70,8 @@ class HeldRequests {
   HeldRequests& operator=(const HeldRequests&) = delete;
 
   bool empty() const { return queue_.empty(); }
+  /// Returns the bound for the bytes of all held requests.
+  size_t max_bytes() const;
   /// Returns a copy of the link's oldest request, for hold(). `answer` is the reply of last resort.
   HeldRequest copy_front(link::Link& link, std::string_view answer);
   /// Holds the request. Answers it instead if its time is over or the queue is full.
@@ -81,6 +84,10 @@ class HeldRequests {
                        bool is_outdated = false);
   void hold_unexecuted(link::Backend& backend, const link::Pending& pending, std::string_view text,
                        bool is_outdated);
+  /// Holds a request that `backend` may have executed, but whose effect no failover has kept.
+  void hold_unapplied(link::Backend& backend, link::Pending pending, base::ByteChain bytes);
+  /// Gives `reply` to a command that is on no link.
+  void answer(const link::Pending& pending, std::string_view reply);
   /// Ends the slot of the session's last command without a reply, and puts `command` in front of
   /// the session's input. REQUIRES: no server has executed it, and the session is not being read.
   void dispatch_again(Session& session, const link::Pending& pending, base::ByteChain& command);
@@ -129,7 +136,6 @@ class HeldRequests {
   /// Returns the backend for a request of a pool whose keys have migrated. Returns nullptr if the
   /// request was answered or replaced.
   link::Backend* route_again(Session& session, HeldRequest& held, std::string_view request);
-  void answer(const link::Pending& pending, std::string_view reply);
   /// Prepares the retry of a request from a session with CLIENT TRACKING.
   void leave_tracking_link(Session& session, const link::Pending& pending,
                            const base::ByteChain& bytes);

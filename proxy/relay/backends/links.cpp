@@ -80,6 +80,18 @@ PinResult Links::lend(const Session& session, Backend& backend, link::Flavor fla
   return PinResult::kPinned;
 }
 
+Pick Links::pick_main(const Session& session, Backend& backend, Link*& link) {
+  if (primaries_.holds_commands(backend)) return Pick::kWait;
+  if (!backend.available() || backend.is_paused()) return Pick::kUnavailable;
+  const Pick passed = backend.request_fault() ? pass_request_fault(session, backend) : Pick::kLink;
+  if (passed != Pick::kLink) return passed;
+  Link& main = backend.main_link(session.flavor, session.id.place);
+  // Like a resumed waiter, a step may fill the link up to twice its bound.
+  if (!backends_.ensure_open(main) || !main.has_room() || !main.is_within(2)) return Pick::kWait;
+  link = &main;
+  return Pick::kLink;
+}
+
 Link* Links::for_question(Backend& backend) {
   if (!backend.available()) return nullptr;
   Link& link = backend.main_link(link::Flavor::kResp2, 0);

@@ -44,6 +44,8 @@ class Links {
 
   /// Chooses the link for the session's next request to `backend`.
   OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  /// Chooses a main link for a step of session.blocked. After kWait, the caller tries again later.
+  Pick pick_main(const Session& session, link::Backend& backend, link::Link*& link);
   /// Lends the session a pinned link (session.pin) until LentLinks::unpin(). `own` is the number of
   /// open slots that belong to the pinning command; all other slots must be answered first.
   OrWait<PinResult> pin(Session& session, link::Backend& backend, uint32_t own = 0);

@@ -15,6 +15,7 @@ using link::PendingKind;
 
 void Losses::drop(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
+  receivers_.notify(&Receiver::take_requests, link, loss);
   receivers_.notify(&Receiver::on_link_closing, link, loss);
   Backend& backend = backends_.of(link);
   const LinkState state = link.state();
@@ -43,7 +44,8 @@ void Losses::drop(Link& link, LinkLoss loss) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (link.kind() == link::LinkKind::kTracking) {
     if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
-  } else if (link.kind() == link::LinkKind::kAcks || link.is_for_busy_server()) {
+  } else if (link.kind() == link::LinkKind::kAcks || link.kind() == link::LinkKind::kWaits ||
+             link.is_for_busy_server()) {
     // The next round or request opens the link again.
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
@@ -95,7 +97,7 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
     case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
     case RequestEnd::kUnknown:
       ++backend.counters.unknown;
-      if (pending.is_blocking) ++backend.counters.unknown_pops;
+      if (blocks(pending)) ++backend.counters.unknown_pops;
       break;
   }
   if (pending.kind == PendingKind::kDiscard) return;
@@ -106,10 +108,10 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   if (session == nullptr) return;
   ++pools_[session->pool].counters.own_errors;
   const bool is_silent = pending.shape == kSilent;
-  if (!is_silent && !pending.is_blocking && clients_.hang_up(*session)) return;
+  if (!is_silent && !blocks(pending) && clients_.hang_up(*session)) return;
   scratch_.clear();
   dialects_.of(*session).append_end(scratch_, backend, pending, end);
-  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, scratch_);
+  if (blocks(pending)) return output_.close_blocked(*session, pending.slot, scratch_);
   output_.answer(*session, pending.slot, scratch_, is_silent);
 }
 

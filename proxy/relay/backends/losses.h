@@ -7,6 +7,7 @@
 //
 // In a shard, the requests that may be retried are held for its primary, whoever that will be.
 // They are also held if a migration may have given their keys another owner.
+// Under consistency "all", shards/settlement.h takes the sent commands over first.
 //
 // tests/conversation/relay/loss.txt shows each case. In a quorum pool, a lost request is one
 // replica's missing vote, and proxy/quorum/coordinator.h decides the client's outcome.

@@ -18,6 +18,10 @@ constexpr auto kWrongForSelect = static_cast<wire::ReplyTypes>(~wire::kStatusRep
 
 }  // namespace
 
+[[gnu::noinline]] void Requests::announce_write(Link& link) {
+  receivers_.notify(&Receiver::on_first_write, link);
+}
+
 void Requests::forward_blocking(Session& session, std::string_view bytes, RequestTraits traits,
                                 base::Instant until) {
   Link& link = *session.pin;

@@ -34,14 +34,22 @@ struct RequestTraits {
 class Requests {
  public:
   Requests(base::ChunkPool& chunks, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-           Fences& fences)
+           Fences& fences, Receivers& receivers)
       : chunks_(chunks),
         turn_(turn),
         pools_(pools),
         backends_(backends),
         clients_(clients),
-        fences_(fences) {}
+        fences_(fences),
+        receivers_(receivers) {}
 
+  /// Under consistency "all", sends a marker before the first write of the turn on this link
+  /// (shards/marker_tracker.h). The call must precede the command's fences and probes. Without it,
+  /// a failover may leave the write unknown.
+  [[gnu::always_inline]] void before_command(link::Link& link, bool is_write) {
+    if (link.redis.awaits_acks && is_write && !link.redis.needs_end_marker) [[unlikely]]
+      announce_write(link);
+  }
   /// Sends a client's command, and opens the slot that its reply will fill.
   void forward(Session& session, link::Link& link, const char* bytes, size_t count,
                RequestTraits traits);
@@ -94,6 +102,7 @@ class Requests {
 
  private:
   void count_pending(link::Link& link, base::Instant arrival);
+  void announce_write(link::Link& link);
   void change_selection(link::Link& link, link::Selection selection);
   /// Sends scratch_, which changes the link's selection.
   void send_switch(link::Link& link);
@@ -104,6 +113,7 @@ class Requests {
   Backends& backends_;
   Clients& clients_;
   Fences& fences_;
+  Receivers& receivers_;
   std::string scratch_;
 };
 

@@ -72,7 +72,8 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       live = true;
       break;
     }
-    if (!pending.is_retry && limits.request_timeout == base::Duration::zero() &&
+    if ((!pending.is_retry || link.redis.awaits_acks) &&
+        limits.request_timeout == base::Duration::zero() &&
         primaries_.has_failover_target(backend)) {
       // The group is about to replace a primary that is silent for so long: the reads move on.
       backend.on_timeout();

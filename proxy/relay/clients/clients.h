@@ -90,6 +90,8 @@ class Clients {
   void cut_off(Session& session);
   /// Closes a client that has received a part of a reply whose rest is lost.
   void break_off(Session& session);
+  /// Closes the client after the bytes that are already in its output. Open slots are dropped.
+  void end_unanswered(Session& session);
   /// Returns true if the pool has close_on_failure: the client is then closed instead of getting an
   /// error for a failed backend. With `is_last`, the failed command is the client's last one, and
   /// the earlier commands are answered first.
@@ -109,8 +111,6 @@ class Clients {
   void keep_rest(const BorrowedBytes& borrowed, size_t taken);
 
  private:
-  /// Closes the client after the bytes that are already in its output. Open slots are dropped.
-  void end_unanswered(Session& session);
   void close_idle();
   void check_paused_readers();
   void release_buffers(Session& session);

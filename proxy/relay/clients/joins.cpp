@@ -86,6 +86,11 @@ std::optional<uint32_t> Joins::slot_of(const Pending& pending) {
   return join != nullptr ? std::optional(join->slot) : std::nullopt;
 }
 
+uint32_t Joins::commands_before(const Pending& pending) {
+  const Session* session = session_of(pending);
+  return session != nullptr ? *slot_of(pending) - session->slots.head() : 0;
+}
+
 bool Joins::is_abandoned(const Pending& pending) {
   const Join* join = receives(pending) ? open_.find(pending.owner) : nullptr;
   const bool is_clients = pending.kind == PendingKind::kClient || join != nullptr;
@@ -189,10 +194,10 @@ void Joins::release(Join& join) {
 void Joins::finish(Join& join) {
   Session* session = clients_.find_live(join.session);
   if (session != nullptr) session->joined_bytes -= join.held_bytes + join.key_bytes;
-  // INFO tolerates missing backends, and the dialect reports a failed EXEC itself.
+  // INFO tolerates missing backends. The join of EXEC is silent, but its client waits for a reply.
   const bool may_hang_up =
       session != nullptr && pools_[session->listener_pool].plan->closes_on_failure &&
-      !join.is_silent && join.kind != JoinKind::kInfo && join.kind != JoinKind::kExec;
+      (!join.is_silent || join.kind == JoinKind::kExec) && join.kind != JoinKind::kInfo;
   if (may_hang_up && join.first_without_reply() != nullptr) {
     clients_.hang_up(*session);
   } else if (session != nullptr) {

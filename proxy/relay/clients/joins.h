@@ -70,6 +70,8 @@ class Joins final : public Receiver {
   Session* session_of(const link::Pending& pending);
   /// Returns the reply slot of the command; nothing if the request is no command.
   std::optional<uint32_t> slot_of(const link::Pending& pending);
+  /// Returns the number of the session's earlier commands that are in flight; 0 if it is gone.
+  uint32_t commands_before(const link::Pending& pending);
   /// Returns true if the command's session is dead, but not yet freed.
   bool is_abandoned(const link::Pending& pending);
 

@@ -39,7 +39,7 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
   session.large->is_kept =
       primaries_.has_failover_target(backend) || backends_.migration_of(backend).state;
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
-  if (!session.large->is_kept) link.requests().release_sent(chunks_);
+  if (!session.large->is_kept) release_sent(link);
   requests_.append(link, bytes);
   session.large->begin = link.requests().end() - bytes.size();
   traits.is_upload = true;
@@ -50,6 +50,11 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
   session.large->link = &link;
   session.last_input = turn_.now();
   clients_.check_stalls_soon();
+}
+
+void Uploads::release_sent(Link& link) {
+  link.requests().release_sent(chunks_);
+  link.redis.whole_from = link.requests().end();
 }
 
 Wait Uploads::send_gathered(Session& session) {
@@ -113,21 +118,35 @@ Consumed Uploads::consume(Session& session, const char* begin, const char* end) 
 void Uploads::abandon(Session& session) {
   if (session.large == nullptr) return;
   if (session.large->sink == session::LargeInput::Sink::kLink) {
+    session.large->is_kept = false;
     losses_.drop(*session.large->link, LinkLoss::kUnwanted);
   }
   session.large.reset();
 }
 
-void Uploads::take_back(Link& link) {
+Session* Uploads::uploader_of(const Link& link) {
   Session* session = clients_.find_live(link.owner);
-  if (session == nullptr || session->large == nullptr || session->large->link != &link) return;
+  const bool uploads =
+      session != nullptr && session->large != nullptr && session->large->link == &link;
+  return uploads ? session : nullptr;
+}
+
+void Uploads::take_back(Link& link) {
+  if (uploader_of(link) == nullptr) return;
+  dispatch_again(link);
+  losses_.give_up(link);
+}
+
+void Uploads::dispatch_again(Link& link) {
+  Session* session = uploader_of(link);
+  if (session == nullptr) return;
   const session::LargeInput& large = *session->large;
   const uint64_t end = link.requests().end();
   // The bytes will count as the client's unread commands.
   const uint64_t room = pools_[session->listener_pool].plan->limits.max_client_output / 2;
   if (!large.is_kept || large.answered || large.begin < link.requests().kept() ||
       end - large.begin > room || link.pendings().back().kind != PendingKind::kClient) {
-    return losses_.give_up(link);
+    return;
   }
   base::ByteChain bytes;
   link.requests().copy_range(chunks_, large.begin, end, bytes);
@@ -135,7 +154,6 @@ void Uploads::take_back(Link& link) {
   link.pendings().back().kind = PendingKind::kDiscard;
   session->large.reset();
   held_.dispatch_again(*session, request, bytes);
-  losses_.give_up(link);
 }
 
 void Uploads::send(Session& session, const char* bytes, size_t count) {
@@ -147,7 +165,7 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
     link.pendings().back().arrival = turn_.now();  // progress restarts the timeout
   large.is_kept = large.is_kept && large.received <= kKeptUploadBytes && !memory_.is_tight();
   if (large.is_kept) return requests_.append(link, {bytes, count});
-  link.requests().release_sent(chunks_);
+  release_sent(link);
   if (turn_.may_borrow(count) && link.state() == LinkState::kReady &&
       link.requests().unsent() == 0) {
     clients_.copy_borrowed();

@@ -55,6 +55,10 @@ class Uploads {
   /// Closes the link if an incomplete command streams to it. That command is dispatched again if
   /// the link has kept its bytes, and fails otherwise.
   void take_back(link::Link& link);
+  /// Like take_back(), for a link that is being closed.
+  void dispatch_again(link::Link& link);
+  /// Returns the session whose incomplete command streams to the link, or nullptr.
+  Session* uploader_of(const link::Link& link);
   /// Closes a client in the middle of a command of any size, which is not executed. The client gets
   /// `error` as the reply to that command.
   void give_up(Session& session, std::string_view error);
@@ -65,6 +69,7 @@ class Uploads {
   void refuse(Session& session, link::ClientLimit limit);
 
  private:
+  void release_sent(link::Link& link);
   void send(Session& session, const char* bytes, size_t count);
   void collect(Session& session, std::string_view bytes);
   void finish(Session& session);

@@ -18,6 +18,32 @@ enum class Mutation : uint8_t {
   kEnd,
 };
 
+/// For the simulation of shards. The numbers lie above those of all layers.
+enum class MarkerMutation : uint16_t {
+  kNone = 700,
+  kEarlyPing,
+  kResendCutRound,
+  kLostFeedCounts,
+  kSkippedTerm,
+  kAckOfNextTerm,
+  kSkippedResync,
+  kEnd,
+};
+
+/// For the simulation of settlements.
+enum class SettlementMutation : uint16_t {
+  kNone = static_cast<uint16_t>(MarkerMutation::kEnd),
+  kNoFirstMarker,
+  kNoMarkerOnLentLink,
+  kRefusedMarkerCounts,
+  kReleaseFirstReply,
+  kResendAnswered,
+  kNewCommandOvertakes,
+  kHeldCommandOvertakes,
+  kResendLoopingScript,
+  kEnd,
+};
+
 using base::mutated;
 
 }  // namespace quorate::relay

@@ -5,6 +5,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
+#include "proxy/relay/shards/ack_messages.h"
 #include "proxy/relay/shards/waiting_replies.h"
 
 namespace quorate::relay {
@@ -69,8 +70,14 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
   WaitingReplies unconfirmed(core_);
   unconfirmed.set_primary(core_.backends.of(link), limits::kWaitingReplyBytes);
   unconfirmed.hold(link, *session, piece, 0);
+  if (ShardAcks* shard = settler_of(link)) shard->take_late(unconfirmed);
   unconfirmed.lose();
   return true;
+}
+
+ShardAcks* ReplicaAcks::settler_of(const Link& link) const {
+  ShardAcks* shard = servers_[link.backend()].shard;
+  return shard != nullptr && shard->former_primary() == &core_.backends.of(link) ? shard : nullptr;
 }
 
 ShardAcks* ReplicaAcks::sender_of(cluster::BackendId backend, const Pending& pending) {
@@ -82,6 +89,10 @@ ShardAcks* ReplicaAcks::sender_of(cluster::BackendId backend, const Pending& pen
 
 void ReplicaAcks::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
   if (!piece.last) return;
+  // A busy server refuses a marker, and may then execute the writes behind it.
+  if (pending.opcode == kMarkerOpcode &&
+      (piece.view().starts_with(':') || mutated(SettlementMutation::kRefusedMarkerCounts)))
+    link.redis.last_marker = link.front_position();
   if (ShardAcks* shard = sender_of(link.backend(), pending)) {
     shard->on_answer(&link, pending, piece.first ? piece.view() : std::string_view());
   }
@@ -99,6 +110,16 @@ bool ReplicaAcks::on_push(Link& link, const ReplyPiece& piece) {
     shard->on_feed_reply(link, piece.whole() ? piece.view() : std::string_view());
   }
   return true;
+}
+
+void ReplicaAcks::take_requests(Link& link, LinkLoss loss) {
+  if (link.backend() >= servers_.size()) return;
+  if (link.kind() != link::LinkKind::kMain && !link.is_lent()) return;
+  const Server& server = servers_[link.backend()];
+  const bool is_current = server.is_primary && link.opening() > server.demoted_at;
+  if (!is_current && settler_of(link) == nullptr) return;
+  server.shard->take_requests(link, loss);
+  list(*server.shard);
 }
 
 void ReplicaAcks::on_link_closing(const Link& link, LinkLoss loss) {
@@ -137,6 +158,27 @@ void ReplicaAcks::send_rounds() {
     shard.listed = false;
     shard.end_turn();
   }
+  for (Link* link : core_.turn.attention_links) {
+    if (link->redis.needs_end_marker) end_writes(*link);
+  }
+}
+
+void ReplicaAcks::on_first_write(Link& link) {
+  if (link.backend() >= servers_.size() || !servers_[link.backend()].is_primary) return;
+  link.redis.needs_end_marker = true;
+  if (!mutated(link.is_lent() ? SettlementMutation::kNoMarkerOnLentLink
+                              : SettlementMutation::kNoFirstMarker))
+    servers_[link.backend()].shard->send_marker(link);
+}
+
+void ReplicaAcks::end_writes(Link& link) {
+  if (core_.uploads.uploader_of(link) != nullptr) return;  // a later turn completes the write
+  link.redis.needs_end_marker = false;
+  const Server& server = servers_[link.backend()];
+  if (!server.is_primary || !link.takes_requests() || link.pendings().empty()) return;
+  // A blocking command must stay the last request of its link.
+  const Pending& last = link.pendings().back();
+  if (!last.is_blocking && last.end <= link.requests().end()) server.shard->send_marker(link);
 }
 
 bool ReplicaAcks::examine(Link& link) {
@@ -202,6 +244,8 @@ void ReplicaAcks::on_plan() {
       servers_[plan.primary].shard = &shard;
       servers_[plan.primary].is_primary = true;
       for (const cluster::BackendId replica : plan.awaited) servers_[replica].shard = &shard;
+      if (const link::Backend* former = shard.former_primary())
+        servers_[former->number()].shard = &shard;
       shard.open_feeds();
       list(shard);
     }

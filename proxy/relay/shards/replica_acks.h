@@ -47,6 +47,8 @@ class ReplicaAcks final : public Receiver {
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_first_write(link::Link& link) override;
+  void take_requests(link::Link& link, LinkLoss loss) override;
   void on_link_closing(const link::Link& link, LinkLoss loss) override;
   void on_plan() override;
   void on_time() override;
@@ -54,13 +56,18 @@ class ReplicaAcks final : public Receiver {
  private:
   /// The role of one backend.
   struct Server {
-    ShardAcks* shard = nullptr;  ///< set for a primary and for an awaited replica
+    ShardAcks* shard =
+        nullptr;  ///< for a primary, an awaited replica, and ShardAcks::former_primary()
     bool is_primary = false;
     uint64_t demoted_at = 0;  ///< the connections up to this number belong to an ended primary term
   };
 
   /// Returns true if the reply to the request reaches a client, and its consistency is "all".
   bool concerns(const link::Pending& pending, const PoolPlan& plan) const;
+  /// Sends the marker behind the link's writes, unless the round has been that marker.
+  void end_writes(link::Link& link);
+  /// Returns the shard that is settling the commands of the link's server, or nullptr.
+  ShardAcks* settler_of(const link::Link& link) const;
   /// Looks at the link's new requests. Returns true if the reply to one of them will wait.
   bool examine(link::Link& link);
   /// Returns true if no key of the link's request at `index` has consistency "all".

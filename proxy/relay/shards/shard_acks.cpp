@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <utility>
 
@@ -12,6 +11,7 @@
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
+#include "proxy/relay/shards/ack_messages.h"
 
 namespace quorate::relay {
 
@@ -21,12 +21,9 @@ using link::Pending;
 
 namespace {
 
-/// The values of Pending::opcode in a round.
-constexpr uint16_t kRoundPublish = 0;
-constexpr uint16_t kRoundView = 1;
-
-/// A feed that brings nothing for this long, although rounds are repeated, is opened again.
-constexpr base::Duration kLongestFeedSilence = std::chrono::seconds(1);
+/// A feed that brings nothing for this long, although rounds are repeated, gets a PING. If it is
+/// silent for this long again, it is closed.
+constexpr base::Duration kLongestFeedSilence = std::chrono::milliseconds(500);
 
 /// The cluster drops a replica that lags by 500 ms, so a longer wait does not end by itself.
 constexpr base::Duration kLongestAckWait = std::chrono::milliseconds(700);
@@ -48,7 +45,8 @@ ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std:
       receiver_(receiver),
       serial_(serial),
       channel_(std::move(channel)),
-      waiting_(core) {}
+      waiting_(core),
+      settlement_(core, receiver) {}
 
 // --- the plan ---
 
@@ -58,13 +56,17 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
       {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
   if (is_new_primary_term || awaited_ != plan.awaited) set_unacked(false);
   if (is_new_primary_term) {
-    lose();
+    if (former_primary() != nullptr) settlement_.finish();
+    waiting_.move_to(settlement_.requests());
+    give_up_rounds();
     core_.losses.give_up(bypass());  // a former primary needs this link as its feed
   }
+  settlement_.adopt(plan, is_new_primary_term);
   primary_ = &core_.backends[plan.primary];
   waiting_.set_primary(*primary_, max_bytes);
   for (const cluster::BackendId replica : std::exchange(awaited_, plan.awaited)) {
-    if (std::ranges::count(awaited_, replica) == 0) {
+    const bool awaits_pong = replica == plan.primary && former_primary() != nullptr;
+    if (std::ranges::count(awaited_, replica) == 0 && !awaits_pong) {
       core_.losses.give_up(core_.backends[replica].ack_feed());
     }
   }
@@ -73,17 +75,29 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
 
 void ShardAcks::close() {
   waiting_.release(tracker_.next());
+  settlement_.finish();
   core_.losses.give_up(bypass());
   for (const cluster::BackendId replica : std::exchange(awaited_, {})) {
     core_.losses.give_up(core_.backends[replica].ack_feed());
   }
 }
 
-void ShardAcks::lose() {
+void ShardAcks::give_up_rounds() {
   tracker_.give_up();
   ack_link_ = other_with_commands_ = nullptr;
   ack_link_has_commands_ = false;
+}
+
+void ShardAcks::lose() {
+  give_up_rounds();
   waiting_.lose();
+  if (settlement_.needs_round()) settlement_.finish();
+}
+
+base::Duration ShardAcks::grace() const {
+  const link::PoolLimits& limits = primary_->limits();
+  const bool has_timeout = limits.request_timeout > base::Duration::zero();
+  return settlement_.is_possible() && !has_timeout ? limits.busy_timeout : base::Duration::zero();
 }
 
 void ShardAcks::set_unacked(bool is_unacked) {
@@ -107,16 +121,24 @@ void ShardAcks::open_feeds() {
 }
 
 void ShardAcks::on_feed_reply(Link& feed, std::string_view reply) {
+  MarkerTracker& markers = settlement_.markers();
   wire::RespCursor cursor(reply);
   wire::RespElement header;
   std::array<wire::RespElement, 3> words;  // what it is, the channel, and the round or a count
   const bool is_read = cursor.read(header) && header.is_array() &&
                        std::ranges::all_of(words, [&](auto& word) { return cursor.read(word); });
   if (is_read && words[0].text == "message") {
-    const auto round = base::parse_integer<Round>(words[2].text);
-    if (round) tracker_.on_ack(feed.backend(), *round);
+    const AckMessage message = AckMessage::parse(words[2].text);
+    if (message.position != 0)
+      markers.on_marker(feed.backend(), message.connection, message.position);
+    if (message.round == 0) return;
+    tracker_.on_ack(feed.backend(), message.round);
+    markers.on_ack(feed.backend(), message.round);
   } else if (is_read && words[0].text == "subscribe") {
     tracker_.on_feed_ready();
+    markers.on_feed_ready(feed.backend());
+  } else if (words[0].text == "pong") {
+    markers.on_pong(feed.backend(), base::parse_integer<uint32_t>(words[1].text).value_or(0));
   } else if (header.is_error()) {
     core_.backends.of(feed).last_refusal = header.text;
     core_.losses.drop(feed, LinkLoss::kGreeting);
@@ -125,14 +147,20 @@ void ShardAcks::on_feed_reply(Link& feed, std::string_view reply) {
   }
 }
 
-void ShardAcks::close_silent_feeds() {
+void ShardAcks::check_silent_feeds() {
   const base::Instant since = waiting_.empty() ? base::Instant{} : waiting_.since();
   for (const cluster::BackendId replica : awaited_) {
     Link& feed = core_.backends[replica].ack_feed();
-    const base::Instant heard = std::max(feed.times.last_received, since);
-    if (feed.state() == LinkState::kReady && core_.turn.now() - heard >= kLongestFeedSilence) {
+    const base::Instant last = std::max({feed.times.last_received, feed.times.pinged, since});
+    if (feed.state() != LinkState::kReady || core_.turn.now() - last < kLongestFeedSilence)
+      continue;
+    if (feed.times.pinged > feed.times.last_received) {
       core_.losses.give_up(feed);
+      continue;
     }
+    // The primary may be cut off from this replica. A settlement then needs this very connection.
+    feed.times.pinged = core_.turn.now();
+    core_.requests.append(feed, "*1\r\n$4\r\nPING\r\n");
   }
 }
 
@@ -145,7 +173,7 @@ void ShardAcks::hold(Link& link, Session& session, const link::ReplyPiece& piece
 }
 
 void ShardAcks::on_answer(const Link* link, const Pending& pending, std::string_view reply) {
-  if (pending.opcode != kRoundView) return;
+  if (pending.opcode != kViewOpcode) return;
   // The request has only the lower half of the round's number.
   const Round round = tracker_.next() - (static_cast<uint32_t>(tracker_.next()) - pending.slot);
   if (link != nullptr && link == ack_link_) ack_link_round_ = std::max(ack_link_round_, round + 1);
@@ -154,27 +182,34 @@ void ShardAcks::on_answer(const Link* link, const Pending& pending, std::string_
   tracker_.on_view(round, view_in_reply(reply));
 }
 
+void ShardAcks::take_requests(Link& link, LinkLoss loss) {
+  settlement_.on_link_closing(link, loss, tracker_.next());
+  if (settlement_.needs_round()) tracker_.await(tracker_.next());
+}
+
 void ShardAcks::on_link_closing(const Link& link, LinkLoss loss) {
   if (link.kind() == link::LinkKind::kAcks) {
     if (&link == ack_link_) ack_link_ = nullptr;  // the next round goes on a main link
+    settlement_.markers().on_feed_lost(link.backend());
     return tracker_.on_feed_lost(link.backend());
   }
   if (&link == other_with_commands_) other_with_commands_ = nullptr;
   if (&link != ack_link_) return;
   // The rounds of a link that was never ready have not left, so the next round replaces them.
-  if (loss == LinkLoss::kUnwanted &&
-      (!tracker_.is_unanswered() || link.state() < LinkState::kReady)) {
+  const bool is_harmless = loss == LinkLoss::kUnwanted &&
+                           (!tracker_.is_unanswered() || link.state() < LinkState::kReady);
+  if (is_harmless || settlement_.is_possible()) {
     ack_link_ = nullptr;
     return;
   }
-  release();
+  waiting_.release(tracker_.released());
   lose();
 }
 
 bool ShardAcks::on_time() {
   release();
-  waiting_.expire();
-  return !waiting_.empty() || unacked_ != nullptr;
+  waiting_.expire(grace());
+  return !waiting_.empty() || !settlement_.is_idle() || unacked_ != nullptr;
 }
 
 // --- rounds ---
@@ -202,7 +237,7 @@ bool ShardAcks::find_ack_link() {
 }
 
 bool ShardAcks::takes_bypass() {
-  if (waiting_.cost() <= kBytesForBypass) return false;
+  if (waiting_.cost() <= kBytesForBypass || former_primary() != nullptr) return false;
   if (ack_link_ == &bypass()) return true;
   if (!tracker_.is_unanswered() || !primary_->available()) return false;
   if (!core_.backends.ensure_open(bypass()) || bypass().state() != LinkState::kReady) return false;
@@ -231,41 +266,61 @@ void ShardAcks::end_turn() {
   }
   const bool needs_round = (unacked_ != nullptr && needs_idle_round()) || has_commands;
   if (needs_round) tracker_.await(tracker_.next());
-  if ((needs_round || !waiting_.empty()) && tracker_.due_at() <= core_.turn.now()) {
-    if (!find_ack_link()) return lose();
-    if (tracker_.would_repeat() || unacked_ != nullptr) close_silent_feeds();
+  const bool waits = !waiting_.empty() || settlement_.needs_round();
+  if ((needs_round || waits) && tracker_.due_at() <= core_.turn.now()) {
+    if (!find_ack_link()) {
+      return settlement_.is_possible() ? core_.turn.wake_in(AckTracker::kRepeatAfter) : lose();
+    }
+    if (tracker_.would_repeat() || unacked_ != nullptr) check_silent_feeds();
     if (tracker_.would_repeat()) {
       ++primary_->counters.repeated_rounds;
-      if (unacked_ == nullptr && !waiting_.empty() &&
+      if (unacked_ == nullptr && !waiting_.empty() && ack_link_->state() == LinkState::kReady &&
           core_.turn.now() - waiting_.since() >= kLongestAckWait)
         set_unacked(true);
     }
     send_round();
     open_feeds();
   }
-  if (!waiting_.empty()) core_.turn.wake_at(std::min(tracker_.due_at(), waiting_.deadline()));
+  if (waits) core_.turn.wake_at(tracker_.due_at());
+  if (!waiting_.empty()) core_.turn.wake_at(waiting_.deadline() + grace());
+  if (waiting_.empty() && settlement_.is_idle()) settlement_.forget_closed_links();
+}
+
+void ShardAcks::send_marker(Link& link) {
+  if (settlement_.markers().has_feed()) publish(link, 0, true);
+}
+
+void ShardAcks::publish(Link& link, Round round, bool is_marker) {
+  AckMessage message{.round = round, .connection = link.opening()};
+  if (is_marker && settlement_.markers().has_feed()) {
+    message.position = link.front_position() + link.pendings().size();
+    settlement_.markers().on_marker_sent(message.connection, message.position);
+  }
+  message_.clear();
+  message.append_to(message_);
+  send(link, {"PUBLISH", channel_, message_}, message.position != 0 ? kMarkerOpcode : kRoundOpcode,
+       round);
+}
+
+void ShardAcks::send(Link& link, std::initializer_list<std::string_view> words, uint16_t opcode,
+                     Round round) {
+  const wire::ReplyTypes type = opcode == kViewOpcode ? wire::kStringReply : wire::kIntegerReply;
+  scratch_.clear();
+  wire::append_command(scratch_, words);
+  core_.requests.send(link, scratch_, receiver_,
+                      {.slot = static_cast<uint32_t>(round),
+                       .detail = serial_,
+                       .arrival = core_.turn.now(),
+                       .opcode = opcode,
+                       .wrong_types = static_cast<wire::ReplyTypes>(~type)});
 }
 
 void ShardAcks::send_round() {
   Link& link = *ack_link_;
   const Round round = tracker_.begin_round(core_.turn.now());
   ++primary_->counters.rounds;
-  const auto send = [&](std::initializer_list<std::string_view> words, uint16_t opcode,
-                        wire::ReplyTypes type) {
-    scratch_.clear();
-    wire::append_command(scratch_, words);
-    core_.requests.send(link, scratch_, receiver_,
-                        {.slot = static_cast<uint32_t>(round),
-                         .detail = serial_,
-                         .arrival = core_.turn.now(),
-                         .opcode = opcode,
-                         .wrong_types = static_cast<wire::ReplyTypes>(~type)});
-  };
-  if (!awaited_.empty()) {
-    std::array<char, 20> digits{};
-    const char* end = std::to_chars(digits.data(), digits.data() + digits.size(), round).ptr;
-    send({"PUBLISH", channel_, {digits.data(), end}}, kRoundPublish, wire::kIntegerReply);
-  }
+  settlement_.markers().on_round_sent(round);
+  if (!awaited_.empty()) publish(link, round, std::exchange(link.redis.needs_end_marker, false));
   // The view is in the server's database 0. A client cannot leave a pool's own database.
   const uint16_t of_pool = core_.backends.plan_of(link.backend()).database;
   if (of_pool != 0) {
@@ -273,7 +328,7 @@ void ShardAcks::send_round() {
   } else {
     core_.requests.select_database(link, link::with_database(link.redis.database, 0));
   }
-  send({"GET", cluster::kViewKey}, kRoundView, wire::kStringReply);
+  send(link, {"GET", cluster::kViewKey}, kViewOpcode, round);
   if (of_pool != 0) core_.requests.send_select(link, of_pool);
 }
 

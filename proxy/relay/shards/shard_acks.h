@@ -9,6 +9,9 @@
 // A round on a main link is answered behind all replies of its turn, and these may be gigabytes. So
 // while many bytes wait, the ack link is the *bypass*: a link to the primary that has only rounds.
 //
+// On every link, the writes of a turn stand between two markers (marker_tracker.h). On the ack
+// link, the round is the second one.
+//
 // Invariant: a round covers every reply of the earlier rounds. Replies that arrive on a former ack
 // link are treated as those of any other link.
 #pragma once
@@ -23,6 +26,7 @@
 
 #include "proxy/relay/core.h"
 #include "proxy/relay/shards/ack_tracker.h"
+#include "proxy/relay/shards/settlement.h"
 #include "proxy/relay/shards/waiting_replies.h"
 #include "proxy/relay/shared/serving_plan.h"
 
@@ -41,23 +45,31 @@ class ShardAcks {
   uint32_t serial() const { return serial_; }
   /// REQUIRES: adopt() was called.
   link::Backend& primary() const { return *primary_; }
+  /// Returns the former primary whose commands are being settled, or nullptr.
+  link::Backend* former_primary() const { return settlement_.former_primary(); }
 
-  /// Returns true if a new primary term has begun; the waiting replies are then lost. Closes the
-  /// feeds that `plan` does not need. `max_bytes` bounds the waiting replies.
+  /// Returns true if a new primary term has begun; the waiting replies are then in doubt. Closes
+  /// the feeds that `plan` does not need. `max_bytes` bounds the waiting replies.
   bool adopt(const ShardPlan& plan, size_t max_bytes);
   /// Opens the feeds that are closed.
   void open_feeds();
   /// Lets all replies leave and closes the feeds, because the replies need not wait any more.
   void close();
 
+  /// Sends a marker on a link to the primary, unless no feed would receive it.
+  void send_marker(link::Link& link);
   /// A main link to the primary has got commands whose replies will wait.
   void on_commands(link::Link& link);
   /// Takes the last piece of the reply to the link's oldest request.
   void hold(link::Link& link, Session& session, const link::ReplyPiece& piece);
+  /// Takes replies of former_primary().
+  void take_late(WaitingReplies& replies) { replies.move_to(settlement_.requests()); }
   /// Takes the answer to a request of a round. `reply` is empty if there is no usable answer.
   void on_answer(const link::Link* link, const link::Pending& pending, std::string_view reply);
   /// Takes a reply or a message from a replica's feed.
   void on_feed_reply(link::Link& feed, std::string_view reply);
+  /// Takes the commands of a closing link to the primary, or to former_primary().
+  void take_requests(link::Link& link, LinkLoss loss);
   void on_link_closing(const link::Link& link, LinkLoss loss);
 
   /// Delivers the replies that may leave.
@@ -65,6 +77,8 @@ class ShardAcks {
     if (unacked_ != nullptr && tracker_.released() > released_before_) [[unlikely]]
       set_unacked(false);
     waiting_.release(tracker_.released());
+    if (!settlement_.is_idle()) [[unlikely]]
+      settlement_.advance(tracker_.released());
   }
   /// Sends a round if one is needed, and requests the next timer event.
   void end_turn();
@@ -76,6 +90,7 @@ class ShardAcks {
  private:
   using Round = AckTracker::Round;
 
+  void give_up_rounds();
   void lose();
   /// Counts this shard in ProcessFacts::pool_unacked, or no longer.
   void set_unacked(bool is_unacked);
@@ -90,8 +105,15 @@ class ShardAcks {
   /// Returns false if no link to the primary can be opened.
   bool find_ack_link();
   void send_round();
-  /// Closes the feeds that have missed many rounds: their connection may be dead.
-  void close_silent_feeds();
+  /// `round` is 0 for a message that is only a marker.
+  void publish(link::Link& link, Round round, bool is_marker);
+  void send(link::Link& link, std::initializer_list<std::string_view> words, uint16_t opcode,
+            Round round);
+  /// Returns how long a reply waits beyond its deadline. The cluster replaces a silent primary only
+  /// after busy_timeout.
+  base::Duration grace() const;
+  /// Sends PING on the feeds that have missed many rounds, and closes those that do not answer.
+  void check_silent_feeds();
 
   Core& core_;
   const Receiver& receiver_;
@@ -99,6 +121,7 @@ class ShardAcks {
   const std::string channel_;
   AckTracker tracker_;
   WaitingReplies waiting_;
+  Settlement settlement_;
   link::Backend* primary_ = nullptr;
   std::vector<cluster::BackendId> awaited_;
 
@@ -111,6 +134,7 @@ class ShardAcks {
   bool ack_link_has_commands_ = false;
   link::Link* other_with_commands_ = nullptr;
   std::string scratch_;
+  std::string message_;
 };
 
 }  // namespace quorate::relay

@@ -28,8 +28,10 @@ void WaitingReplies::set_primary(link::Backend& primary, size_t max_bytes) {
 // --- holding ---
 
 void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece, Round round) {
-  if (link.is_lent()) {
-    add(link, piece, piece.view(), round).gated = &link;
+  if (link.is_lent() && needs_gate(link, session, piece)) {
+    add(link, piece, {}, round).gated = &link;
+    link.gated_reply.append(core_.chunks, piece.view());
+    link.redis.gated_round = round;
     // A pop that has timed out has taken nothing, so the loss of its reply leaves no doubt.
     Pending& pending = link.pendings().front();
     const bool is_nil = piece.view() == "*-1\r\n" || piece.view() == "_\r\n";
@@ -39,15 +41,24 @@ void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece,
     link.wants_reading = false;
     core_.turn.attend(link);
   } else {
-    hold_from_main(link, session, piece, round);
+    take_off_link(link, session, piece, round);
     if (link.state() != link::LinkState::kClosed) core_.delivery.finish_request(link);
   }
   if (cost_ > max_bytes_) [[unlikely]]
     update_back_pressure();
 }
 
-void WaitingReplies::hold_from_main(Link& link, Session& session, const ReplyPiece& piece,
-                                    Round round) {
+bool WaitingReplies::needs_gate(const Link& link, const Session& session,
+                                const ReplyPiece& piece) const {
+  const Pending& pending = link.pendings().front();
+  return !piece.whole() || pending.is_blocking || pending.is_upload ||
+         !core_.joins.is_command(pending) || session.tracking != nullptr ||
+         session.joined_bytes + session.held_bytes() > limits::kOutputHighWater ||
+         cost_ + (pending.end - link.front_begin()) > max_bytes_;
+}
+
+void WaitingReplies::take_off_link(Link& link, Session& session, const ReplyPiece& piece,
+                                   Round round) {
   Pending& pending = link.pendings().front();
   const bool is_fragment = pending.kind != PendingKind::kClient;
   if (!is_fragment && core_.delivery.diverts(link, pending, session, piece)) return;
@@ -67,9 +78,15 @@ void WaitingReplies::hold_from_main(Link& link, Session& session, const ReplyPie
   const bool is_kept = !is_fragment && (pending.shape != kSilent || is_error);
   Entry& entry = add(link, piece, is_kept ? piece.view() : std::string_view(), round);
   const uint64_t begin = link.front_begin();
-  if (!pending.is_write && !pending.is_upload && begin < pending.end) {
-    link.requests().copy_range(core_.chunks, begin, pending.end, bytes_);
+  const bool is_whole = !pending.is_upload && begin >= link.redis.whole_from && begin < pending.end;
+  if (is_whole && !overflows(pending.end - begin)) {
     entry.request_size = static_cast<size_t>(pending.end - begin);
+    if (const auto request = link.requests().in_first_chunk(begin, pending.end); !request.empty()) {
+      bytes_.append(core_.chunks, request);
+    } else {
+      link.requests().release(core_.chunks, begin);  // the next requests lie in the first chunk
+      link.requests().copy_range(core_.chunks, begin, pending.end, bytes_);
+    }
     entry.cost += entry.request_size;
     cost_ += entry.request_size;
   }
@@ -87,17 +104,18 @@ WaitingReplies::Entry& WaitingReplies::add(Link& link, const ReplyPiece& piece,
   const base::Instant deadline = pending.is_blocking
                                      ? core_.turn.now() + primary_->limits().wait_limit()
                                      : core_.backends.deadline_of(pending, link);
-  return entries_.push_back({.pending = pending,
-                             .round = round,
-                             .since = core_.turn.now(),
-                             .deadline = deadline,
-                             .gated = nullptr,
-                             .opening = link.opening(),
-                             .reply_size = reply.size(),
-                             .request_size = 0,
-                             .cost = cost,
-                             .is_whole = piece.first,
-                             .is_plain = piece.is_plain});
+  return entries_.push_back(
+      {.pending = pending,
+       .place = {link.opening(), link.front_position(), link.redis.last_marker, round},
+       .since = core_.turn.now(),
+       .deadline = deadline,
+       .gated = nullptr,
+       .reply_size = reply.size(),
+       .request_size = 0,
+       .cost = cost,
+       .is_whole = piece.first,
+       .is_plain = piece.is_plain,
+       .is_bound = HeldRequests::is_bound(link, pending)});
 }
 
 bool WaitingReplies::overflows(size_t size) const {
@@ -121,55 +139,56 @@ WaitingReplies::Entry WaitingReplies::take() {
   entries_.pop_front();
   --primary_->counters.waiting_replies;
   cost_ -= entry.cost;
+  if (entry.reply_size != 0) {
+    if (Session* session = core_.clients.find_live(entry.pending.owner))
+      session->joined_bytes -= entry.reply_size;
+  }
   return entry;
 }
 
-std::string_view WaitingReplies::front_bytes(size_t size) {
+std::string_view WaitingReplies::front_bytes(const base::ByteChain& chain, size_t size) {
   if (size == 0) return {};
-  const base::Chunk& first = *bytes_.head();
+  const base::Chunk& first = *chain.head();
   if (size <= first.size()) return {first.data() + first.begin, size};
   scratch_.resize(size);
-  bytes_.copy_out(0, size, scratch_.data());
+  chain.copy_out(0, size, scratch_.data());
   return scratch_;
 }
 
 void WaitingReplies::release(Round round) {
-  if (empty() || entries_.front().round > round) return;
+  if (empty() || entries_.front().place.round > round) return;
   core_.turn.allow_borrowing(false);  // the bytes are freed before the io layer could write them
   do {
     const Entry entry = take();
-    const Pending& pending = entry.pending;
-    const std::string_view reply = front_bytes(entry.reply_size);
     if (entry.gated != nullptr) {
-      open_gate(entry, reply);
-    } else if (pending.kind != PendingKind::kClient) {
-      core_.joins.answer_fragment(pending.owner, pending.slot, {});
-    } else if (Session* session = core_.clients.find_live(pending.owner)) {
-      session->joined_bytes -= reply.size();
-      if (entry.is_whole) core_.meter.judge(*session, pending.slot, reply, pending.runs_script);
-      core_.output.fill_slot(*session, pending.slot, reply.data(),
-                             pending.shape == kSilent ? 0 : reply.size(), true);
+      open_gate(entry);
+    } else {
+      core_.delivery.complete(entry.pending, front_bytes(bytes_, entry.reply_size), entry.is_whole);
     }
     bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
-  } while (!empty() && entries_.front().round <= round);
+  } while (!empty() && entries_.front().place.round <= round);
   if (scratch_.capacity() > 2 * limits::kReadBytes) base::release(scratch_);
   entries_.trim(kKeptWaitingEntries);
   update_back_pressure();
 }
 
-void WaitingReplies::open_gate(const Entry& entry, std::string_view reply) {
+void WaitingReplies::open_gate(const Entry& entry) {
   Link& link = *entry.gated;
-  if (link.opening() != entry.opening || !link.is_gated) return;  // its loss has ended the request
+  if (link.opening() != entry.place.connection || !link.is_gated)
+    return;  // its loss has ended the request
   link.is_gated = false;
   link.wants_reading = true;
   link.redis.is_carry_acked = true;
   link.times.last_received = link.times.progress = core_.turn.now();
   core_.turn.attend(link);
+  base::ByteChain bytes = std::move(link.gated_reply);
+  const std::string_view reply = front_bytes(bytes, bytes.size());
   core_.delivery.deliver(link, {.bytes = reply.data(),
                                 .size = reply.size(),
                                 .first = entry.is_whole,
                                 .last = true,
                                 .is_plain = entry.is_plain});
+  bytes.clear(core_.chunks);
   if (!link.pendings().empty()) core_.turn.wake_in(primary_->first_check());
   if (link.carry.empty()) return;
   core_.backends.resume_later(link);
@@ -178,53 +197,45 @@ void WaitingReplies::open_gate(const Entry& entry, std::string_view reply) {
 
 // --- ending without a reply ---
 
-void WaitingReplies::lose() {
-  while (!empty()) end_front(false);
+void WaitingReplies::move_to(InDoubtRequests& requests) {
+  while (!empty()) move_front(requests, false);
   entries_.trim(kKeptWaitingEntries);
   update_back_pressure();
 }
 
-void WaitingReplies::expire() {
-  while (!empty() && deadline() <= core_.turn.now()) end_front(true);
+void WaitingReplies::lose() {
+  if (empty()) return;
+  InDoubtRequests lost(core_);
+  move_to(lost);
+  lost.give_up(*primary_);
+}
+
+void WaitingReplies::expire(base::Duration grace) {
+  InDoubtRequests overdue(core_);
+  while (!empty() && deadline() + grace <= core_.turn.now()) move_front(overdue, true);
+  overdue.expire(*primary_);
   update_back_pressure();
 }
 
-void WaitingReplies::end_front(bool is_timed_out) {
+void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out) {
   const Entry entry = take();
-  const Pending& pending = entry.pending;
-  base::ByteChain request;
-  if (entry.request_size != 0) {
-    bytes_.append_range_to(core_.chunks, entry.reply_size, entry.request_size, request);
-  }
-  bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
   if (entry.gated != nullptr) {
-    if (entry.gated->opening() != entry.opening || !entry.gated->is_gated) return;
+    if (entry.gated->opening() != entry.place.connection || !entry.gated->is_gated) return;
     entry.gated->pendings().front().is_timed_out = is_timed_out;  // so that nobody asks again
     return core_.losses.give_up(*entry.gated);
   }
-
-  Session* session = core_.joins.session_of(pending);
-  if (session != nullptr && pending.kind == PendingKind::kClient) {
-    session->joined_bytes -= entry.reply_size;
-    if (!entry.is_whole && !core_.output.take_back(*session, pending.slot)) {
-      core_.clients.break_off(*session);
-    }
-  }
-  // A read is not asked again behind a later write of its client: it could see that write.
-  if (!is_timed_out && !request.empty() && session != nullptr && !session->dead &&
-      !session->has_write_after(*core_.joins.slot_of(pending))) {
-    HeldRequest held{.pending = pending,
-                     .bytes = std::move(request),
-                     .backend = primary_->number(),
-                     .retry_at = core_.turn.now(),
-                     .answer = {}};
-    core_.dialects.of(*session).append_end(held.answer, *primary_, pending,
-                                           RequestEnd::kNotExecuted);
-    return core_.held.hold(*session, std::move(held));
-  }
-  request.clear(core_.chunks);
-  const RequestEnd of_read = is_timed_out ? RequestEnd::kTimedOut : RequestEnd::kNotExecuted;
-  core_.losses.end_request(*primary_, pending, pending.is_write ? RequestEnd::kUnknown : of_read);
+  const bool has_deadline =
+      is_timed_out || primary_->limits().request_timeout > base::Duration::zero();
+  InDoubtRequest request{.pending = entry.pending,
+                         .place = entry.place,
+                         .deadline = has_deadline ? entry.deadline : base::kNever,
+                         .reply = std::string(front_bytes(bytes_, entry.reply_size)),
+                         .is_whole = entry.is_whole,
+                         .is_bound = entry.is_bound};
+  if (entry.request_size != 0)
+    bytes_.append_range_to(core_.chunks, entry.reply_size, entry.request_size, request.bytes);
+  bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
+  requests.add(std::move(request));
 }
 
 }  // namespace quorate::relay

@@ -1,11 +1,13 @@
 // WaitingReplies: the replies of one shard that have arrived and wait for their round
 // (ack_tracker.h). They leave in the order of their arrival.
 //
-//   main link   The request leaves the link, because other clients' replies come behind it. The
-//               queue keeps the reply, and the request of a read, which may have to be asked again.
-//               A fragment of a split command goes to its join, and only its completion waits.
-//   lent link   The link is *gated*: it keeps the request and is not read. When the gate opens, the
-//               round also covers the replies that the link had received by then.
+// The request leaves its link, so that the replies behind it are read. The queue keeps the reply,
+// and also the request, which a failover may send again. A fragment of a split command goes to its
+// join, and only its completion waits.
+//
+// A lent link is *gated* instead if it must not be read further: for a large reply, a slow client
+// or invalidations. It keeps the request and the reply. When the gate opens, the round also covers
+// the replies that the link had received by then.
 //
 // Only the last piece of a large reply waits. The bytes of a client's replies count towards its
 // max_client_output. Above the queue's own bound, the primary takes no new commands.
@@ -20,6 +22,7 @@
 #include "consensus/base/ring_buffer.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/shards/ack_tracker.h"
+#include "proxy/relay/shards/in_doubt_requests.h"
 
 namespace quorate::relay {
 
@@ -40,10 +43,12 @@ class WaitingReplies {
   void hold(link::Link& link, Session& session, const link::ReplyPiece& piece, Round round);
   /// Delivers the replies of all rounds up to `round`.
   void release(Round round);
+  /// Moves all replies to `requests`, and closes the gated links.
+  void move_to(InDoubtRequests& requests);
   /// Ends all replies as if their link had been lost.
   void lose();
-  /// Ends the replies that have waited too long, as a timeout.
-  void expire();
+  /// Ends the replies whose deadline() is more than `grace` ago, as a timeout.
+  void expire(base::Duration grace);
 
   bool empty() const { return entries_.empty(); }
   /// Returns the memory of all waiting replies.
@@ -56,29 +61,31 @@ class WaitingReplies {
  private:
   struct Entry {
     link::Pending pending;
-    Round round;
+    RequestPlace place;
     base::Instant since;
     base::Instant deadline;
-    link::Link* gated;    ///< nullptr for a reply from a main link
-    uint64_t opening;     ///< identifies the connection of `gated`
+    link::Link* gated;    ///< nullptr if the request has left its link
     size_t reply_size;    ///< the reply's bytes in bytes_
-    size_t request_size;  ///< the request's bytes, behind the reply's; 0 if it is not asked again
+    size_t request_size;  ///< the request's bytes, behind the reply's; 0 if it is not kept
     size_t cost;          ///< the entry's part of cost_
     bool is_whole;        ///< no earlier piece has gone to the client's slot
     bool is_plain;
+    bool is_bound;
   };
 
-  void hold_from_main(link::Link& link, Session& session, const link::ReplyPiece& piece,
-                      Round round);
+  bool needs_gate(const link::Link& link, const Session& session,
+                  const link::ReplyPiece& piece) const;
+  void take_off_link(link::Link& link, Session& session, const link::ReplyPiece& piece,
+                     Round round);
   /// Appends an entry for the link's oldest request, and the bytes of `reply`.
   Entry& add(link::Link& link, const link::ReplyPiece& piece, std::string_view reply, Round round);
   /// Removes the oldest entry. The caller must consume its bytes.
   Entry take();
-  /// Returns the first `size` bytes of the queue in one piece.
-  std::string_view front_bytes(size_t size);
-  void open_gate(const Entry& entry, std::string_view reply);
-  /// Ends the oldest entry without its reply.
-  void end_front(bool is_timed_out);
+  /// Returns the first `size` bytes of `chain` in one piece.
+  std::string_view front_bytes(const base::ByteChain& chain, size_t size);
+  void open_gate(const Entry& entry);
+  /// Moves the oldest entry to `requests`, or closes its gated link.
+  void move_front(InDoubtRequests& requests, bool is_timed_out);
   /// Returns true if the queue has no room for a reply of `size` bytes.
   bool overflows(size_t size) const;
   /// Stops or resumes the primary's new commands, by the size of the queue.

@@ -16,6 +16,7 @@
 #include "proxy/relay/shared/busy_script_list.h"
 #include "proxy/relay/shared/login_failures.h"
 #include "proxy/relay/shared/memory_budget.h"
+#include "proxy/relay/shared/pop_order.h"
 #include "proxy/relay/shared/script_cache.h"
 #include "proxy/relay/shared/shard_facts.h"
 #include "proxy/relay/shared/subscriber_counts.h"
@@ -86,6 +87,7 @@ struct ProcessFacts {
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
+  PopOrder pop_order;
   const std::shared_ptr<KeptDeletes> kept_deletes = make_kept_deletes();  ///< has its own lock
   const std::shared_ptr<WriteCounters> writes = make_write_counters();    ///< for the near cache
 

@@ -197,6 +197,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.preconnect = value == "yes";
   else if (name == "replay_deletes")
     settings_.limits.replay_deletes = value == "yes";
+  else if (name == "busy_threshold")
+    busy_threshold_ = value;
   else if (name == "close_on_failure")
     settings_.closes_on_failure = value == "yes";
   else if (name == "fails_over")
@@ -538,6 +540,7 @@ std::string Stage::name_for(const Socket& socket) const {
   };
   if (link.is_feed()) return base + "~";
   if (link.kind() == link::LinkKind::kAcks) return base + "^";
+  if (link.kind() == link::LinkKind::kWaits) return base + "%";
   if (link.kind() == link::LinkKind::kUrgent) return base + "?";
   if (link.kind() == link::LinkKind::kTracking) return base + "!";
   if (link.is_lent()) {
@@ -590,9 +593,10 @@ void Stage::answer_greetings() {
     const bool silent = welcomes_.contains(letter) && welcomes_.at(letter) == Welcome::kSilent;
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
     const bool asks_fence = socket.from_relay.find("ZSCORE") != std::string::npos;
+    const bool asks_threshold = socket.from_relay.find("CONFIG") != std::string::npos;
     const bool asks_run_id = std::exchange(socket.from_relay, {}).ends_with("Server\r\n");
-    const uint32_t replies =
-        socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0) - (asks_fence ? 2 : 0);
+    const uint32_t replies = socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0) -
+                             (asks_fence ? 2 : 0) - (asks_threshold ? 1 : 0);
     const bool on_quorum_link = redis::is_quorum_link(loop_->core(), *socket.link);
     socket.to_relay += greeting_replies(socket.link->flavor(), on_quorum_link ? 1 : replies,
                                         100 + socket.number, redis_version_);
@@ -601,6 +605,7 @@ void Stage::answer_greetings() {
       wire::append_bulk(socket.to_relay, "");  // no mark
       wire::append_bulk(socket.to_relay, migration_fences_[letter]);
     }
+    if (asks_threshold) wire::append_command(socket.to_relay, {"lua-time-limit", busy_threshold_});
     if (asks_run_id) {
       const std::string run_id = letter + std::string(restarts_[letter], '\'');
       wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");

@@ -39,9 +39,10 @@
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
-// E^ is the feed for acks, A3! is the tracking link, A? the urgent link, and A' is replaced but
-// still in use. The stage answers handshakes (CLIENT ID counts from 100) unless the backend "is
-// silent". The stage also answers and hides fences, unless the pool has fences=shown.
+// E^ is the feed for acks, A3! is the tracking link, A? the urgent link, A3% checks the keys of
+// pops, and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from
+// 100) unless the backend "is silent". The stage also answers and hides fences, unless the pool has
+// fences=shown.
 #pragma once
 
 #include <map>
@@ -103,6 +104,7 @@ class Stage {
 
   relay::PoolPlan settings_;
   std::string redis_version_ = "7.0.15";  // what the backends say in a handshake
+  std::string busy_threshold_ = "5000";   // likewise
   std::string backend_user_;
   std::string backend_password_;
   uint16_t backend_database_ = 0;

@@ -13,6 +13,7 @@ namespace quorate::mutations {
 inline constexpr auto kShardFaults = [] {
   using enum cluster::ShardMutation;
   using Ack = relay::Mutation;
+  using Marker = relay::MarkerMutation;
   return std::to_array<kit::Fault>({
       {Ack::kReplyBeforeAck, "M1", "a reply leaves before the ack", "lagging"},
       {Ack::kReadsDoNotWait, "M2", "reads are not held", "lagging"},
@@ -66,13 +67,30 @@ inline constexpr auto kShardFaults = [] {
        "a released server joins without a read-back", "old_maps"},
       {kIgnorePersistence, "ignore_persistence",
        "an empty primary does not wait for a stopped server with an append-only file", "restarts"},
+      {kOldConnectionsStay, "old_connections_stay",
+       "a former primary keeps the old connections of a worker that knows the new map", "resends"},
+      {kInSyncBeforeFence, "in_sync_before_fence",
+       "a former primary is in sync while a first attempt may still reach it", "resends"},
+      {Marker::kEarlyPing, "early_ping", "the PING is sent before the promotion", "resends"},
+      {Marker::kResendCutRound, "resend_cut_round",
+       "a round that was cut in the middle is sent again", "resends"},
+      {Marker::kLostFeedCounts, "lost_feed_counts",
+       "a lost subscription counts as \"nothing seen\"", "resends"},
+      {Marker::kSkippedTerm, "skipped_term", "the markers of an earlier primary term count",
+       "resends"},
+      {Marker::kAckOfNextTerm, "ack_of_next_term",
+       "a round of the new primary confirms a reply of the former one", "resends"},
+      {Marker::kSkippedResync, "skipped_resync",
+       "a round from before a replica's full resync is settled", "resends"},
   });
 }();
 
 static_assert(kShardFaults.size() == static_cast<size_t>(cluster::ShardMutation::kEnd) -
                                          static_cast<size_t>(cluster::ShardMutation::kNone) +
                                          static_cast<size_t>(relay::Mutation::kEnd) -
-                                         static_cast<size_t>(relay::Mutation::kNone) - 2,
+                                         static_cast<size_t>(relay::Mutation::kNone) +
+                                         static_cast<size_t>(relay::MarkerMutation::kEnd) -
+                                         static_cast<size_t>(relay::MarkerMutation::kNone) - 3,
               "each one is described");
 static_assert(static_cast<int>(relay::Mutation::kEnd) <
               static_cast<int>(cluster::ShardMutation::kNone));

@@ -133,7 +133,7 @@ bool RelayLoop::read(Socket& socket, size_t capped) {
   }
   socket.reading = false;
   if (!socket.is_client) {
-    lose_link(socket, LinkLoss::kClosed);
+    if (!socket.link->wants_close) lose_link(socket, LinkLoss::kClosed);
   } else {
     Session& session = *core_.clients.find(socket.session);
     if (socket.broken) {
@@ -149,6 +149,7 @@ void RelayLoop::on_read(Socket& socket, std::string bytes) {
   Session* session = socket.is_client ? core_.clients.find(socket.session) : nullptr;
   link::Channel& channel =
       session != nullptr ? static_cast<link::Channel&>(*session) : *socket.link;
+  if (session == nullptr && channel.wants_close) return;
   const size_t carried = channel.carry.size();
   ASSERT(carried <= kRoomForCarry);
   counters.carried += carried > 0 ? 1 : 0;
@@ -471,7 +472,9 @@ void RelayLoop::check_invariants() {
         // The feed of a new primary may wait for the feed of the former one.
         ASSERT(link.wants_reading || (link.is_feed() && core_.primaries.is_in_shard(*backend)));
       } else if (!lent.contains(&link)) {
-        ASSERT(link.owner == base::SlabId{} && link.wants_reading && link.carry.empty());
+        ASSERT(link.owner == base::SlabId{} && link.wants_reading);
+        ASSERT(link.carry.empty() || !link.fences.in_flight.empty() ||
+               link.state() == LinkState::kHandshake);
         ASSERT(link.pendings().empty());
       }
     });

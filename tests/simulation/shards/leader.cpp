@@ -136,7 +136,7 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   }
   if (poll != nullptr) {
     connection.watched = server.touches();
-    if (poll->publishes) server.publish(Entry::kNobody, 0);
+    if (poll->publishes) server.publish(Entry::kNobody, {});
     return hear(scheduler_.latency(),
                 [this, ticket = request.ticket, seen = server.poll(*poll)]() mutable {
                   failover_.on_poll_reply(ticket, std::move(seen), scheduler_.now());

@@ -39,6 +39,7 @@ enum class Fault : uint8_t {
   kFreezeProxy,
   kLoseLink,
   kLoseFeeds,
+  kDelayRequests,  ///< the network holds a proxy's requests for seconds, also after it has closed
   kSwapWithNeighbour,  ///< a server of another shard has the address for a while
   kSwapInShard,        ///< two servers restart at each other's address
   kUpgrade,            ///< a server restarts with a newer release
@@ -79,6 +80,7 @@ inline const char* to_string(Fault fault) {
                                         "freeze proxy",
                                         "lose link",
                                         "lose feeds",
+                                        "delay requests",
                                         "swap with neighbour",
                                         "swap in shard",
                                         "upgrade",
@@ -128,7 +130,8 @@ inline const std::vector<Mix>& all_mixes() {
         kDeafenProxy,
         kFreezeProxy,
         kLoseLink,
-        kLoseFeeds},
+        kLoseFeeds,
+        kDelayRequests},
        2,
        4},
       {"single",
@@ -166,6 +169,9 @@ inline const std::vector<Mix>& all_mixes() {
       {"old_maps",
        {kCutOffProxy, kCutOffProxy, kLongDrain, kStrengthen, kChangeMode, kEjectPrimary, kEvictView,
         kCutLink, kDeposeLeader}},
+      {"resends",
+       {kEjectPrimary, kEjectPrimary, kEjectPrimary, kKillPrimary, kDelayRequests, kCutLink,
+        kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kGiveUpPrimary, kLoadUsers}},
   };
   return mixes;
 }

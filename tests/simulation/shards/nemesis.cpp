@@ -40,6 +40,10 @@ void World::strike(Fault fault) {
     case Fault::kFreezeProxy: proxy.deafen(until); return proxy.freeze(until);
     case Fault::kLoseLink: return proxy.lose_link();
     case Fault::kLoseFeeds: return proxy.lose_feeds();
+    case Fault::kDelayRequests:
+      faults_end_ = std::max(faults_end_, until + 1s);
+      proxy.delay_requests(until + 1s);
+      return begin_command(proxy);
     case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
     case Fault::kKillUnseen: return kill_unseen(server);
     case Fault::kKillFailoverTarget: return kill_failover_target();
@@ -331,7 +335,7 @@ void World::recover() {
   leaders_.back().stop();
   for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);
   scheduler_.run_for(50ms);
-  for (Proxy& proxy : proxies_) proxy.lose_link();
+  for (Proxy& proxy : proxies_) proxy.restart();
   site_.recover(earlier);
   elect();
 }

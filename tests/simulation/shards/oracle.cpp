@@ -27,6 +27,8 @@ void Oracle::judge_emptying(const Server& server, const Server& source) {
 }
 
 void Oracle::judge_primary(const Server& primary) {
+  if ((primary.doubled() & resent_ & ~may_be_doubled_).any())
+    scheduler_.violate("a write was applied twice");
   if (has_guarantee_ && !includes(primary.elements(), shown_)) {
     scheduler_.violate("the primary lacks what was acknowledged or read");
   }
@@ -63,6 +65,7 @@ void Oracle::judge_acknowledged(const Server& primary) {
 }
 
 void Oracle::note_cover(bool is_covered, uint32_t since, const Server& primary) {
+  if (!is_covered || !has_guarantee_) may_be_doubled_ |= resent_;
   if (!is_covered) {
     if (has_guarantee_)
       scheduler_.say("no server of primary term %u is left that must have all writes", since);

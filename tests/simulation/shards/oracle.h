@@ -5,7 +5,7 @@
 //
 // The guarantee holds while the map's primary, or a replica that is in sync, is the living process
 // that the map names. After a moment without such a server it holds again from the next primary
-// term on.
+// term on. While it holds, no write is applied twice.
 //
 // In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
 // end, or the record of a loss admits that it may be lost. A record admits what the new primary
@@ -33,6 +33,11 @@ class Oracle {
   void judge_primary(const Server& primary);
 
   void note_written(const Server& server, size_t element);
+  /// `since` names the primary term of the first attempt.
+  void note_resent(size_t element, uint32_t since) {
+    resent_.set(element);
+    if (!has_guarantee_ || since < judged_from_) may_be_doubled_.set(element);
+  }
   void note_acknowledged(size_t element) { acknowledged_.set(element); }
   void note_without_copies(size_t element) { without_copies_.set(element); }
   /// Takes the records of a new map, whose primary is `primary`.
@@ -61,6 +66,8 @@ class Oracle {
   Elements acknowledged_;
   Elements without_copies_;
   Elements admitted_;
+  Elements resent_;
+  Elements may_be_doubled_;
   std::map<std::string, Elements> written_at_;  // by run_id
   bool has_guarantee_ = true;
   uint32_t broken_in_ = 0;    // the last primary term without the guarantee

@@ -7,6 +7,7 @@ namespace quorate::shard_simulation {
 namespace {
 
 constexpr size_t kMaxCommands = 4;
+constexpr Duration kWaitLimit = 3s;
 
 }  // namespace
 
@@ -45,13 +46,29 @@ void Proxy::adopt(const Map& map) {
                         ? *known
                         : Feed{replica.server, &site_.server_of(map, replica.server.backend)});
   }
-  feeds_ = std::move(feeds);
-  if (std::ranges::count(feeds_, 0, &Feed::subscription) > 0) subscribe_later();
-  if (tracker_.adopt({cluster::number(shard.primary.backend), shard.view, shard.since, awaited})) {
-    lose_link();
-  }
   const auto before =
       std::exchange(check_, mark_check_of(*map, map->backends.at(shard.primary.backend)));
+  const relay::AckTracker::Config config{cluster::number(shard.primary.backend), shard.view,
+                                         shard.since, awaited};
+  const bool is_new_term = tracker_.adopt(config);
+  markers_.adopt(config, is_new_term, !check_.is_pending);
+  for (Feed& feed : feeds_) {
+    if (std::ranges::count(feeds, feed.named, &Feed::named) != 0) continue;
+    if (markers_.is_settling() && feed.named.backend == shard.primary.backend) {
+      feeds.push_back(feed);
+      if (is_new_term) ping(feed);
+    } else {
+      close(feed);
+    }
+  }
+  feeds_ = std::move(feeds);
+  if (std::ranges::count(feeds_, 0, &Feed::subscription) > 0) subscribe_later();
+  if (is_new_term) {
+    give_up(in_doubt_);
+    in_doubt_.swap(commands_);
+    if (!markers_.is_settling()) give_up(in_doubt_);
+    lose_link();
+  }
   if (link_ != nullptr && check_.fence != 0 && check_.fence != before.fence) {
     link_->out.send(
         [link = link_, view = check_.view] { link->server.rename(link->connection, view); });
@@ -72,8 +89,11 @@ bool Proxy::dial() {
   const auto mark = server.is_loading() ? std::nullopt : server.mark();
   if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
   if (server.is_neighbour()) scheduler_.violate("a proxy uses a server of another shard");
-  link_ = &links_.emplace_back(Link{server, server.connect(number_, check_.view),
-                                    Pipe(scheduler_, [&server] { return server.writes_at(); })});
+  link_ =
+      &links_.emplace_back(Link{server, server.connect(number_, check_.view),
+                                Pipe(scheduler_, [this, &server, place = links_.size()] {
+                                  return std::max(server.writes_at(), links_[place].delayed_until);
+                                })});
   return true;
 }
 
@@ -82,20 +102,52 @@ void Proxy::lose_link() {
   if (link_ != nullptr)
     link_->out.send([link = link_] { link->server.disconnect(link->connection); });
   link_ = nullptr;
-  time_out();
+  if (!markers_.has_feed() || commands_.empty()) {
+    give_up(commands_);
+    return tracker_.give_up();
+  }
+  tracker_.on_view(tracker_.next() - 1, std::nullopt);
+  tracker_.await(tracker_.next());
+  for (Command& command : commands_) {
+    command.is_lost = !command.reply;
+    if (command.is_lost) command.round = tracker_.next();
+  }
+  scheduler_.after(kWaitLimit, [this, last = commands_.back().number] {
+    if (std::ranges::count(commands_, last, &Command::number) == 0) return;
+    give_up(commands_);
+    tracker_.give_up();
+  });
+  release();
 }
 
-void Proxy::time_out() {
-  for (size_t i = 0; i < commands_.size(); ++i) scheduler_.count(kUnknownEnds);
-  commands_.clear();
-  tracker_.give_up();
+void Proxy::delay_requests(Instant until) {
+  if (link_ != nullptr) link_->delayed_until = until;
 }
 
-void Proxy::lose_feeds() {
+void Proxy::give_up(std::vector<Command>& commands) {
+  for (size_t i = 0; i < commands.size(); ++i) scheduler_.count(kUnknownEnds);
+  commands.clear();
+}
+
+void Proxy::restart() {
+  give_up(commands_);
+  lose_feeds();
+  lose_link();
+}
+
+void Proxy::close(Feed& feed) {
+  feed.subscription = 0;
+  feed.server->disconnect(feed.connection);
+  markers_.on_feed_lost(cluster::number(feed.named.backend));
+}
+
+void Proxy::lose_feeds(const Server* only) {
   for (Feed& feed : feeds_) {
-    feed.subscription = 0;
+    if (only != nullptr && feed.server != only) continue;
+    close(feed);
     tracker_.on_feed_lost(cluster::number(feed.named.backend));
   }
+  if (!markers_.is_settling()) settle();
   subscribe_later();
   release();
 }
@@ -110,6 +162,9 @@ void Proxy::subscribe_later() {
       if (feed.subscription != 0 || !is_there) continue;
       feed.subscription = ++numbers_;
       tracker_.on_feed_ready();
+      markers_.on_feed_ready(cluster::number(feed.named.backend));
+      // Like the link on which a worker loads scripts at a replica.
+      feed.connection = feed.server->connect(number_, shard_in(plan_).view);
     }
     repeats_ = 0;
     release();
@@ -119,7 +174,7 @@ void Proxy::subscribe_later() {
 void Proxy::on_died(const Server& server) {
   scheduler_.after(scheduler_.between(100us, 20ms), [this, &server] {
     if (link_ != nullptr && !link_->is_open()) lose_link();
-    if (std::ranges::count(feeds_, &server, &Feed::server) > 0) lose_feeds();
+    if (std::ranges::count(feeds_, &server, &Feed::server) > 0) lose_feeds(&server);
   });
 }
 
@@ -131,44 +186,104 @@ void Proxy::on_killed_clients() {
   });
 }
 
-void Proxy::on_published(const Server& server, uint64_t round) {
+void Proxy::on_published(const Server& server, const relay::AckMessage& message) {
   const auto feed = std::ranges::find(feeds_, &server, &Feed::server);
   if (feed == feeds_.end() || feed->subscription == 0 || feed->named.run_id != server.run_id()) {
     return;
   }
-  acks_.send([this, round, subscription = feed->subscription] {
+  acks_.send([this, message, subscription = feed->subscription] {
     const auto same = std::ranges::find(feeds_, subscription, &Feed::subscription);
-    if (same != feeds_.end()) tracker_.on_ack(cluster::number(same->named.backend), round);
+    if (same == feeds_.end()) return;
+    const cluster::BackendId replica = cluster::number(same->named.backend);
+    if (message.position != 0) markers_.on_marker(replica, message.connection, message.position);
+    if (message.round == 0) return;
+    markers_.on_ack(replica, message.round);
+    tracker_.on_ack(replica, message.round);
     release();
   });
 }
 
-// ---- Commands.
+// ---- Settlement.
 
-void Proxy::begin(std::optional<size_t> element) {
-  const cluster::Shard& shard = shard_in(plan_);
-  const bool is_ejected =
-      plan_->backends.at(shard.primary.backend).state == cluster::BackendState::kEjected;
-  if (is_ejected || shard.failover_target != cluster::BackendSerial{} ||
-      frozen_until_ > scheduler_.now() || commands_.size() == kMaxCommands || !dial()) {
+void Proxy::ping(const Feed& feed) {
+  const Instant at = std::max(scheduler_.now(), feed.server->reads_at()) + scheduler_.latency();
+  scheduler_.at(at, [this, feed, since = shard_in(plan_).since] {
+    if (feed.server->process() == 0 || feed.server->run_id() != feed.named.run_id) return;
+    acks_.send([this, feed, since] {
+      if (std::ranges::count(feeds_, feed.subscription, &Feed::subscription) == 0) return;
+      markers_.on_pong(cluster::number(feed.named.backend), since);
+      if (markers_.has_pong()) settle();
+    });
+  });
+}
+
+void Proxy::settle() {
+  for (Command& command : std::exchange(in_doubt_, {})) {
+    command.place.round = command.reply ? command.round : 0;
+    const relay::Applied outcome = markers_.outcome_of(command.place);
+    if (outcome == relay::Applied::kYes && command.reply) {
+      scheduler_.count(kSettledReplies);
+      answer(command);
+    } else if (outcome == relay::Applied::kNo || !command.element) {
+      resend(command, scheduler_.now() + kWaitLimit);
+    } else {
+      scheduler_.count(kUnknownEnds);
+    }
+  }
+  markers_.end_settlement();
+  const auto promoted = std::ranges::find(feeds_, shard_in(plan_).primary.backend,
+                                          [](const Feed& feed) { return feed.named.backend; });
+  if (promoted == feeds_.end()) return;
+  close(*promoted);
+  feeds_.erase(promoted);
+}
+
+void Proxy::resend(const Command& command, Instant deadline) {
+  if (!can_send()) {
+    if (scheduler_.now() < deadline)
+      scheduler_.after(50ms, [=, this] { resend(command, deadline); });
     return;
   }
+  scheduler_.count(kResent);
+  scheduler_.say("proxy %zu sends command %zu again", number_, command.element.value_or(0));
+  if (command.element) site_.oracle.note_resent(*command.element, command.since);
+  send(command.element, command.began, command.before);
+}
+
+// ---- Commands.
+
+bool Proxy::can_send() {
+  const cluster::Shard& shard = shard_in(plan_);
+  return plan_->backends.at(shard.primary.backend).state != cluster::BackendState::kEjected &&
+         shard.failover_target == cluster::BackendSerial{} && frozen_until_ <= scheduler_.now() &&
+         dial();
+}
+
+void Proxy::begin(std::optional<size_t> element) {
+  if (commands_.size() < kMaxCommands && can_send())
+    send(element, scheduler_.now(), site_.oracle.shown());
+}
+
+void Proxy::send(std::optional<size_t> element, Instant began, const Elements& before) {
   const bool waits = pool_in(plan_).spec.consistency == cluster::Consistency::kAll;
-  const Command& command =
-      commands_.emplace_back(Command{++numbers_, element, waits, scheduler_.one_in(4), shard.since,
-                                     scheduler_.now(), site_.oracle.shown()});
+  Command& command = commands_.emplace_back(Command{
+      ++numbers_, element, waits, scheduler_.one_in(4), shard_in(plan_).since, began, before});
+  const bool has_markers = waits && element;
+  const uint64_t marker = has_markers ? publish(0, true) : 0;
+  command.place = {links_.size(), ++link_->requests, marker};
   link_->out.send([this, link = link_, element, number = command.number] {
     Server& server = link->server;
     if (!link->is_open()) return;
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
-        [this, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
-          on_reply(number, reply);
+        [this, link, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
+          if (link == link_) on_reply(number, reply);
         });
   });
+  if (has_markers && command.is_on_side_link) publish(0, true);
   if (!waits || command.is_on_side_link) return;
-  commands_.back().round = tracker_.next();
-  send_round();
+  command.round = tracker_.next();
+  send_round(has_markers);
 }
 
 void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
@@ -191,33 +306,47 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
   release();
 }
 
-void Proxy::send_round() {
+uint64_t Proxy::publish(Round round, bool is_marker) {
+  const uint64_t position = ++link_->requests;
+  const relay::AckMessage message{round, links_.size(), is_marker ? position : 0};
+  if (is_marker) markers_.on_marker_sent(message.connection, position);
+  link_->out.send([this, link = link_, message] {
+    if (link->is_open()) link->server.publish(number_, message);
+  });
+  return position;
+}
+
+void Proxy::send_round(bool is_marker) {
   const Round round = tracker_.begin_round(scheduler_.now());
   Link* link = link_;
-  link->out.send([this, link, round] {
-    if (link->is_open()) link->server.publish(number_, round);
-  });
+  markers_.on_round_sent(round);
+  publish(round, is_marker);
   link->out.send([this, link, round] {
     if (!link->is_open()) return;
-    replies_.send([this, round, view = link->server.view()] {
+    replies_.send([this, link, round, view = link->server.view()] {
+      if (link != link_) return;
       tracker_.on_view(round, view == 0 ? std::nullopt : std::optional(view));
       release();
     });
   });
 }
 
+void Proxy::answer(const Command& command) {
+  scheduler_.count(kAcknowledged);
+  scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
+                 command.element ? "write" : "read", command.element.value_or(0),
+                 command.reply->count(), shard_in(plan_).index);
+  site_.oracle.judge_reply(command.since, command.before, *command.reply);
+  if (command.element) {
+    last_written_ = std::max(last_written_, command.began);
+    site_.oracle.note_acknowledged(*command.element);
+  }
+}
+
 void Proxy::release() {
   std::erase_if(commands_, [&](const Command& command) {
-    if (!command.reply || command.round > tracker_.released()) return false;
-    scheduler_.count(kAcknowledged);
-    scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
-                   command.element ? "write" : "read", command.element.value_or(0),
-                   command.reply->count(), shard_in(plan_).index);
-    site_.oracle.judge_reply(command.since, command.before, *command.reply);
-    if (command.element) {
-      last_written_ = std::max(last_written_, command.began);
-      site_.oracle.note_acknowledged(*command.element);
-    }
+    if ((!command.reply && !command.is_lost) || command.round > tracker_.released()) return false;
+    command.reply ? answer(command) : scheduler_.count(kUnknownEnds);
     return true;
   });
   if (tracker_.due_at() == base::kNever) return;
@@ -228,9 +357,9 @@ void Proxy::release() {
   scheduler_.at(due, [this, due] {
     if (due != round_at_) return;
     round_at_ = base::kNever;
-    if (tracker_.due_at() == base::kNever || link_ == nullptr) return;
+    if (tracker_.due_at() == base::kNever) return;
     ++repeats_;
-    send_round();
+    dial() ? send_round(false) : release();
   });
 }
 

@@ -1,5 +1,6 @@
-// Proxy: one worker of a proxy, with the production AckTracker and MarkCheck. It has a link to the
-// primary of its plan, and a feed at each replica that the plan awaits. Its plan may be very old.
+// Proxy: one worker of a proxy, with the production AckTracker, MarkerTracker and MarkCheck. It has
+// a link to the primary of its plan, and a feed at each replica that the plan awaits. Its plan may
+// be very old.
 #pragma once
 
 #include <deque>
@@ -8,7 +9,7 @@
 #include <vector>
 
 #include "consensus/cluster/mark_check.h"
-#include "proxy/relay/shards/ack_tracker.h"
+#include "proxy/relay/shards/marker_tracker.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {
@@ -23,7 +24,7 @@ class Proxy {
   Instant last_written() const { return last_written_; }
 
   void on_commit();
-  void on_published(const Server& server, uint64_t round);
+  void on_published(const Server& server, const relay::AckMessage& message);
   void on_died(const Server& server);
   void on_killed_clients();
 
@@ -31,9 +32,11 @@ class Proxy {
   void deafen(Instant until);
   void freeze(Instant until) { frozen_until_ = until; }
   void lose_link();
-  void lose_feeds();
-  /// Ends all commands, as their timeouts do.
-  void time_out();
+  void lose_feeds(const Server* only = nullptr);
+  /// The present link delivers no request before `until`.
+  void delay_requests(Instant until);
+  /// Ends all commands and connections.
+  void restart();
 
  private:
   using Round = relay::AckTracker::Round;
@@ -48,25 +51,41 @@ class Proxy {
     Elements before;
     std::optional<Elements> reply{};
     Round round = 0;
+    relay::RequestPlace place{};
+    bool is_lost = false;  // its link has closed before the reply
   };
   struct Link {
     Server& server;
     uint64_t connection;
     Pipe out;
+    uint64_t requests = 0;
+    Instant delayed_until{};
 
     bool is_open() const { return server.is_connected(connection); }
   };
   struct Feed {
     cluster::ShardServer named;
-    const Server* server;
+    Server* server;
     uint64_t subscription = 0;  // 0 until it is subscribed
+    uint64_t connection = 0;
   };
 
   void adopt(const Map& map);
   bool dial();
   void subscribe_later();
   void on_reply(uint64_t number, std::optional<Elements> reply);
-  void send_round();
+  bool can_send();
+  void send(std::optional<size_t> element, Instant began, const Elements& before);
+  void resend(const Command& command, Instant deadline);
+  /// Returns the position of the PUBLISH.
+  uint64_t publish(Round round, bool is_marker);
+  void send_round(bool is_marker);
+  void answer(const Command& command);
+  /// Ends the commands as unknown.
+  void give_up(std::vector<Command>& commands);
+  void ping(const Feed& feed);
+  void settle();
+  void close(Feed& feed);
   void release();
 
   Site& site_;
@@ -75,6 +94,8 @@ class Proxy {
   Map plan_;
   relay::AckTracker tracker_;
   std::vector<Command> commands_;
+  relay::MarkerTracker markers_;
+  std::vector<Command> in_doubt_;  // of the last primary term
   uint64_t numbers_ = 0;
   Pipe replies_;
   Pipe acks_;

@@ -41,6 +41,8 @@ enum Count : uint8_t {
   kFencedProxies,
   kAdmittedLosses,
   kAdoptions,
+  kResent,
+  kSettledReplies,
   kCountsEnd,
 };
 inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknowledged",
@@ -61,7 +63,9 @@ inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknow
                                                                          "skipped_commands",
                                                                          "fenced_proxies",
                                                                          "admitted_losses",
-                                                                         "adoptions"};
+                                                                         "adoptions",
+                                                                         "resent",
+                                                                         "settled_replies"};
 
 class Scheduler : public kit::EventQueue {
  public:

@@ -40,6 +40,7 @@ void Server::execute(const Entry& entry) {
     data_.has_diverged = true;
     listeners_.skipped(*this);
   } else if (entry.kind == Entry::kAdd) {
+    if (data_.elements[entry.value]) data_.doubled.set(entry.value);
     data_.elements.set(entry.value);
   }
   if (entry.kind == Entry::kAdd || entry.mark.view != 0) ++writes_;
@@ -78,8 +79,8 @@ bool Server::add(size_t element) {
   return true;
 }
 
-void Server::publish(size_t proxy, uint64_t round) {
-  if (!is_replica()) execute({Entry::kPublish, round, proxy});
+void Server::publish(size_t proxy, const relay::AckMessage& message) {
+  if (!is_replica()) execute({Entry::kPublish, 0, proxy, {}, message});
 }
 
 std::optional<cluster::DataMark> Server::mark() const {
@@ -107,7 +108,9 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
       const auto knows_fence = [&, worker = client.worker](const auto& other) {
         return other.second.worker == worker && other.second.view >= poll.fence;
       };
-      if (std::ranges::none_of(clients_, knows_fence)) outdated->push_back(id);
+      if (poll.is_former_primary ? client.view < poll.fence
+                                 : std::ranges::none_of(clients_, knows_fence))
+        outdated->push_back(id);
     }
   }
   const bool hides =
@@ -331,7 +334,8 @@ void Server::end_load() {
 
 void Server::pull() {
   if (link_ != Link::kUp || pulled_to_ != 0 || data_.offset == config_.source->data_.offset) return;
-  pulled_to_ = config_.source->data_.offset;
+  // Sometimes the stream arrives in pieces, so that it can end in the middle of a round.
+  pulled_to_ = scheduler_.one_in(4) ? data_.offset + 1 : config_.source->data_.offset;
   on_link(scheduler_.latency(), &Server::receive);
 }
 

@@ -13,6 +13,7 @@
 
 #include "consensus/failover/server_command.h"
 #include "consensus/failover/server_state.h"
+#include "proxy/relay/shards/ack_messages.h"
 #include "tests/simulation/shards/scheduler.h"
 
 namespace quorate::shard_simulation {
@@ -39,9 +40,10 @@ struct Entry {
   static constexpr size_t kNobody = SIZE_MAX;
 
   Kind kind;
-  uint64_t value;  ///< the element, or the round
+  uint64_t value;  ///< the element
   size_t proxy = kNobody;
   Mark mark{};
+  relay::AckMessage message{};
 };
 
 class Server {
@@ -67,6 +69,8 @@ class Server {
   uint64_t process() const { return process_; }
   const std::string& run_id() const { return run_id_; }
   const Elements& elements() const { return data_.elements; }
+  /// Returns the writes that the data has got twice.
+  const Elements& doubled() const { return data_.doubled; }
   const Elements& saved_elements() const { return file_.elements; }
   uint32_t view() const { return data_.mark.view; }
   std::optional<cluster::DataMark> mark() const;
@@ -94,7 +98,7 @@ class Server {
 
   /// Returns false if the server refuses the write.
   bool add(size_t element);
-  void publish(size_t proxy, uint64_t round);
+  void publish(size_t proxy, const relay::AckMessage& message);
   failover::ServerState poll(const failover::Poll& poll = {}) const;
   /// Returns the id of a new connection of `worker`, whose name shows `view`.
   uint64_t connect(size_t worker, uint32_t view);
@@ -144,6 +148,7 @@ class Server {
     uint64_t replid = 0;
     uint64_t offset = 0;
     bool has_diverged = false;
+    Elements doubled{};
   };
   struct Config {
     cluster::ServerLimits limits = kOwnLimits;

@@ -26,7 +26,7 @@ World::World(Scheduler& scheduler, const Mix& mix)
   site_.listeners = {
       .published =
           [this](Server& server, const Entry& entry) {
-            proxies_[entry.proxy].on_published(server, entry.value);
+            proxies_[entry.proxy].on_published(server, entry.message);
           },
       .died =
           [this](Server& server) {
@@ -181,6 +181,10 @@ void World::run() {
   for (size_t i = 0; i < faults; ++i) {
     // A third of the faults follow closely on the last one, or on what the leader makes of it.
     scheduler_.run_for(scheduler_.between({}, scheduler_.one_in(3) ? 20ms : pause));
+    if (scheduler_.one_in(2)) {  // the fault finds commands in flight
+      for (Proxy& proxy : proxies_) begin_command(proxy);
+      scheduler_.run_for(scheduler_.between({}, 1500us));
+    }
     strike(mix_.faults[scheduler_.below(mix_.faults.size())]);
     if (!mix_.is_one_at_a_time) continue;
     repair();

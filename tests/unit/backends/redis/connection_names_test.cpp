@@ -17,6 +17,7 @@ TEST_CASE("a fence ends all connections of a worker, unless one of them shows th
       listed(6, "backup");
   CHECK(outdated_connections(clients, 4).empty());
   CHECK(outdated_connections(clients, 5) == std::vector<uint64_t>{2, 4});
+  CHECK(outdated_connections(clients, 5, true).size() == 3);
   CHECK(outdated_connections(clients, 6) == std::vector<uint64_t>{1, 2, 3, 4});
 }
 

@@ -33,6 +33,7 @@ class Draw {
   std::string text(size_t max);
 
   void value(const KeyTraits&, bool& target) { target = coin(); }
+  void value(const KeyTraits&, std::optional<bool>& target) { target = coin(); }
   void value(const KeyTraits& traits, uint32_t& target) {
     target = static_cast<uint32_t>(number(traits.range));
   }

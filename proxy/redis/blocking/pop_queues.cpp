@@ -1,0 +1,311 @@
+#include "proxy/redis/blocking/pop_queues.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "consensus/ring/hash.h"
+
+namespace quorate::redis {
+
+namespace {
+
+// The time between two checks of a key. It grows with the number of keys, which bounds the load.
+constexpr base::Duration kTrackedKeyInterval = std::chrono::seconds(1);
+constexpr base::Duration kUntrackedKeyInterval = std::chrono::milliseconds(50);
+constexpr base::Duration kIntervalPerKey = std::chrono::microseconds(100);
+/// A sleeper of another worker that does not use its turn delays the others only for so long.
+constexpr base::Duration kLongestTurn = std::chrono::milliseconds(50);
+constexpr base::Duration kLookAtTurn = std::chrono::milliseconds(1);
+/// Up to so many keys are remembered from one command to the next.
+constexpr size_t kRememberedQueues = 8192;
+
+uint64_t xxh3_of(std::string_view text) { return ring::hash_of(ring::HashKind::kXxh3, text); }
+
+}  // namespace
+
+// --- commands ---
+
+PopQueues::Queue& PopQueues::queue_of(Name name) {
+  const auto [entry, is_new] = queues_.try_emplace(std::move(name));
+  auto& [stored, queue] = *entry;
+  if (is_new) {
+    queue.name = &stored;
+    const uint64_t place = uint64_t{stored.pool} << 24 | uint64_t{stored.database} << 8 |
+                           static_cast<uint64_t>(stored.type);
+    queue.hash = xxh3_of(stored.key) + 3 * xxh3_of(stored.group) + place;
+  }
+  return queue;
+}
+
+void PopQueues::add(Session& session, Type type, std::string_view group) {
+  Waiter& waiter = waiters_[session.id.place];
+  waiter.ticket = session.blocked->ticket;
+  // The answer to one check comes behind all earlier invalidations of that backend.
+  std::set<cluster::BackendId> asked;
+  for (const std::string& key : session.blocked->keys) {
+    Queue& queue = queue_of(
+        {session.pool, key, link::database_of(session.database), type, std::string(group)});
+    ++queue.users;
+    waiter.queues.push_back(&queue);
+    const bool is_known = queue.is_tracked && queue.length == 0 && asked.contains(queue.backend);
+    if (type == Type::kStream || is_known) continue;
+    if (Check* sent = check(queue)) {
+      sent->asker = session.id;
+      sent->ticket = waiter.ticket;
+      ++waiter.open_checks;
+      asked.insert(queue.backend);
+    }
+  }
+  places_ += waiter.queues.size();
+}
+
+void PopQueues::remove(const Session& session) {
+  const auto entry = waiters_.extract(session.id.place);
+  if (entry.empty()) return;
+  places_ -= entry.mapped().queues.size();
+  for (Queue* queue : entry.mapped().queues) {
+    --queue->users;
+    if (queue->sleepers.erase(entry.mapped().ticket) != 0) publish(*queue);
+    const bool is_small =
+        queues_.size() <= kRememberedQueues &&
+        queue->name->key.size() + queue->name->group.size() <= limits::kCheckedKeyBytes;
+    const bool is_urgent =
+        queue->users == 0 ? !is_small : queue->length != 0 && !queue->sleepers.empty();
+    set_timer(*queue, relay_.turn.now() + (is_urgent ? base::Duration() : kTrackedKeyInterval));
+  }
+}
+
+bool PopQueues::is_worth_a_try(const Session& session, size_t key) const {
+  const Queue& queue = *waiters_.at(session.id.place).queues[key];
+  const uint64_t length = std::max<uint64_t>(queue.length, queue.is_tracked ? 0 : 1);
+  if (length == 0 || queue.has_wrong_type) return queue.has_wrong_type;
+  return length >
+         queue.sleepers.size() + relay_.facts.pop_order.of_others(queue.hash, relay_.worker).count;
+}
+
+void PopQueues::on_try_sent(const Session& session, size_t key) {
+  Waiter& waiter = waiters_.at(session.id.place);
+  waiter.answers_at_try = answers_;
+  if (waiter.queues[key]->length != 0) --waiter.queues[key]->length;
+}
+
+void PopQueues::on_try_answered(const Session& session, size_t key, bool has_popped) {
+  const Waiter& waiter = waiters_.at(session.id.place);
+  for (Queue* queue : waiter.queues) {
+    // A try reads all its streams, and causes no invalidation.
+    const bool is_stream = queue->name->type == Type::kStream;
+    if (!is_stream && queue != waiter.queues[key]) continue;
+    if (has_popped && is_stream) queue->length = 1;
+    if (!has_popped && queue->answer <= waiter.answers_at_try) queue->length = 0;
+  }
+}
+
+void PopQueues::sleep(const Session& session) {
+  const Waiter& waiter = waiters_.at(session.id.place);
+  for (size_t key = 0; key < waiter.queues.size(); ++key) {
+    Queue& queue = *waiter.queues[key];
+    if (queue.sleepers.try_emplace(waiter.ticket, Sleeper{session.id, key}).second) publish(queue);
+    advance(queue);
+  }
+}
+
+// --- checks ---
+
+link::Link* PopQueues::link_to(link::Backend& backend) {
+  if (!backend.available()) return nullptr;
+  link::Link& link = backend.waits_link();
+  if (link.state() == link::LinkState::kClosed && relay_.backends.ensure_open(link)) {
+    text_.clear();
+    wire::append_command(text_, {"CLIENT", "TRACKING", "ON"});
+    relay_.requests.send(link, text_, *this, {.arrival = relay_.turn.now()});
+  }
+  return link.takes_requests() && link.takes_commands() ? &link : nullptr;
+}
+
+PopQueues::Check* PopQueues::check(Queue& queue) {
+  const Name& name = *queue.name;
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[name.pool], name.key);
+  queue.backend = backend.number();
+  link::Link* link = link_to(backend);
+  if (link == nullptr) {
+    note_answer(queue, {});
+    return nullptr;
+  }
+  relay_.requests.select_database(*link, name.database);
+  text_.clear();
+  if (name.type == Type::kStream) {
+    wire::append_command(text_, {"XINFO", "GROUPS", name.key});
+  } else {
+    wire::append_command(text_, {name.type == Type::kList ? "LLEN" : "ZCARD", name.key});
+  }
+  Check& sent = checks_.emplace();
+  sent.queue = &queue;
+  ++queue.open_checks;
+  relay_.requests.send(*link, text_, *this,
+                       {.owner = sent.id, .detail = name.database, .arrival = relay_.turn.now()});
+  return &sent;
+}
+
+void PopQueues::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {
+  if (!piece.last) return;
+  const Check* sent = checks_.find(pending.owner);
+  if (sent == nullptr) {
+    if (piece.view().starts_with('+')) tracking_.insert(link.backend());
+    return;
+  }
+  Queue& queue = *sent->queue;
+  const bool is_owner =
+      queue.users != 0 &&
+      relay_.backends.for_key(relay_.pools[queue.name->pool], queue.name->key).number() ==
+          link.backend();
+  on_checked(pending.owner, piece.whole() && is_owner ? piece.view() : std::string_view());
+  advance(queue);
+}
+
+void PopQueues::on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd) {
+  if (const Check* sent = checks_.find(pending.owner)) {
+    set_timer(*sent->queue, relay_.turn.now() + kUntrackedKeyInterval);
+    on_checked(pending.owner, {});
+  }
+}
+
+void PopQueues::on_checked(base::SlabId id, std::string_view reply) {
+  const Check& sent = *checks_.find(id);
+  --sent.queue->open_checks;
+  note_answer(*sent.queue, reply);
+  Session* asker = relay_.clients.find_live(sent.asker);
+  const auto waiter = asker != nullptr ? waiters_.find(sent.asker.place) : waiters_.end();
+  if (waiter != waiters_.end() && waiter->second.ticket == sent.ticket &&
+      --waiter->second.open_checks == 0) {
+    relay_.clients.schedule(*asker);
+  }
+  checks_.erase(id);
+}
+
+void PopQueues::note_answer(Queue& queue, std::string_view reply) {
+  const bool is_stream = queue.name->type == Type::kStream;
+  queue.has_wrong_type = !is_stream && reply.starts_with("-WRONGTYPE");
+  const bool has_failed = reply.empty() || (reply.starts_with('-') && !queue.has_wrong_type);
+  if (!is_stream && !has_failed) {
+    queue.length = base::parse_integer<uint64_t>(reply.substr(1, reply.size() - 3)).value_or(0);
+    queue.answer = ++answers_;
+  } else if (const uint64_t hash = xxh3_of(reply);
+             std::exchange(queue.groups_hash, hash) != hash || has_failed || !queue.is_tracked) {
+    queue.length = 1;
+    queue.answer = ++answers_;
+  }
+  queue.is_tracked = !has_failed && tracking_.contains(queue.backend);
+  queue.next_check = relay_.turn.now() +
+                     (queue.is_tracked ? kTrackedKeyInterval : kUntrackedKeyInterval) +
+                     kIntervalPerKey * static_cast<int64_t>(queues_.size());
+}
+
+// --- invalidations ---
+
+void PopQueues::invalidate(Queue& queue, base::Duration delay) {
+  queue.is_tracked = false;
+  queue.next_check = relay_.turn.now() + delay;
+  if (!queue.sleepers.empty()) set_timer(queue, queue.next_check);
+}
+
+bool PopQueues::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (link.kind() != link::LinkKind::kWaits || !link.framer.piece_is_push()) return false;
+  const cluster::PoolId pool = relay_.backends.of(link).pool();
+  wire::RespCursor cursor(piece.view());
+  wire::RespElement element;
+  // The keys follow the header and the word "invalidate". A flush has none.
+  if (!piece.whole() || !cursor.read(element) || cursor.skip().empty() || !cursor.read(element) ||
+      !element.is_array()) {
+    on_keys_moved(pool);
+    return true;
+  }
+  while (cursor.read(element)) {
+    for (auto entry = queues_.lower_bound({pool, std::string(element.text)});
+         entry != queues_.end() && entry->first.pool == pool && entry->first.key == element.text;
+         ++entry) {
+      Queue& queue = entry->second;
+      queue.is_tracked = false;
+      queue.next_check = {};
+      if (!queue.sleepers.empty() && queue.open_checks == 0 && check(queue) == nullptr)
+        advance(queue);
+    }
+  }
+  return true;
+}
+
+void PopQueues::on_link_closing(const link::Link& link, relay::LinkLoss) {
+  if (link.kind() != link::LinkKind::kWaits || tracking_.erase(link.backend()) == 0) return;
+  for (auto& [name, queue] : queues_) {
+    if (queue.backend == link.backend()) invalidate(queue, kUntrackedKeyInterval);
+  }
+}
+
+void PopQueues::on_keys_moved(uint32_t pool) {
+  for (auto& [name, queue] : queues_) {
+    if (name.pool == pool) invalidate(queue, {});
+  }
+}
+
+// --- waking ---
+
+void PopQueues::advance(Queue& queue) {
+  if (queue.sleepers.empty()) return set_timer(queue, relay_.turn.now() + kTrackedKeyInterval);
+  if (queue.open_checks == 0 && relay_.turn.now() >= queue.next_check && check(queue) != nullptr)
+    return;
+  wake_sleepers(queue);
+  if (queue.open_checks == 0) set_timer(queue, queue.next_check);
+}
+
+void PopQueues::wake_sleepers(Queue& queue) {
+  for (const auto& [ticket, sleeper] : queue.sleepers) {
+    if (queue.length == 0) return;
+    Session* session = relay_.clients.find_live(sleeper.session);
+    if (session == nullptr || session->blocked->is_asked) continue;
+    if (yields(queue, ticket)) return;
+    if (!wake_(*session, sleeper.key))
+      return set_timer(queue, relay_.turn.now() + kUntrackedKeyInterval);
+  }
+}
+
+bool PopQueues::yields(Queue& queue, uint64_t ticket) {
+  const uint64_t ahead = relay_.facts.pop_order.of_others(queue.hash, relay_.worker).first_ticket;
+  if (ahead > ticket) return false;
+  const base::Instant now = relay_.turn.now();
+  // That sleeper may have had an earlier turn, in which it found nothing.
+  if (std::exchange(queue.ticket_ahead, ahead) != ahead ||
+      now > queue.ahead_since + 2 * kLongestTurn)
+    queue.ahead_since = now;
+  if (now >= queue.ahead_since + kLongestTurn) return false;
+  set_timer(queue, now + std::max(kLookAtTurn, (now - queue.ahead_since) / 4));
+  return true;
+}
+
+void PopQueues::publish(const Queue& queue) {
+  const uint64_t first = queue.sleepers.empty() ? UINT64_MAX : queue.sleepers.begin()->first;
+  relay_.facts.pop_order.publish(queue.hash, relay_.worker, {queue.sleepers.size(), first});
+}
+
+void PopQueues::set_timer(Queue& queue, base::Instant at) {
+  if (queue.timer && (*queue.timer)->first <= at) return;
+  if (queue.timer) timers_.erase(*queue.timer);
+  queue.timer = timers_.emplace(at, &queue);
+  relay_.turn.wake_at(at);
+}
+
+void PopQueues::on_time() {
+  while (!timers_.empty() && timers_.begin()->first <= relay_.turn.now()) {
+    Queue& queue = *timers_.extract(timers_.begin()).mapped();
+    queue.timer.reset();
+    if (queue.users == 0 && queue.open_checks == 0) {
+      queues_.erase(queues_.find(*queue.name));
+    } else {
+      advance(queue);
+    }
+  }
+  if (!timers_.empty()) relay_.turn.wake_at(timers_.begin()->first);
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,191 @@
+#include "proxy/relay/shards/in_doubt_requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "proxy/relay/shards/ack_messages.h"
+
+namespace quorate::relay {
+
+using link::Link;
+using link::Pending;
+using link::PendingKind;
+
+namespace {
+
+/// A shorter silence says nothing about the scripts on a link.
+constexpr base::Duration kSuspiciousSilence = std::chrono::seconds(1);
+constexpr std::string_view kScriptNotResent =
+    "-ERR the script was not executed: the primary has failed, perhaps because of this script\r\n";
+
+}  // namespace
+
+InDoubtRequests::~InDoubtRequests() {
+  for (InDoubtRequest& request : requests_) request.bytes.clear(core_.chunks);
+}
+
+// --- collecting ---
+
+void InDoubtRequests::add(InDoubtRequest request) {
+  if (Session* session = core_.joins.session_of(request.pending))
+    session->keeps_order = !mutated(SettlementMutation::kNewCommandOvertakes);
+  if (bytes_ + request.bytes.size() > core_.held.max_bytes()) request.bytes.clear(core_.chunks);
+  bytes_ += request.bytes.size();
+  deadline_ = std::min(deadline_, request.deadline);
+  requests_.push_back(std::move(request));
+}
+
+void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& markers) {
+  if (requests_.size() >= limits::kHeldRequests) return;
+  const link::PoolLimits& limits = core_.backends.of(link).limits();
+  const base::Instant suspects_until = end_of_suspects(link, loss);
+  const link::RequestQueue& queue = link.requests();
+  const auto& fences = link.fences.in_flight;
+  RequestPlace place{link.opening(), link.front_position(), link.redis.last_marker};
+  uint64_t begin = link.front_begin();
+  for (uint32_t i = 0, fence = 0; i < link.pendings().size(); ++i, ++place.position) {
+    Pending& pending = link.pendings()[i];
+    if (pending.end > queue.sent()) break;
+    for (; fence < fences.size() && fences[fence].begin <= begin; ++fence)
+      begin = std::max(begin, fences[fence].end);
+    const uint64_t first = std::exchange(begin, pending.end);
+    if (markers.receives(pending) && pending.opcode == kMarkerOpcode) place.marker = place.position;
+    if (pending.is_blocking || pending.is_timed_out || core_.joins.session_of(pending) == nullptr)
+      continue;
+
+    const bool has_timeout = limits.request_timeout > base::Duration::zero();
+    InDoubtRequest request{
+        .pending = pending,
+        .place = place,
+        .deadline = (has_timeout ? pending.arrival : core_.turn.now()) + limits.wait_limit(),
+        .is_whole = i != 0 || !link.partly_delivered(),
+        .is_bound = HeldRequests::is_bound(link, pending),
+        .may_loop = pending.runs_script && pending.arrival < suspects_until};
+    if (first >= link.redis.whole_from && first >= queue.kept() && !pending.is_upload)
+      queue.copy_range(core_.chunks, first, pending.end, request.bytes);
+    if (i == 0 && link.is_gated) take_gated_reply(link, request);
+    pending.kind = PendingKind::kDiscard;
+    add(std::move(request));
+  }
+}
+
+base::Instant InDoubtRequests::end_of_suspects(const Link& link, LinkLoss loss) const {
+  // A script that loops looks like a frozen server until that server answers -BUSY. ScriptGate
+  // holds the script for so long. No such answer comes from a server that has died, or that waits
+  // longer.
+  const bool gets_no_verdict = loss == LinkLoss::kClosed || core_.backends.of(link).is_busy_late;
+  const bool was_silent = link.silent_since() <= core_.turn.now() - kSuspiciousSilence;
+  if (!gets_no_verdict || !was_silent || mutated(SettlementMutation::kResendLoopingScript))
+    return {};
+  return link.silent_since() + link::kLateReply;
+}
+
+void InDoubtRequests::take_gated_reply(Link& link, InDoubtRequest& request) {
+  // The link's invalidations are lost, and Dialect::repeat() needs the link.
+  const bool is_tracked = core_.joins.session_of(request.pending)->tracking != nullptr;
+  if ((is_tracked && !request.pending.is_write) || request.pending.shape == kLeasedGet) return;
+  std::string& reply = request.reply.emplace(link.gated_reply.size(), '\0');
+  link.gated_reply.copy_out(0, reply.size(), reply.data());
+  request.place.round = link.redis.gated_round;
+}
+
+// --- ending ---
+
+void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
+  std::vector<InDoubtRequest> requests = std::exchange(requests_, {});
+  bytes_ = 0;
+  deadline_ = base::kNever;
+  std::ranges::stable_sort(requests, {}, [this](const InDoubtRequest& one) {
+    return core_.joins.commands_before(one.pending);
+  });
+  std::vector<Applied> outcomes(requests.size());
+  std::vector<bool> is_repeatable(requests.size());
+  std::set<const Session*> have_written;  // behind the current request
+  for (size_t i = requests.size(); i-- > 0;) {
+    const Pending& pending = requests[i].pending;
+    const Session* session = core_.joins.session_of(pending);
+    outcomes[i] = judge(requests[i]);
+    // A read that ends each of its connections is not sent for ever.
+    const bool has_attempts = !pending.is_retry || core_.primaries.has_other_primary(primary);
+    is_repeatable[i] = outcomes[i] == Applied::kNo ||
+                       (!pending.is_write && has_attempts && !have_written.contains(session));
+    if (pending.is_write && outcomes[i] != Applied::kNo) have_written.insert(session);
+  }
+  for (size_t i = 0; i < requests.size(); ++i) {
+    InDoubtRequest& request = requests[i];
+    const bool is_applied =
+        outcomes[i] == Applied::kYes || mutated(SettlementMutation::kReleaseFirstReply);
+    if (is_applied && request.reply && !mutated(SettlementMutation::kResendAnswered)) {
+      ++primary.counters.settled;
+      deliver(request);
+    } else if (is_repeatable[i] || (is_applied && request.reply)) {
+      drop_reply(request);
+      resend(primary, request);
+    } else {
+      drop_reply(request);
+      core_.losses.end_request(
+          primary, request.pending,
+          request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
+    }
+    request.bytes.clear(core_.chunks);
+  }
+  core_.held.sort_by_slots();
+}
+
+void InDoubtRequests::give_up(link::Backend& primary) {
+  for (InDoubtRequest& request : requests_) {
+    const Session* session = core_.joins.session_of(request.pending);
+    if (session != nullptr && session->has_write_after(*core_.joins.slot_of(request.pending)))
+      request.bytes.clear(core_.chunks);
+  }
+  settle(primary, [](const InDoubtRequest&) { return Applied::kUnknown; });
+}
+
+void InDoubtRequests::expire(link::Backend& primary) {
+  if (core_.turn.now() < deadline_) return;
+  bytes_ = 0;
+  deadline_ = base::kNever;
+  for (InDoubtRequest& request : std::exchange(requests_, {})) {
+    if (core_.turn.now() < request.deadline) {
+      add(std::move(request));
+      continue;
+    }
+    request.bytes.clear(core_.chunks);
+    drop_reply(request);
+    core_.losses.end_request(
+        primary, request.pending,
+        request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kTimedOut);
+  }
+}
+
+void InDoubtRequests::deliver(const InDoubtRequest& request) {
+  core_.turn.allow_borrowing(false);
+  core_.delivery.complete(request.pending, *request.reply, request.is_whole);
+}
+
+void InDoubtRequests::resend(link::Backend& primary, InDoubtRequest& request) {
+  Pending& pending = request.pending;
+  if (request.is_bound && core_.held.substitute_reply(pending)) {
+    ++primary.counters.settled;
+  } else if (request.may_loop) {
+    // After a closed connection, many client libraries would send the script again.
+    ++primary.counters.unavailable;
+    core_.held.answer(pending, kScriptNotResent);
+  } else if (request.is_bound || request.bytes.empty()) {
+    core_.losses.end_request(primary, pending, RequestEnd::kNotExecuted);
+  } else {
+    ++primary.counters.settled;
+    core_.held.hold_unapplied(primary, pending, std::move(request.bytes));
+  }
+}
+
+void InDoubtRequests::drop_reply(const InDoubtRequest& request) {
+  if (request.is_whole || request.pending.kind != PendingKind::kClient) return;
+  Session* session = core_.clients.find_live(request.pending.owner);
+  if (session != nullptr && !core_.output.take_back(*session, request.pending.slot))
+    core_.clients.break_off(*session);
+}
+
+}  // namespace quorate::relay
