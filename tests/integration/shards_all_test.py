@@ -146,15 +146,16 @@ class WithoutTheGroup(AllTest):
         self.freeze_replicas()
         with Resp(primary.address) as direct:
             self.assertEqual(direct.ask("CLIENT", "KILL", "TYPE", "replica"), 1)
-        write = self.held(self.client(self.observer), ("SET", "a", "new"))
+        # The write follows WATCH, so the failover does not send it again.
+        write = self.held(self.client(self.observer), ("WATCH", "a"), ("MULTI",), ("SET", "a", "new"), ("EXEC",))
         transaction = self.held(self.client(self.observer), ("MULTI",), ("GET", "a"), ("EXEC",))
         reads = [self.held(self.client(self.observer), *commands)
                  for commands in ([("GET", "a")], [("GET", "a"), ("GET", "a")])]
         primary.kill()
         self.thaw_replicas()
         self.voter.proxy.thaw()
-        self.assertRegex(write.result(), b"^INDETERMINATE")
-        self.assertRegex(transaction.result(), b"^INDETERMINATE")
+        self.assertIsNone(write.result())
+        self.assertEqual(transaction.result(), [b"old"])
         self.assertEqual([read.result() for read in reads], [b"old", b"old"])
 
     @slow

@@ -231,7 +231,7 @@ class ShardPlanner {
     if (cluster::has_failover_target(map_, shard)) {
       tell(
           "a replica is promoted as after a failure: writes in flight may be lost or end "
-          "-INDETERMINATE. `backend drain` switches over without errors");
+          "as unknown. `backend drain` switches over without errors");
     } else if (pool_.spec.on_eject == cluster::OnEject::kKeep) {
       tell("its keys get errors until it is back: no replica can be promoted");
     }

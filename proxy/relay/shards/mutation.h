@@ -30,7 +30,7 @@ enum class MarkerMutation : uint16_t {
   kEnd,
 };
 
-/// For the simulation of settlements.
+/// For the settlement simulation.
 enum class SettlementMutation : uint16_t {
   kNone = static_cast<uint16_t>(MarkerMutation::kEnd),
   kNoFirstMarker,

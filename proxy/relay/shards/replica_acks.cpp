@@ -124,7 +124,9 @@ void ReplicaAcks::take_requests(Link& link, LinkLoss loss) {
 
 void ReplicaAcks::on_link_closing(const Link& link, LinkLoss loss) {
   ShardAcks* shard = link.backend() < servers_.size() ? servers_[link.backend()].shard : nullptr;
-  if (shard != nullptr) shard->on_link_closing(link, loss);
+  if (shard == nullptr) return;
+  shard->on_link_closing(link, loss);
+  list(*shard);
 }
 
 void ReplicaAcks::on_time() {

@@ -1,4 +1,4 @@
-# A second build of the relay and the simulation of settlements, with planted faults that can be
+# A second build of the relay and the settlement simulation, with planted faults that can be
 # switched on. The linker prefers these objects to those of the library quorate_relay.
 file(GLOB_RECURSE relay CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/proxy/session/*.cpp
      ${PROJECT_SOURCE_DIR}/proxy/relay/*.cpp)

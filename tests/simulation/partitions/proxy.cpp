@@ -234,7 +234,7 @@ void Proxy::run(const failover::ServerRequest& request) {
                       : controller->on_command_end(request.ticket, CommandEnd::kUnknown, {}, now());
     } else if (poll != nullptr) {
       watched_[request.backend] = server.touches();
-      if (poll->publishes) server.publish(shard_simulation::Entry::kNobody, 0);
+      if (poll->publishes) server.publish(shard_simulation::Entry::kNobody, {});
       controller->on_poll_reply(request.ticket, server.poll(*poll), now());
     } else if (watched_[request.backend] != server.touches() && is_conditional(command->action)) {
       controller->on_command_end(request.ticket, CommandEnd::kOvertaken, {}, now());

@@ -1,4 +1,4 @@
-// A world of settlements: two workers of one proxy, their clients, and one shard of an "all" pool
+// A world of the settlement simulation: two workers of one proxy, their clients, and one shard of an "all" pool
 // that fails over several times. The seed chooses the order of all sends, reads and executions.
 // The simulation of shards has the real failover around a model of the relay; this one is the
 // reverse. history.h has the checks.

@@ -16,6 +16,7 @@ namespace {
 
 // Changes a value. Every type that a key can have has an overload.
 void change(bool& value) { value = !value; }
+void change(std::optional<bool>& value) { value = !value.value_or(false); }
 void change(uint32_t& value) { ++value; }
 void change(uint64_t& value) { value += kKibibyte; }
 void change(Duration& value) { value += 1s; }

@@ -45,7 +45,7 @@ TEST_CASE("what is printed has every key that the pool's protocol has") {
   const size_t pages = text.find("[pool.pages]");
   REQUIRE(pages != std::string::npos);
   for (const auto& key : keys_of<PoolSettings>()) {
-    if (key.name == "rule") continue;  // printed only if the pool has rules
+    if (key.name == "rule" || key.name == "close_on_failure") continue;  // printed only if set
     const std::string line = "\n" + std::string(key.name) + " = ";
     INFO("key: " << key.name);
     CHECK((text.find(line) < pages) == (key.traits.only != Protocol::kMemcached));

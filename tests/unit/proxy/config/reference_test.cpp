@@ -90,6 +90,7 @@ TEST_CASE("with every commented key set the reference file says the same") {
   CHECK(set.value().warnings[0].message.starts_with("[tls.site] has no effect"));
   Settings expected = settings_of(reference());
   expected.tls = {{.name = "site", .loaded = {.name = "site"}}};
+  expected.pools[0].close_on_failure = false;  // the default of "none"
   CHECK(set.value().settings == expected);
 }
 
@@ -98,7 +99,8 @@ TEST_CASE("the reference file names every key and states its default") {
   REQUIRE(document.ok());
   const Settings stated = settings_of(uncommented());
   const Settings defaults;
-  const PoolSettings pool_defaults = default_pool(Protocol::kRedis, Distribution::kRing);
+  PoolSettings pool_defaults = default_pool(Protocol::kRedis, Distribution::kRing);
+  pool_defaults.close_on_failure = false;  // the default of "none"
 
   check_defaults(document.value().table, defaults, stated);
   check_defaults(*document.value().table.find("log")->value.table(), defaults.log, stated.log);
