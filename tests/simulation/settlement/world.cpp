@@ -144,6 +144,7 @@ void World::fail_over(Failure failure) {
   servers_.loops = 0;
   if (failure == Failure::kLoopingScript) {
     rest(6s);
+    is_replicating_ = false;  // the script's marker stays in the primary's buffer
     send(clients_.front(), Call::Kind::kOther, {"EVAL", std::string(kLoopingScript), "0"});
     rest(2s);
   }

@@ -40,9 +40,12 @@ enum class Fault : uint8_t {
   kLoseLink,
   kLoseFeeds,
   kDelayRequests,  ///< the network holds a proxy's requests for seconds, also after it has closed
-  kSwapWithNeighbour,  ///< a server of another shard has the address for a while
-  kSwapInShard,        ///< two servers restart at each other's address
-  kUpgrade,            ///< a server restarts with a newer release
+  kHideResync,     ///< a write reaches a replica by a full resync that its proxy does not learn of
+  kNameLaggingPrimary,  ///< an operator names a replica that still receives writes
+  kDenyClientList,      ///< for a while, no server can be fenced
+  kSwapWithNeighbour,   ///< a server of another shard has the address for a while
+  kSwapInShard,         ///< two servers restart at each other's address
+  kUpgrade,             ///< a server restarts with a newer release
   kSkipCommands,
   kForbidPromotion,  ///< replica-priority 0
   kCutOffProxy,      ///< it keeps its map for many seconds, and reaches all servers
@@ -81,6 +84,9 @@ inline const char* to_string(Fault fault) {
                                         "lose link",
                                         "lose feeds",
                                         "delay requests",
+                                        "hide resync",
+                                        "name lagging primary",
+                                        "deny client list",
                                         "swap with neighbour",
                                         "swap in shard",
                                         "upgrade",
@@ -141,7 +147,8 @@ inline const std::vector<Mix>& all_mixes() {
        3,
        true},
       {"sleepers",
-       {kEjectPrimary, kEjectPrimary, kEjectPrimary, kDeafenProxy, kDeafenProxy, kBreakLink},
+       {kEjectPrimary, kEjectPrimary, kEjectPrimary, kDeafenProxy, kDeafenProxy, kBreakLink,
+        kDenyClientList},
        2,
        2},
       {"lagging",
@@ -171,7 +178,8 @@ inline const std::vector<Mix>& all_mixes() {
         kCutLink, kDeposeLeader}},
       {"resends",
        {kEjectPrimary, kEjectPrimary, kEjectPrimary, kKillPrimary, kDelayRequests, kCutLink,
-        kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kGiveUpPrimary, kLoadUsers}},
+        kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kHideResync, kNameLaggingPrimary,
+        kLoadUsers}},
   };
   return mixes;
 }

@@ -44,6 +44,16 @@ void World::strike(Fault fault) {
       faults_end_ = std::max(faults_end_, until + 1s);
       proxy.delay_requests(until + 1s);
       return begin_command(proxy);
+    case Fault::kHideResync: return hide_resync(server, proxy);
+    case Fault::kNameLaggingPrimary:
+      server.cut(scheduler_.now() + 20ms);
+      leaders_.back().freeze(scheduler_.now() + 40ms);
+      begin_command(proxy);
+      return give_up_primary(server);
+    case Fault::kDenyClientList:
+      faults_end_ = std::max(faults_end_, until + 3s);
+      for (Server* one : site_.servers) one->deny_client_list(until + 3s);
+      return site_.oracle.excuse_doubles();
     case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
     case Fault::kKillUnseen: return kill_unseen(server);
     case Fault::kKillFailoverTarget: return kill_failover_target();
@@ -203,6 +213,18 @@ void World::ambush_joiner(Server& server) {
   strike_server(Fault::kCutLink, server, scheduler_.now() + 500ms);
   for (Proxy& proxy : proxies_) begin_command(proxy);
   scheduler_.run_for(scheduler_.between({}, 50ms));
+  strike(Fault::kEjectPrimary);
+}
+
+void World::hide_resync(Server& server, Proxy& proxy) {
+  if (&server == &site_.primary()) return;
+  proxy.deafen(scheduler_.now() + 600ms);
+  server.replicate(nullptr);
+  begin_command(proxy);
+  scheduler_.run_for(5ms);
+  proxy.delay_requests(scheduler_.now() + 700ms);  // no later round releases the reply
+  faults_end_ = std::max(faults_end_, scheduler_.now() + 700ms);
+  scheduler_.run_for(620ms);
   strike(Fault::kEjectPrimary);
 }
 

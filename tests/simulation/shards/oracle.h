@@ -48,6 +48,8 @@ class Oracle {
   /// An operator deletes keys after the cluster has refused to. A proxy that knows the pool without
   /// copies may have written them to a server that had lost its fence in a restart.
   void excuse_refused(const Elements& elements) { admitted_ |= elements & without_copies_; }
+  /// A first attempt may reach a former primary that cannot be fenced.
+  void excuse_doubles() { may_be_doubled_.set(); }
   bool is_admitted(size_t element) const { return admitted_[element]; }
   void judge_acknowledged(const Server& primary);
 

@@ -225,6 +225,7 @@ void Proxy::settle() {
       scheduler_.count(kSettledReplies);
       answer(command);
     } else if (outcome == relay::Applied::kNo || !command.element) {
+      if (command.element) check_not_applied(*command.element);
       resend(command, scheduler_.now() + kWaitLimit);
     } else {
       scheduler_.count(kUnknownEnds);
@@ -236,6 +237,14 @@ void Proxy::settle() {
   if (promoted == feeds_.end()) return;
   close(*promoted);
   feeds_.erase(promoted);
+}
+
+void Proxy::check_not_applied(size_t element) {
+  const Server& server = site_.server_of(plan_, shard_in(plan_).primary.backend);
+  scheduler_.after(30ms, [=, this, &server, since = shard_in(plan_).since] {
+    if (shard_in(site_.map).since == since && server.from_source()[element])
+      scheduler_.violate("a write has reached the new primary after its settlement");
+  });
 }
 
 void Proxy::resend(const Command& command, Instant deadline) {

@@ -85,6 +85,8 @@ class Proxy {
   void give_up(std::vector<Command>& commands);
   void ping(const Feed& feed);
   void settle();
+  /// Also holds for a primary that an operator has named, for which the oracle promises nothing.
+  void check_not_applied(size_t element);
   void close(Feed& feed);
   void release();
 

@@ -40,6 +40,7 @@ void Server::execute(const Entry& entry) {
     data_.has_diverged = true;
     listeners_.skipped(*this);
   } else if (entry.kind == Entry::kAdd) {
+    if (is_replica()) from_source_.set(entry.value);
     if (data_.elements[entry.value]) data_.doubled.set(entry.value);
     data_.elements.set(entry.value);
   }
@@ -102,7 +103,8 @@ void Server::rename(uint64_t connection, uint32_t view) {
 
 failover::ServerState Server::poll(const failover::Poll& poll) const {
   std::optional<std::vector<uint64_t>> outdated;
-  if (poll.fence != 0) {
+  const bool denies_list = scheduler_.now() < denies_list_until_;
+  if (poll.fence != 0 && !denies_list) {
     outdated.emplace();
     for (const auto& [id, client] : clients_) {
       const auto knows_fence = [&, worker = client.worker](const auto& other) {
@@ -115,30 +117,33 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
   }
   const bool hides =
       is_loading() || (is_replica() && link_ != Link::kUp && !config_.limits.serves_stale);
-  return {.run_id = run_id_,
-          .is_loading = is_loading(),
-          .appends = appends_,
-          .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
-          .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
-          .hides_view = hides,
-          .is_replica = is_replica(),
-          .is_linked = link_ == Link::kUp,
-          .is_syncing = link_ == Link::kSyncing || is_loading(),
-          .is_switching_over = failover_target_ != nullptr,
-          .acks = acks(),
-          .replid = std::to_string(data_.replid),
-          .former_replid = former_history_ == 0 ? "" : std::to_string(former_history_),
-          .offset = data_.offset,
-          .former_end = former_history_ == 0 ? 0 : former_end_,
-          .apply_errors = apply_errors_,
-          .writes = poll.counts_writes ? std::optional(writes_) : std::nullopt,
-          .outdated = std::move(outdated),
-          .software = {.release = release_},
-          .settings = {.limits = config_.limits,
-                       .max_memory = uint64_t{1} << 32,
-                       .is_ours = config_.is_ours,
-                       .is_locked = config_.is_ours && !config_.password,
-                       .priority = priority_}};
+  failover::ServerState state{
+      .run_id = run_id_,
+      .is_loading = is_loading(),
+      .appends = appends_,
+      .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
+      .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
+      .hides_view = hides,
+      .is_replica = is_replica(),
+      .is_linked = link_ == Link::kUp,
+      .is_syncing = link_ == Link::kSyncing || is_loading(),
+      .is_switching_over = failover_target_ != nullptr,
+      .acks = acks(),
+      .replid = std::to_string(data_.replid),
+      .former_replid = former_history_ == 0 ? "" : std::to_string(former_history_),
+      .offset = data_.offset,
+      .former_end = former_history_ == 0 ? 0 : former_end_,
+      .apply_errors = apply_errors_,
+      .writes = poll.counts_writes ? std::optional(writes_) : std::nullopt,
+      .outdated = std::move(outdated),
+      .software = {.release = release_},
+      .settings = {.limits = config_.limits,
+                   .max_memory = uint64_t{1} << 32,
+                   .is_ours = config_.is_ours,
+                   .is_locked = config_.is_ours && !config_.password,
+                   .priority = priority_}};
+  if (denies_list) state.capabilities.warning = "refuses CLIENT LIST";
+  return state;
 }
 
 std::string Server::obey(const failover::ServerCommand& command, Server* named) {
@@ -238,6 +243,7 @@ void Server::promote() {
 }
 
 void Server::replicate_from(Server* source) {
+  from_source_.reset();
   config_.source = source;
   link_ = Link::kDown;
   ++link_number_;

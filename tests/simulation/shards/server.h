@@ -78,6 +78,8 @@ class Server {
   uint32_t release() const { return release_; }
   bool appends() const { return appends_; }
   uint32_t priority() const { return priority_; }
+  /// Returns the writes that the stream of the server's last source has brought.
+  const Elements& from_source() const { return from_source_; }
   bool is_replica() const { return config_.source != nullptr; }
   bool is_loading() const { return link_ == Link::kLoading; }
   /// Returns true if an operator's REPLICAOF has replaced the data, and the group has not yet.
@@ -132,6 +134,7 @@ class Server {
   void rewrite_config() { saved_config_ = config_; }
   void load_users();
   void refuse_writes() { config_.limits.min_replicas = 99; }
+  void deny_client_list(Instant until) { denies_list_until_ = std::max(denies_list_until_, until); }
   void fill_disk(Instant until) { disk_full_until_ = until; }
   void freeze(Instant until) { frozen_until_ = std::max(frozen_until_, until); }
   /// Nothing passes between this server and its source.
@@ -211,6 +214,7 @@ class Server {
 
   Link link_ = Link::kDown;
   uint64_t link_number_ = 0;
+  Elements from_source_;
   Data snapshot_;
   uint64_t pulled_to_ = 0;  // 0 unless bytes are on their way
   Server* failover_target_ = nullptr;
@@ -220,6 +224,7 @@ class Server {
   Instant cut_until_{};
   Instant skips_until_{};
   Instant disk_full_until_{};
+  Instant denies_list_until_{};
 };
 
 }  // namespace quorate::shard_simulation
