@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim settlement-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-byzantine bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  bench-byzantine bench-failovers bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -34,6 +34,7 @@ make bench-quorum   measure a quorum pool: cost, failover times, lost writes, st
 make bench-byzantine  compare the cost of a byzantine pool with that of a quorum pool (2 min)
 make bench-shards   measure pools with replicas: lost writes, cost, failover times (15 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
+make bench-failovers  count what real clients and job queues see of 140 failovers; needs root (75 min)
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
 make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
@@ -114,6 +115,11 @@ bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
 bench-byzantine bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
+# Sentinel and Redis Cluster mostly wait for their timers, so they run at the same time.
+bench-failovers: deps-bench build
+	@.ci/install suites
+	echo sentinel cluster | xargs -n 1 -P 2 $(PYTHON) bench/failovers $(MEASURE)
+	$(PYTHON) bench/failovers $(MEASURE) all
 bench-tls: deps-bench
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)
 bench-migration: deps-bench

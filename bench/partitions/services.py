@@ -10,6 +10,7 @@ from sentinel import NAME, Sentinel
 
 class Service(PartitionsTest):
     tag = ""  # begins each key
+    silence_ms = 1000  # after which Sentinel and Redis Cluster give up a server
 
     def runTest(self):
         """Does nothing: only the harness's setup and cleanup are used."""
@@ -35,8 +36,8 @@ class WithSentinel(Service):
         return child
 
     def begin(self):
-        group = Sentinel(self, 1000, 2000, replicas=1)
-        self.servers, self.deciders = group.servers, group.sentinels
+        self.group = Sentinel(self, self.silence_ms, 2 * self.silence_ms, replicas=1)
+        self.servers, self.deciders = self.group.servers, self.group.sentinels
         self.primary, self.replica = self.servers
         for one in self.deciders:
             self.firewall.listens(one.name, one.address)
@@ -53,7 +54,7 @@ class Cluster(Service):
 
     def node(self, name):
         bus = free_port()
-        node = self.shard_server("--cluster-enabled", "yes", "--cluster-node-timeout", "1000",
+        node = self.shard_server("--cluster-enabled", "yes", "--cluster-node-timeout", str(self.silence_ms),
                                  "--cluster-port", str(bus), "--cluster-announce-ip", HOST,
                                  "--cluster-config-file", self.path(f"{name}.conf"),
                                  program=self.firewall.program(name, "redis-server"))
