@@ -33,13 +33,13 @@ PYTHON = (sys.executable, "python_queues.py")
 WORKERS = 2
 IDLE_SECONDS = 8  # longer than the time after which a queue hands out a job again
 
-# The name, the program, whether it pops, its prefix for three shards, and the pool's settings.
+# The name, the program, whether it pops, and its prefix for three shards.
 QUEUES = [
-    ("BullMQ", ("node", "bullmq_queue.js"), False, "{q}", {}),
-    ("Laravel", ("php", "laravel_queue.php"), False, "{q}", {"close_on_failure": True}),
-    ("Sidekiq", ("ruby", "sidekiq_queue.rb"), True, "{s}", {}),
-    ("Celery", PYTHON, True, "{c}", {"close_on_failure": True}),
-    ("RQ", PYTHON, True, None, {"close_on_failure": True}),
+    ("BullMQ", ("node", "bullmq_queue.js"), False, "{q}"),
+    ("Laravel", ("php", "laravel_queue.php"), False, "{q}"),
+    ("Sidekiq", ("ruby", "sidekiq_queue.rb"), True, "{s}"),
+    ("Celery", PYTHON, True, "{c}"),
+    ("RQ", PYTHON, True, None),
 ]
 
 
@@ -47,9 +47,9 @@ class Trial(ShardsTest):
     def runTest(self):
         pass
 
-    def begin(self, name, program, prefix, shards, settings):
+    def begin(self, name, program, prefix, shards):
         self.groups = self.shard_servers(shards)
-        self.proxy_member, = self.found_with_shards(self.groups, **settings)
+        self.proxy_member, = self.found_with_shards(self.groups)
         self.start_queue(name, program, prefix, WORKERS * [self.proxy_member])
 
     def start_queue(self, name, program, prefix, members):
@@ -128,12 +128,12 @@ class Trial(ShardsTest):
             self.work_until_idle()
 
 
-def run_trial(name, program, prefix, shards, settings, kills):
+def run_trial(name, program, prefix, shards, kills):
     """Returns the figures of one row of the table."""
     trial = Trial()
     trial.setUp()
     try:
-        trial.begin(name, program, prefix, shards, settings)
+        trial.begin(name, program, prefix, shards)
         draw = random.Random(1)
         for _ in range(kills):
             trial.kill_primaries(draw)
@@ -158,12 +158,11 @@ def main():
     arguments.add_argument("--kills", type=int, default=10)
     given = arguments.parse_args()
     rows, failures = 0, []
-    for name, program, pops, prefix, settings in QUEUES:
+    for name, program, pops, prefix in QUEUES:
         for shards in given.shards:
             if (given.name and name not in given.name) or (shards > 1 and prefix is None):
                 continue
-            row = run_trial(name, program, prefix if shards > 1 else None, shards, settings,
-                            given.kills)
+            row = run_trial(name, program, prefix if shards > 1 else None, shards, given.kills)
             if rows == 0:
                 print(f"| {' | '.join(row)} |\n" + "|---" * len(row) + "|")
             rows += 1

@@ -20,6 +20,7 @@ from quorum_moves_test import MovesTest
 from resp import Resp
 
 UNKNOWN_POPS_PER_KILL = 9  # three for each worker
+SETTINGS = {"Celery": {"close_on_failure": True}, "RQ": {"close_on_failure": True}}
 
 
 class QuorumTrial(Trial, MovesTest):
@@ -108,7 +109,7 @@ def run_trial(name, program, settings, kills):
 
 def main():
     # The queues that move their jobs do so in scripts over several keys, which this pool refuses.
-    queues = {name: (program, settings) for name, program, pops, _, settings in QUEUES if pops}
+    queues = {name: (program, SETTINGS.get(name, {})) for name, program, pops, _ in QUEUES if pops}
     arguments = argparse.ArgumentParser(description=__doc__,
                                         formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--name", nargs="+", choices=list(queues), default=list(queues))
