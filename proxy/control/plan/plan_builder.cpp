@@ -84,6 +84,7 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   shard.primary = ids.at(agreed.primary.backend);
   shard.view = agreed.view;
   shard.since = agreed.since;
+  shard.is_promoted = !agreed.primary.run_id.empty();
   shard.has_failover_target = cluster::has_failover_target(map, agreed);
   shard.is_switching_over = agreed.failover_target != cluster::BackendSerial{};
   std::vector<cluster::BackendId>& readable = pool.replicas.emplace_back();

@@ -102,11 +102,16 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
   });
   std::vector<Applied> outcomes(requests.size());
   std::vector<bool> is_repeatable(requests.size());
-  std::set<const Session*> have_written;  // behind the current request
+  // The sessions with a later write that may be applied, and with one that is applied.
+  std::set<const Session*> have_written;
+  std::set<const Session*> have_applied;
   for (size_t i = requests.size(); i-- > 0;) {
     const Pending& pending = requests[i].pending;
     const Session* session = core_.joins.session_of(pending);
-    outcomes[i] = judge(requests[i]);
+    // That write may have taken another link, whose markers say nothing about this one.
+    const bool is_implied = requests[i].reply && have_applied.contains(session);
+    outcomes[i] = is_implied ? Applied::kYes : judge(requests[i]);
+    if (pending.is_write && outcomes[i] == Applied::kYes) have_applied.insert(session);
     // A read that ends each of its connections is not sent for ever.
     const bool has_attempts = !pending.is_retry || core_.primaries.has_other_primary(primary);
     is_repeatable[i] = outcomes[i] == Applied::kNo ||

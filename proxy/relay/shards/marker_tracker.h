@@ -39,7 +39,7 @@ class MarkerTracker {
  public:
   /// Applies the config of a new plan. A new primary term ends a settlement, and may begin the
   /// next one: see is_settling(). The caller then sends the PING. `is_promoted` is false if the
-  /// map names a primary that may still be a replica (cluster::MarkCheck::is_pending).
+  /// map names a primary that may still be a replica.
   void adopt(const AckTracker::Config& config, bool is_new_primary_term, bool is_promoted);
 
   void on_feed_ready(cluster::BackendId replica);

@@ -34,7 +34,7 @@ void Settlement::adopt(const ShardPlan& plan, bool is_new_primary_term) {
   if (std::exchange(migration_fence_, fence) != fence && primary_ != nullptr)
     fenced_at_ = core_.turn.now();
   markers_.adopt({plan.primary, plan.view, plan.since, plan.awaited}, is_new_primary_term,
-                 !core_.backends.plan_of(plan.primary).mark_check.is_pending);
+                 plan.is_promoted);
   if (is_new_primary_term && !markers_.is_settling()) finish();
   link::Backend* before = std::exchange(primary_, &primary);
   if (!is_new_primary_term || !markers_.is_settling()) return;

@@ -67,6 +67,8 @@ struct ShardPlan {
   std::vector<cluster::BackendId> awaited;   ///< the replicas that are awaited or in sync
   bool has_failover_target = false;          ///< a replica is promoted if the primary fails
   bool is_switching_over = false;            ///< a switchover is running; commands wait
+  bool is_promoted =
+      true;  ///< false while an operator's choice for the primary may still replicate
 
   bool operator==(const ShardPlan&) const = default;
 };

@@ -157,7 +157,8 @@ void World::fail_over(Failure failure) {
     server.is_replica = true;
   } else {
     work(200);
-    if (is_clean_ || one_in(2)) rest(server.is_dead || one_in(2) ? 300ms : 5300ms);
+    if (is_clean_ || failure == Failure::kLoopingScript || one_in(2))
+      rest(server.is_dead || one_in(2) ? 300ms : 5300ms);
     ejected_ = former;
     announce_plan();
   }

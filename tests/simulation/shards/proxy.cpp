@@ -51,7 +51,7 @@ void Proxy::adopt(const Map& map) {
   const relay::AckTracker::Config config{cluster::number(shard.primary.backend), shard.view,
                                          shard.since, awaited};
   const bool is_new_term = tracker_.adopt(config);
-  markers_.adopt(config, is_new_term, !check_.is_pending);
+  markers_.adopt(config, is_new_term, !shard.primary.run_id.empty());
   for (Feed& feed : feeds_) {
     if (std::ranges::count(feeds, feed.named, &Feed::named) != 0) continue;
     if (markers_.is_settling() && feed.named.backend == shard.primary.backend) {
