@@ -29,7 +29,7 @@ struct ServerProgress {
 
 /// The two requests whose replies read_progress() needs. Redis 6.2 takes one section at a time.
 inline constexpr std::string_view kAskProgress =
-    "*1\r\n$4\r\nINFO\r\n*2\r\n$4\r\nINFO\r\n$12\r\ncommandstats\r\n";
+    "*1\r\n$4\r\niNFO\r\n*2\r\n$4\r\niNFO\r\n$12\r\ncommandstats\r\n";
 
 /// Parses one or more replies to INFO, in RESP2. No number of the result exceeds 2^56.
 ServerProgress read_progress(std::string_view info);

@@ -14,7 +14,7 @@ void WriteMarks::send(Session& session) {
   link::Link& pin = *session.pin;
   std::string mark;
   if (is_implied(relay_.backends.of(pin))) {
-    wire::append_command(mark, {"PING"});
+    wire::append_command(mark, {"Ping"});
     return relay_.requests.forward_quietly(session, pin, mark, session.database);
   }
   if (!session.has_written) return;

@@ -139,7 +139,7 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
   if (!goes_on) return false;
   if (now >= watch.next_ping) {
     watch.next_ping = base::kNever;
-    urgent_.ask(backend, "*1\r\n$4\r\nPING\r\n", std::bind_front(&ScriptWatch::on_ping, this, id));
+    urgent_.ask(backend, "*1\r\n$4\r\nPing\r\n", std::bind_front(&ScriptWatch::on_ping, this, id));
   }
   relay_.turn.wake_at(std::min(watch.next_ping, now + kCandidateWindow));
   return true;

@@ -264,8 +264,11 @@ bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string
 bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std::string_view text) {
   const size_t colon = channel.find(':');
   if (colon == std::string_view::npos) return false;
-  const std::string_view key =
-      channel.starts_with("__keyspace@") ? channel.substr(colon + 1) : text;
+  std::string_view event = channel.substr(colon + 1);
+  std::string_view key = text;
+  if (channel.starts_with("__keyspace@")) std::swap(event, key);
+  // Handshakes and probes also look for keys that the pool does not use.
+  if (event == "keymiss" && key.starts_with(cluster::kReservedKeyPrefix)) return true;
   return relay::has_hidden_prefix(key) ||
          (relay::is_hidden_key(pool, key) && channel.substr(0, colon).ends_with("@0__"));
 }

@@ -281,7 +281,7 @@ void Invalidations::end_caching(Session& session) {
       if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
       // The command was refused. A PING keeps CLIENT CACHING from applying to the next command.
       bytes_.clear();
-      wire::append_command(bytes_, {"PING"});
+      wire::append_command(bytes_, {"Ping"});
       relay_.requests.forward_quietly(session, *link, bytes_, session.database);
     }
   }

@@ -16,13 +16,15 @@ namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
 /// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks), rounds (relay::AckTracker) and the leader's polls of shards (shard_poll.h).
+/// (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), and the polls and sweeps of the
+/// control thread (shard_poll.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
     "\"SELECT\"",
     "\"CLIENT\" \"NO-TOUCH\"",
     "\"CLIENT\" \"IMPORT-SOURCE\"",
+    "\"CLIENT\" \"ID\"",
     "\"COMMAND\" \"INFO\"",
     "\"Ping\"",
     "\"INFO\" \"Server\"",
@@ -36,6 +38,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"sET\"",
     "\"pUBLISH\"",
     "\"iNFO\"",
+    "\"sCAN\"",
     "\"pUBSUB\"",
     "\"cLIENT\" \"SETNAME\"",
     "\"ECHO\" \"QUORATE-",
@@ -157,7 +160,8 @@ bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (feed->held.size() > limits::kSubscriberOutput) {
     relay_.output.cut_off_subscriber(session->id);
   } else if (piece.last) {
-    relay_.output.push(session->id, std::exchange(feed->held, {}));
+    const std::string line = std::exchange(feed->held, {});
+    if (!is_proxy_request(line)) relay_.output.push(session->id, line);
   }
   return true;
 }

@@ -44,7 +44,7 @@ void Settlement::adopt(const ShardPlan& plan, bool is_new_primary_term) {
   primary.has_requests_in_doubt = !mutated(SettlementMutation::kHeldCommandOvertakes);
   promoted_at_ = core_.turn.now();
   std::string ping;
-  wire::append_command(ping, {"PING", std::to_string(plan.since)});
+  wire::append_command(ping, {"Ping", std::to_string(plan.since)});  // hidden from MONITOR
   core_.requests.append(primary.ack_feed(), ping);
 }
 

@@ -70,7 +70,7 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
                         const SweepOptions& order) {
   BlockingClient connection = connect_to(server, order);
   if (order.protocol == cluster::Protocol::kRedis) {
-    return redis::read_identity(connection.ask({"INFO", "server"})).run_id;
+    return redis::read_identity(connection.ask({"iNFO", "server"})).run_id;
   }
   const std::string address = client::address_of(server).text();
   if (may_store) {
@@ -140,8 +140,8 @@ class ServerSweep {
     BlockingClient server = connect();
     if (!order_.connection_name.empty())
       server.ask({"HELLO", "2", "SETNAME", order_.connection_name});
-    const std::string who = server.ask({"INFO", "server"});
-    const std::string keyspace = server.ask({"INFO", "keyspace"});
+    const std::string who = server.ask({"iNFO", "server"});
+    const std::string keyspace = server.ask({"iNFO", "keyspace"});
     if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
     result_.problem = finder_.refusal(redis::read_identity(who).run_id);
     for (const uint32_t database : databases_in(keyspace)) {

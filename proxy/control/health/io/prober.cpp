@@ -384,7 +384,7 @@ void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
 void Prober::request_run_id(Probe& probe) {
   if (probe.unanswered >= kAsksForIdentity) return;
   probe.awaits_run_id = true;
-  queue_requests(probe.link(), chunks_, "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
+  queue_requests(probe.link(), chunks_, "*2\r\n$4\r\niNFO\r\n$6\r\nserver\r\n");
   send(probe);
 }
 

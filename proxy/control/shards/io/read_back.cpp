@@ -48,7 +48,7 @@ std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::str
   redis::ask_for_mark(question);
   connection.send(question);
   const auto mark = redis::mark_in(connection.receive());
-  reply = connection.ask({"INFO"});
+  reply = connection.ask({"iNFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   if (seen.run_id != loss.former.run_id) return impossible("the former primary has restarted");
@@ -100,7 +100,7 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
                                     {.user = server.user, .password = server.password},
                                     kReadBackSilence);
   if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
-  std::string reply = connection.ask({"INFO"});
+  std::string reply = connection.ask({"iNFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   const uint64_t tail_offset = loss.findings.offset;
