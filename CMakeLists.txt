@@ -108,11 +108,13 @@ quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
 target_link_libraries(quorate_quorum PUBLIC quorate_backends)
 quorate_library(quorate_relay proxy/session proxy/relay HEADERS relay)
 target_link_libraries(quorate_relay PUBLIC quorate_quorum fmt::fmt)
-# A part of the Redis dialect. As a library, it can be replaced by a build with planted faults.
+# Parts of the Redis dialect. As libraries, they can be replaced by builds with planted faults.
 quorate_library(quorate_near_cache proxy/redis/near_cache HEADERS relay)
 target_link_libraries(quorate_near_cache PUBLIC quorate_relay)
-quorate_library(quorate_redis proxy/redis EXCEPT near_cache HEADERS relay)
-target_link_libraries(quorate_redis PUBLIC quorate_near_cache)
+quorate_library(quorate_messages proxy/redis/messages)
+target_link_libraries(quorate_messages PUBLIC quorate_base)
+quorate_library(quorate_redis proxy/redis EXCEPT "messages|near_cache" HEADERS relay)
+target_link_libraries(quorate_redis PUBLIC quorate_messages quorate_near_cache)
 quorate_library(quorate_memcached proxy/memcached HEADERS relay)
 target_link_libraries(quorate_memcached PUBLIC quorate_relay)
 quorate_library(quorate_control proxy/control EXCEPT io HEADERS json)
@@ -157,7 +159,7 @@ add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_cli)
 
 set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay quorate_near_cache
-    quorate_redis quorate_memcached)
+    quorate_messages quorate_redis quorate_memcached)
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
     quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process

@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
-  memcached-sim shards-sim settlement-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+  memcached-sim shards-sim settlement-sim messages-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
   bench-byzantine bench-failovers bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
@@ -21,6 +21,7 @@ make memcached-sim SEED=n  replay one simulation of a memcached shard (VERBOSE=1
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
 make settlement-sim SEED=n   replay one simulation of the commands in flight at failovers (VERBOSE=1)
 make migration-sim SEED=n   replay one simulation of migrations (VERBOSE=1)
+make messages-sim SEED=n     replay one simulation of subscribers in a failover (VERBOSE=1)
 make near-cache-sim SEED=n   replay one simulation of the near cache (VERBOSE=1)
 make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
 make mutations      plant bugs in Raft, storage, replication, shards and migrations, and show which tests find them
@@ -85,7 +86,7 @@ format: deps-check
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
-group-sim quorum-sim memcached-sim shards-sim settlement-sim migration-sim partitions-sim: %-sim:
+group-sim quorum-sim memcached-sim shards-sim settlement-sim messages-sim migration-sim partitions-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
 near-cache-sim:
 	@$(RELEASE) near_cache_simulation >&2 && build/near_cache_simulation $(SIMULATE)
@@ -95,6 +96,7 @@ mutations: deps-test
 	$(RELEASE) shards_mutations && build/shards_mutations
 	$(RELEASE) settlement_mutations && build/settlement_mutations
 	$(RELEASE) migration_mutations && build/migration_mutations
+	$(RELEASE) messages_mutations && build/messages_mutations
 	$(RELEASE) near_cache_mutations && build/near_cache_mutations
 suites: deps-test build
 	@.ci/install suites

@@ -57,6 +57,8 @@ struct ActionWriter {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(action.password));
     commands.add({"CLIENT", "KILL", "TYPE", "master"});
+    // A subscription would survive a full resync, and lack the messages that the resync skips.
+    commands.add({"CLIENT", "KILL", "TYPE", "pubsub"});
     commands.add({"REPLICAOF", other.host, std::to_string(other.port)});
   }
   void operator()(const failover::ForgetPassword&) const { log_in(failover::kNoPassword); }

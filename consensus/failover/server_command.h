@@ -40,7 +40,7 @@ struct SetReplicaPassword {
 };
 
 /// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
-/// CLIENT KILL TYPE master · REPLICAOF HOST PORT
+/// CLIENT KILL TYPE master · CLIENT KILL TYPE pubsub · REPLICAOF HOST PORT
 struct ReplicaOf {
   cluster::BackendSerial primary{};
   cluster::Nonce password;

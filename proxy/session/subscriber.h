@@ -48,6 +48,8 @@ struct Subscriber {
   /// after which the client gets its reply, `unsubscribe_reply`.
   std::vector<std::pair<uint32_t, uint64_t>> unconfirmed;
   bool has_pinged = false;
+  /// The marker that a command waits for in an `all` pool (redis/pushes/shard_feeds.h), or 0.
+  uint64_t awaited_marker = 0;
   std::string unsubscribe_reply;
   /// The slot of the last message that was queued behind replies. Later messages must not overtake
   /// it.

@@ -32,7 +32,7 @@ bool has_much(const Session& session) {
   return session.subscriber != nullptr && session.subscriber->topic_bytes > limits::kTopicNameBytes;
 }
 
-/// Returns the channel's home. A quorum pool works without any one server, and so do its channels:
+/// Returns the channel's home. A quorum pool before cluster version 3 avoids a home that is down:
 /// the subscribers listen on all servers.
 link::Backend& backend_for_channel(Core& relay, PoolRuntime& pool, std::string_view channel) {
   const auto is_up = [](link::Backend& backend) {
@@ -73,6 +73,10 @@ DispatchResult PubSub::subscribe(const Command& command, TopicKind kind) {
       std::ranges::find(names, "__sentinel__:hello") != names.end()) {
     return replies_.refuse(command.session,
                            "ERR a pool with shards has no channel __sentinel__:hello");
+  }
+  if (relay_.pools[command.session.listener_pool].plan->is_quorum() &&
+      std::ranges::any_of(names, [kind](auto name) { return is_keyspace_topic(kind, name); })) {
+    return replies_.refuse(command.session, "ERR a quorum pool has no keyspace events");
   }
   if (needs_steps(command)) return begin_steps(command, kind, false);
   return add_topics(command.session, kind, names).value_or(kDone);
@@ -194,6 +198,8 @@ DispatchResult PubSub::remove_topics(Session& session, TopicKind kind, Arguments
 
 DispatchResult PubSub::publish(const Command& command) {
   Session& session = command.session;
+  if (copies_messages(relay_, *relay_.pools[session.pool].plan))
+    return quorum_publish_.publish(command);
   const std::string_view channel = command.arguments[1];
   link::Backend& backend = backend_for_channel(relay_, relay_.pools[session.pool], channel);
   if (!relay_.facts.subscriber_counts.any_unseen()) return forwarder_.send(command, backend);

@@ -18,6 +18,7 @@
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/pushes/subscriptions.h"
+#include "proxy/redis/quorum/publish_commands.h"
 
 namespace quorate::redis {
 
@@ -62,6 +63,7 @@ class PubSub {
   OwnReplies& replies_;
   Databases& databases_;
   Forwarder& forwarder_;
+  PublishCommands quorum_publish_{relay_, replies_};
   std::string text_;  // scratch buffer
 };
 

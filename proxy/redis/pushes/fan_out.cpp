@@ -2,7 +2,7 @@
 
 namespace quorate::redis {
 
-void FanOut::send(link::Link& feed, const base::ShortList<session::Subscriber>& subscribers,
+void FanOut::send(const base::ShortList<session::Subscriber>& subscribers,
                   std::string_view message) {
   const uint32_t count = subscribers.size();
   uint32_t place = 0;
@@ -10,9 +10,13 @@ void FanOut::send(link::Link& feed, const base::ShortList<session::Subscriber>& 
     relay_.output.push(subscribers[place].session, message);
   }
   if (place == count) return;
-  Interrupted& rest = interrupted_.emplace_back(
-      Interrupted{.feed = &feed, .opening = feed.opening(), .message = std::string(message)});
+  Interrupted& rest = interrupted_.emplace_back(Interrupted{.message = std::string(message)});
   for (; place < count; ++place) rest.sessions.push_back(subscribers[place].session);
+}
+
+void FanOut::pace(link::Link& feed) {
+  if (!is_interrupted() || !feed.wants_reading) return;
+  paused_.emplace_back(&feed, feed.opening());
   feed.wants_reading = false;
   relay_.turn.attend(feed);
 }
@@ -24,11 +28,12 @@ void FanOut::resume() {
       if (relay_.memory.must_measure()) return;
       relay_.output.push(rest.sessions.back(), rest.message);
     }
-    link::Link& feed = *rest.feed;
-    if (feed.opening() != rest.opening || feed.wants_reading) continue;  // the feed was lost
-    feed.wants_reading = true;
-    relay_.turn.attend(feed);
-    relay_.backends.resume_later(feed);
+  }
+  for (const auto& [feed, opening] : std::exchange(paused_, {})) {
+    if (feed->opening() != opening || feed->wants_reading) continue;  // the feed was lost
+    feed->wants_reading = true;
+    relay_.turn.attend(*feed);
+    relay_.backends.resume_later(*feed);
   }
 }
 

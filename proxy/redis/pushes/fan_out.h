@@ -9,6 +9,7 @@
 #include <deque>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "consensus/base/short_list.h"
@@ -20,23 +21,22 @@ class FanOut {
  public:
   explicit FanOut(Core& relay) : relay_(relay) {}
 
-  /// Sends a message that has arrived on `feed`.
-  void send(link::Link& feed, const base::ShortList<session::Subscriber>& subscribers,
-            std::string_view message);
-  /// Goes on with the interrupted messages, and reads their feeds again.
+  void send(const base::ShortList<session::Subscriber>& subscribers, std::string_view message);
+  bool is_interrupted() const { return !interrupted_.empty(); }
+  /// Stops the reading of a feed while a message is interrupted. Call this after each message.
+  void pace(link::Link& feed);
+  /// Goes on with the interrupted messages, and reads the feeds again.
   void resume();
 
  private:
-  /// A feed has at most one interrupted message per connection.
   struct Interrupted {
-    link::Link* feed;
-    uint64_t opening;
     std::string message;
     std::vector<base::SlabId> sessions{};  ///< still to be served
   };
 
   Core& relay_;
   std::deque<Interrupted> interrupted_;
+  std::vector<std::pair<link::Link*, uint64_t>> paused_;  // feeds, and their openings
 };
 
 }  // namespace quorate::redis

@@ -7,9 +7,9 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
-#include "consensus/base/text.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/quorum/message_writer.h"
 
 namespace quorate::redis {
 
@@ -27,6 +27,10 @@ constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
 constexpr size_t kFewTopics = 64;
 constexpr base::Duration kBetweenSteps = std::chrono::milliseconds(1);
 constexpr base::Duration kWhileFeedIsFull = std::chrono::milliseconds(10);
+/// A quorum pool goes on without a feed that has not answered for this long.
+constexpr base::Duration kSilentFeed = std::chrono::milliseconds(500);
+/// A pool's messages that wait for other feeds take about max_memory divided by this.
+constexpr size_t kWaitingMessagesDivisor = 16;
 
 /// Returns the work of adding or removing a topic. Every feed gets a copy of a long name.
 size_t work_of(std::string_view name) { return 1 + name.size() / limits::kKiB; }
@@ -37,31 +41,10 @@ size_t subscription_bytes(std::string_view name) { return 256 + 2 * name.size();
 
 size_t index_of(session::TopicKind kind) { return static_cast<size_t>(kind); }
 
-bool is_keyspace_channel(std::string_view channel) {
-  return channel.starts_with("__keyspace@") || channel.starts_with("__keyevent@");
+/// Invalidations come from the proxy, so their listeners outlive the loss of any backend.
+bool is_for_invalidations(session::TopicKind kind, std::string_view name) {
+  return kind == session::TopicKind::kChannel && name == "__redis__:invalidate";
 }
-
-/// Reads the bulk strings at the start of a feed's reply: "message", the channel, and so on.
-class BulkReader {
- public:
-  explicit BulkReader(std::string_view reply) : rest_(reply) {
-    const size_t line_end = rest_.find("\r\n");
-    rest_.remove_prefix(line_end == std::string_view::npos ? rest_.size() : line_end + 2);
-  }
-  /// Returns an empty view if no bulk string follows. (UNSUBSCRIBE without topics replies nil.)
-  std::string_view next() {
-    const size_t line_end = rest_.find("\r\n");
-    if (!rest_.starts_with('$') || line_end == std::string_view::npos) return {};
-    const auto length = base::parse_integer<size_t>(rest_.substr(1, line_end - 1));
-    if (!length || *length > rest_.size() - line_end - 2) return {};
-    const std::string_view bulk = rest_.substr(line_end + 2, *length);
-    rest_.remove_prefix(std::min(rest_.size(), line_end + 4 + *length));
-    return bulk;
-  }
-
- private:
-  std::string_view rest_;
-};
 
 }  // namespace
 
@@ -124,6 +107,8 @@ bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
 /// Returns true if the backend's feed must subscribe to the topic.
 bool Subscriptions::belongs(const Topic& topic, const Backend& backend) const {
   PoolRuntime& pool = relay_.pools[topic.pool];
+  // A client's UNSUBSCRIBE must not end the worker's own subscription.
+  if (topic.kind == Kind::kChannel && pool.plan->is_ack_channel(topic.name)) return false;
   if (!pool.plan->by_slot || topic.kind != Kind::kShard) return true;
   return &relay_.backends.for_key(pool, topic.name) == &backend;
 }
@@ -134,9 +119,9 @@ bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
 }
 
 bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
-  // Invalidations come from the proxy, so their listeners outlive the loss of any backend.
-  if (topic.kind == Kind::kChannel && topic.name == "__redis__:invalidate") return false;
+  if (is_for_invalidations(topic.kind, topic.name)) return false;
   PoolRuntime& pool = relay_.pools[topic.pool];
+  if (copies_messages(relay_, *pool.plan)) return true;
   if (!comes_from_everywhere(topic)) return &relay_.backends.for_key(pool, topic.name) == &backend;
   return std::ranges::find(pool.plan->nodes, backend.number()) != pool.plan->nodes.end() &&
          !pool.plan->is_off_ring(backend.number());
@@ -194,22 +179,22 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     release_wanted(subscriber);
     return Verdict::kRefused;
   };
-  // In a quorum pool, PUBLISH avoids a server that is down. So a majority of the feeds is enough.
+  // In a quorum pool, a majority of the feeds is enough.
   const auto opens = [this](auto node) { return open_feed(relay_.backends[node]); };
   const bool has_enough = pool.plan->is_quorum() &&
                           2 * static_cast<size_t>(std::ranges::count_if(pool.plan->nodes, opens)) >
                               pool.plan->nodes.size();
-  for (const cluster::BackendId node : pool.plan->nodes) {
+  for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
     Backend& backend = relay_.backends[node];
     const bool is_open = open_feed(backend);
     Feed& feed = feed_of(backend);
     for (const uint32_t number : subscriber.wanted) {
       const Topic& topic = *by_number_[number];
       if (!is_open) {
-        if (has_enough || !has_home(topic, backend)) continue;
-        if (relay_.primaries.waits_after_failure(backend)) return Verdict::kNoPrimary;
-        release_wanted(subscriber);
-        return Verdict::kLost;
+        const Verdict verdict = has_enough ? Verdict::kReady : judge_closed_feed(topic, backend);
+        if (verdict == Verdict::kReady) continue;
+        if (verdict == Verdict::kLost) release_wanted(subscriber);
+        return verdict;
       }
       if (!belongs(topic, backend)) continue;
       if (feed.subscribe_of(number) == 0) subscribe(backend, feed, topic);
@@ -217,18 +202,28 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       if (error != feed.errors.end()) return refuse(std::string(error->second));
     }
   }
-  for (const cluster::BackendId node : pool.plan->nodes) {
+  for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
     for (const uint32_t number : subscriber.wanted) {
       if (await_confirmation(session, relay_.backends[node], *by_number_[number])) {
         return Verdict::kWait;
       }
     }
   }
-  return Verdict::kReady;
+  return shards_.await_joiners(session) ? Verdict::kWait : Verdict::kReady;
+}
+
+Subscriptions::Verdict Subscriptions::judge_closed_feed(const Topic& topic,
+                                                        const Backend& backend) {
+  const bool is_home = has_home(topic, backend);
+  if ((is_home || shards_.merges(backend)) && !relay_.primaries.has_other_primary(backend) &&
+      relay_.primaries.waits_after_failure(backend)) {
+    return Verdict::kNoPrimary;
+  }
+  return is_home && !shards_.has_source(backend) ? Verdict::kLost : Verdict::kReady;
 }
 
 bool Subscriptions::await_room(Session& session) {
-  return std::ranges::any_of(relay_.pools[session.listener_pool].plan->nodes, [&](auto node) {
+  return std::ranges::any_of(shards_.servers_of(session.listener_pool), [&](auto node) {
     link::Link& feed = relay_.backends[node].feed();
     return feed.state() != LinkState::kClosed && relay_.links.waits_for(session, feed);
   });
@@ -238,7 +233,8 @@ bool Subscriptions::await_room(Session& session) {
 bool Subscriptions::await_confirmation(Session& session, const Backend& backend,
                                        const Topic& topic) {
   Feed& feed = feed_of(backend);
-  if (feed.subscribe_of(topic.number) <= feed.answered) return false;
+  const uint64_t request = std::max(feed.subscribe_of(topic.number), shards_.open_request(backend));
+  if (request <= feed.answered || is_skipped(backend)) return false;
   feed.waiters.emplace_back(feed.asked, session.id);
   return true;
 }
@@ -252,6 +248,7 @@ void Subscriptions::release_wanted(Subscriber& subscriber) {
   }
   subscriber.early.clear();
   subscriber.early_bytes = 0;
+  subscriber.awaited_marker = 0;
   subscriber.unconfirmed.clear();  // the client never subscribed, so it need not wait
 }
 
@@ -284,15 +281,15 @@ bool Subscriptions::has_received_all(Session& session) {
   if (session.subscriber == nullptr || !session.subscriber->any()) return true;
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
-    for (const cluster::BackendId node : relay_.pools[session.listener_pool].plan->nodes) {
+    for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
       Backend& backend = relay_.backends[node];
       if (backend.feed().state() == LinkState::kClosed) continue;
       Feed& feed = feed_of(backend);
-      send(backend, feed, {"PING"});
+      send(backend, feed, {"Ping"});  // MONITOR hides this spelling
       subscriber.unconfirmed.emplace_back(backend.number(), feed.asked);
     }
   }
-  if (await_removals(session)) return false;
+  if (await_removals(session) || shards_.await_messages(session)) return false;
   subscriber.has_pinged = false;
   return true;
 }
@@ -339,7 +336,7 @@ bool Subscriptions::await_removals(Session& session) {
     const auto [backend, number] = unconfirmed.back();
     Feed& feed = *feeds_[backend];
     // The request numbers restart when a feed is lost.
-    if (feed.answered < number && number <= feed.asked) {
+    if (feed.answered < number && number <= feed.asked && !is_skipped(relay_.backends[backend])) {
       feed.waiters.emplace_back(feed.asked, session.id);
       return true;
     }
@@ -376,7 +373,7 @@ void Subscriptions::forget(Session& session) {
 
 bool Subscriptions::have_room_for_removals(uint32_t pool) const {
   // Removals have room of their own, so that new subscriptions cannot keep them from their turn.
-  return std::ranges::all_of(relay_.pools[pool].plan->nodes, [this](auto node) {
+  return std::ranges::all_of(shards_.servers_of(pool), [this](auto node) {
     return relay_.backends[node].feed().is_within(3);
   });
 }
@@ -400,8 +397,17 @@ bool Subscriptions::remove_orphans(size_t max) {
 
 void Subscriptions::on_time() {
   moves_.on_time();
+  shards_.on_time();
+  quorum_.run();
   const bool had_room = remove_orphans(limits::kTopicsAtOnce);
   if (!orphans_.empty()) relay_.turn.wake_in(had_room ? kBetweenSteps : kWhileFeedIsFull);
+}
+
+void Subscriptions::on_memory_renewed() {
+  if (!fan_out_.is_interrupted()) return;
+  fan_out_.resume();
+  shards_.run();
+  quorum_.run();
 }
 
 // --- feeds ---
@@ -427,10 +433,29 @@ bool Subscriptions::open_feed(Backend& backend) {
   return true;
 }
 
+bool Subscriptions::is_silent(const Backend& backend) {
+  const Feed& feed = feed_of(backend);
+  return feed.answered < feed.asked && feed.oldest + kSilentFeed <= relay_.turn.now();
+}
+
+bool Subscriptions::has_majority(uint32_t pool, auto counts) {
+  const PoolPlan& plan = *relay_.pools[pool].plan;
+  if (!copies_messages(relay_, plan)) return false;
+  const auto count = std::ranges::count_if(plan.nodes, [&](cluster::BackendId node) {
+    Backend& backend = relay_.backends[node];
+    return backend.feed().state() == LinkState::kReady && counts(backend);
+  });
+  return static_cast<size_t>(count) >= majority_of_servers(plan);
+}
+
+bool Subscriptions::is_skipped(const Backend& backend) {
+  return is_silent(backend) &&
+         has_majority(backend.pool(), [this](const Backend& other) { return !is_silent(other); });
+}
+
 void Subscriptions::revive(Backend& backend) {
   if (!is_used(backend.pool())) return;
-  const auto& nodes = relay_.pools[backend.pool()].plan->nodes;
-  if (std::ranges::find(nodes, backend.number()) == nodes.end()) return;
+  if (std::ranges::count(shards_.servers_of(backend.pool()), backend.number()) == 0) return;
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);
@@ -454,6 +479,7 @@ void Subscriptions::catch_up(Backend& backend, Feed& feed) {
       subscribe(backend, feed, *topic);
     }
   }
+  shards_.on_progress(backend);
 }
 
 void Subscriptions::subscribe(Backend& backend, Feed& feed, const Topic& topic) {
@@ -472,7 +498,7 @@ void Subscriptions::send(Backend& backend, Feed& feed,
   relay_.requests.append(backend.feed(), bytes_);
   if (feed.asked == feed.answered) {
     feed.oldest = relay_.turn.now();
-    relay_.turn.wake_in(backend.limits().wait_limit());
+    relay_.turn.wake_in(std::min(backend.limits().wait_limit(), kSilentFeed));
   }
   ++feed.asked;
 }
@@ -484,12 +510,14 @@ bool Subscriptions::on_push(link::Link& link, const link::ReplyPiece& piece) {
 }
 
 void Subscriptions::on_backend_ready(Backend& backend, const link::Link& link) {
+  if (link.is_feed()) return shards_.on_progress(backend);
   // An open feed needs no attention, and lent links may open many times a second.
-  if (!link.is_feed() && (!link.is_lent() || backend.feed().state() == LinkState::kClosed))
-    revive(backend);
+  if (!link.is_lent() || backend.feed().state() == LinkState::kClosed) revive(backend);
 }
 
 void Subscriptions::on_plan() {
+  shards_.on_plan();
+  quorum_.run();
   relay_.backends.for_each([this](Backend& backend) {
     if (backend.available()) revive(backend);
   });
@@ -507,12 +535,15 @@ void Subscriptions::check_timeouts(Backend& backend) {
     revive(backend);
     return relay_.turn.wake_in(link.times.not_before - relay_.turn.now());
   }
-  const Feed& feed = feed_of(backend);
+  Feed& feed = feed_of(backend);
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
   if (feed.oldest + timeout <= relay_.turn.now())
     return relay_.losses.drop(link, relay::LinkLoss::kStuck);
-  relay_.turn.wake_in(feed.oldest + timeout - relay_.turn.now());
+  relay_.turn.wake_at(feed.oldest + timeout);
+  relay_.turn.wake_at((is_silent(backend) ? relay_.turn.now() : feed.oldest) + kSilentFeed);
+  if (!is_skipped(backend)) return;
+  for (const auto& [number, id] : std::exchange(feed.waiters, {})) relay_.clients.on_answer(id);
 }
 
 void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
@@ -522,19 +553,41 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
   feed.lost_at = relay_.turn.now();
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
   moves_.on_feed_lost(backend);
-  if (misses && !relay_.primaries.has_other_primary(backend)) close_affected_subscribers(backend);
+  shards_.on_feed_lost(backend);
+  const bool has_others = shards_.merges(backend) || relay_.primaries.has_other_primary(backend) ||
+                          has_majority(backend.pool(), [](const Backend&) { return true; });
+  if (misses && !has_others) close_affected_subscribers(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
   relay_.turn.wake_in(std::max(backend.feed().times.not_before - relay_.turn.now(), kSoon));
 }
 
-void Subscriptions::close_affected_subscribers(const Backend& backend) {
-  for_each_topic(backend.pool(), [&](const Topic& topic) {
-    if (topic.subscribers.empty() || !has_home(topic, relay_.primaries.primary_of(backend))) return;
+void Subscriptions::close_subscribers(uint32_t pool, auto is_affected) {
+  for_each_topic(pool, [&](const Topic& topic) {
+    if (!is_affected(topic)) return;
+    // A subscription that is not confirmed yet begins behind the gap.
+    for (uint32_t place = 0; place < topic.candidates.size(); ++place) {
+      topic.candidates[place].early.clear();
+      topic.candidates[place].early_bytes = 0;
+    }
     for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
       relay_.output.close_subscriber(topic.subscribers[place].session);
     }
   });
+}
+
+void Subscriptions::close_affected_subscribers(const Backend& backend) {
+  const Backend& primary = relay_.primaries.primary_of(backend);
+  close_subscribers(backend.pool(), [&](const Topic& topic) { return has_home(topic, primary); });
+}
+
+void Subscriptions::close_all_subscribers(uint32_t pool) {
+  close_subscribers(pool,
+                    [](const Topic& one) { return !is_for_invalidations(one.kind, one.name); });
+}
+
+void Subscriptions::close_keyspace_subscribers(uint32_t pool) {
+  close_subscribers(pool, [](const Topic& one) { return is_keyspace_topic(one.kind, one.name); });
 }
 
 // --- replies and messages on feeds ---
@@ -556,12 +609,8 @@ void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   const base::Reservation reservation = std::move(feed.reservation);
   const std::string whole = std::exchange(feed.held, {});
   if (!std::exchange(feed.is_too_long, false)) return on_feed_reply(feed, backend, whole);
-  BulkReader reader(whole);
-  const std::string_view what = reader.next();
-  const Kind kind = what == "pmessage"   ? Kind::kPattern
-                    : what == "smessage" ? Kind::kShard
-                                         : Kind::kChannel;
-  const Topic* topic = find(backend.pool(), kind, reader.next());
+  const auto message = read_feed_message(whole);
+  const Topic* topic = message ? find(backend.pool(), message->kind, message->topic) : nullptr;
   if (topic == nullptr) return;
   for (const auto* list : {&topic->subscribers, &topic->candidates}) {
     for (uint32_t place = 0; place < list->size(); ++place) {
@@ -578,32 +627,42 @@ void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
 
 void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view reply) {
   if (reply.starts_with("-MOVED ")) {
-    return on_answered(feed, "TRYAGAIN the channel's slot has moved to another node: try again");
+    return on_answered(feed, backend,
+                       "TRYAGAIN the channel's slot has moved to another node: try again");
   }
-  if (reply.starts_with('-')) return on_answered(feed, reply.substr(1, reply.find("\r\n") - 1));
-  BulkReader reader(reply);
-  const std::string_view what = reader.next();
-  const Kind kind = what == "message"    ? Kind::kChannel
-                    : what == "pmessage" ? Kind::kPattern
-                                         : Kind::kShard;
-  if (kind == Kind::kShard && what != "smessage") return on_answered(feed, {});
-  const std::string_view name = reader.next();
-  if (moves_.takes(backend, name)) return;
-  if (kind != Kind::kShard) {
-    const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
-    if (is_broadcast(backend.pool(), channel, backend)) return;
-    const PoolPlan& pool = *relay_.pools[backend.pool()].plan;
-    if (is_keyspace_channel(channel)) {
-      const std::string_view text = reader.next();
-      if (is_event_of_hidden_key(pool, channel, text)) return;
-      if (is_event_of_copy(pool, backend.number(), channel, text)) return;
-    }
-    if (pool.is_ack_channel(channel)) return;
-  }
-  if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
+  if (reply.starts_with('-'))
+    return on_answered(feed, backend, reply.substr(1, reply.find("\r\n") - 1));
+  const auto message = read_feed_message(reply);
+  if (!message) return on_answered(feed, backend, {});
+  if (moves_.takes(backend, message->topic)) return;
+  on_message(backend, *message);
+  fan_out_.pace(backend.feed());
 }
 
-void Subscriptions::on_answered(Feed& feed, std::string_view error) {
+void Subscriptions::on_message(const Backend& backend, const FeedMessage& message) {
+  const PoolPlan& pool = *relay_.pools[backend.pool()].plan;
+  const std::string_view channel = message.channel;
+  const bool is_event = message.kind != Kind::kShard && is_keyspace_channel(channel);
+  if (message.kind != Kind::kShard) {
+    if (is_broadcast(backend.pool(), channel, backend)) return;
+    if (pool.is_ack_channel(channel)) {
+      if (message.kind == Kind::kChannel) shards_.on_own_message(backend, channel, message.payload);
+      return;
+    }
+  }
+  if (is_event && (is_event_of_hidden_key(pool, channel, message.payload) ||
+                   is_event_of_copy(pool, relay_.primaries.primary_of(backend).number(), channel,
+                                    message.payload))) {
+    return;
+  }
+  if (shards_.merges(backend)) return shards_.on_message(backend, message.bytes, is_event);
+  const Topic* topic = find(backend.pool(), message.kind, message.topic);
+  if (topic == nullptr) return;
+  if (pool.is_quorum()) return quorum_.on_message(backend.pool(), topic->number, message);
+  deliver(*topic, message.bytes);
+}
+
+void Subscriptions::on_answered(Feed& feed, Backend& backend, std::string_view error) {
   if (feed.answered == feed.asked) return;  // the server sent a reply without a request
   ++feed.answered;
   feed.oldest = relay_.turn.now();
@@ -618,10 +677,27 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
     relay_.clients.on_answer(id);
   }
   moves_.on_answered();
+  if (feed.answered != shards_.open_request(backend)) return;
+  // A refused topic without subscribers gets none: see prepare().
+  const bool lacks_topic = std::ranges::any_of(feed.errors, [this](const auto& refused) {
+    return !by_number_[refused.first]->subscribers.empty();
+  });
+  shards_.on_confirmed(backend, error.empty() && !lacks_topic);
 }
 
-void Subscriptions::deliver(link::Link& feed, const Topic& topic, std::string_view message) {
-  fan_out_.send(feed, topic.subscribers, message);
+size_t Subscriptions::max_waiting_bytes(size_t parts) const {
+  return std::clamp(relay_.memory.share(kWaitingMessagesDivisor) / parts, limits::kOutputHighWater,
+                    2 * limits::kSubscriberOutput);
+}
+
+void Subscriptions::deliver(uint32_t pool, std::string_view message) {
+  const auto parts = read_feed_message(message);
+  if (const Topic* topic = parts ? find(pool, parts->kind, parts->topic) : nullptr)
+    deliver(*topic, message);
+}
+
+void Subscriptions::deliver(const Topic& topic, std::string_view message) {
+  fan_out_.send(topic.subscribers, message);
   for (uint32_t place = 0; place < topic.candidates.size(); ++place) {
     Subscriber& subscriber = topic.candidates[place];
     if (subscriber.topics[index_of(topic.kind)].contains(topic.number)) continue;

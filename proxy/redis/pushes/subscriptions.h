@@ -5,12 +5,12 @@
 // The worker subscribes to every topic on every backend of the pool. PUBLISH goes to the channel's
 // home, the backend that the pool's placement selects. But scripts, transactions and keyspace
 // events publish on the backend where they run, and a home moves when the ring changes. Each
-// message is published on one backend, so it still arrives once. In a quorum pool, PUBLISH goes to
-// another backend while the home is down, and SUBSCRIBE needs only a majority of the backends.
+// message is published on one backend, so it still arrives once.
 //
-// Messages may be lost with a feed. The affected clients get an error and are closed, as if the
-// server were gone. These are the subscribers of patterns, of keyspace events, and of channels
-// whose home is that backend. Other clients stay, and the feed reconnects.
+// Messages may be lost with a feed. The affected clients are closed, as if the server were gone.
+// These are the subscribers of patterns, of keyspace events, and of channels whose home is that
+// backend. Other clients stay, and the feed reconnects. In `all` and `quorum` pools, several feeds
+// bring each message, and one of them may be lost: see shard_feeds.h and quorum_feeds.h.
 //
 // SUBSCRIBE is answered after the backends have confirmed it, so every message published after the
 // reply arrives. Until then the command waits and is dispatched again (relay/dialect.h). Messages
@@ -41,7 +41,10 @@
 #include "consensus/base/short_list.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/fan_out.h"
+#include "proxy/redis/pushes/feed_message.h"
 #include "proxy/redis/pushes/feed_moves.h"
+#include "proxy/redis/pushes/quorum_feeds.h"
+#include "proxy/redis/pushes/shard_feeds.h"
 #include "proxy/relay/shared/subscriber_counts.h"
 #include "proxy/session/session.h"
 
@@ -89,12 +92,17 @@ class Subscriptions final : public Receiver {
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
-  // For FeedMoves.
+  // For FeedMoves, ShardFeeds and QuorumFeeds.
   /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
   void revive(link::Backend& backend);
-  /// Sends a command about a channel of the proxy on the backend's open feed.
-  void send_own(link::Backend& backend, std::string_view command, std::string_view channel) {
+  /// Returns the request's number. Sends a command about a channel of the proxy on an open feed.
+  uint64_t send_own(link::Backend& backend, std::string_view command, std::string_view channel) {
     send(backend, feed_of(backend), {command, channel});
+    return feed_of(backend).asked;
+  }
+  /// Returns true if the backend's feed is open, and has a SUBSCRIBE for each topic.
+  bool has_sent_all(link::Backend& backend) {
+    return backend.feed().state() != link::LinkState::kClosed && !feed_of(backend).behind;
   }
   /// Returns true if the backend has confirmed all topics.
   bool is_confirmed(const link::Backend& backend) {
@@ -103,19 +111,27 @@ class Subscriptions final : public Receiver {
   }
   /// Closes the subscribers that may have missed messages of the backend, or of its shard.
   void close_affected_subscribers(const link::Backend& backend);
+  void close_all_subscribers(uint32_t pool);
+  void close_keyspace_subscribers(uint32_t pool);
+  /// Returns false while an earlier message waits for memory. on_memory_renewed() ends that.
+  bool can_deliver() const { return !fan_out_.is_interrupted(); }
+  /// Sends a whole message of a feed to the subscribers of its topic.
+  void deliver(uint32_t pool, std::string_view message);
+  /// Returns the bound of the messages that wait for other feeds, for each of `parts` users.
+  size_t max_waiting_bytes(size_t parts) const;
 
   /// Takes everything that arrives on a feed.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_feed_lost(link::Backend& backend, bool misses) override;
   void on_backend_ready(link::Backend& backend, const link::Link& link) override;
   void on_primary_changed(link::Backend& former, bool is_planned) override {
-    moves_.begin(former, is_planned);
+    if (!shards_.merges(former)) moves_.begin(former, is_planned);
   }
   void on_plan() override;
   bool needs(uint32_t pool) override;
   void check_timeouts(link::Backend& backend) override;
   void on_time() override;
-  void on_memory_renewed() override { fan_out_.resume(); }
+  void on_memory_renewed() override;
 
  private:
   using Subscriber = session::Subscriber;
@@ -182,12 +198,20 @@ class Subscriptions final : public Receiver {
   bool comes_from_everywhere(const Topic& topic) const;
   bool has_home(const Topic& topic, const link::Backend& backend) const;
   bool is_used(uint32_t pool) const;
+  void close_subscribers(uint32_t pool, auto is_affected);
+  /// Returns kReady if a SUBSCRIBE of the topic can do without this backend, whose feed is closed.
+  Verdict judge_closed_feed(const Topic& topic, const link::Backend& backend);
 
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
   /// Subscribes to the topics that the feed lacks, as far as its queue has room.
   void catch_up(link::Backend& backend, Feed& feed);
   Feed& feed_of(const link::Backend& backend);
   bool open_feed(link::Backend& backend);
+  bool is_silent(const link::Backend& backend);
+  /// Returns true if the pool copies its messages, and a majority of its feeds meets `counts`.
+  bool has_majority(uint32_t pool, auto counts);
+  /// Returns true if no command waits for this feed, because enough others answer.
+  bool is_skipped(const link::Backend& backend);
   void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
   void send(link::Backend& backend, Feed& feed, std::initializer_list<std::string_view> words);
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
@@ -199,9 +223,10 @@ class Subscriptions final : public Receiver {
   bool remove_orphans(size_t max);
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);
-  void on_answered(Feed& feed, std::string_view error);
+  void on_answered(Feed& feed, link::Backend& backend, std::string_view error);
   void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
-  void deliver(link::Link& feed, const Topic& topic, std::string_view message);
+  void on_message(const link::Backend& backend, const FeedMessage& message);
+  void deliver(const Topic& topic, std::string_view message);
 
   Core& relay_;
   // A tree, because clients can choose names that all have the same std::hash.
@@ -212,6 +237,8 @@ class Subscriptions final : public Receiver {
   std::deque<Orphan> orphans_;
   FanOut fan_out_{relay_};
   FeedMoves moves_{relay_, *this};
+  ShardFeeds shards_{relay_, *this};
+  QuorumFeeds quorum_{relay_, *this};
   std::string bytes_;
   std::string refusal_;
 };

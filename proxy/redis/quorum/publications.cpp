@@ -18,18 +18,28 @@ void Publications::send(const Receiver& receiver) {
   while (!waiting_.empty()) {
     std::string_view rest = std::string_view(waiting_.front()).substr(sent_of_front_);
     while (const auto message = take_message(rest)) {
-      link::Link* link = link_for(message->channel);
-      if (link == nullptr) return relay_.turn.wake_in(quorum::limits::kRetryDelay);
-      std::string command;
-      wire::append_command(command, {message->command, message->channel, message->payload});
-      send_on_quorum_link(relay_, receiver, *link, command, {},
-                          1);  // no owner: the reply is dropped
+      if (!send_one(message->command, message->channel, message->payload, receiver))
+        return relay_.turn.wake_in(quorum::limits::kRetryDelay);
       sent_of_front_ = waiting_.front().size() - rest.size();
     }
     bytes_ -= waiting_.front().size();
     waiting_.pop_front();
     sent_of_front_ = 0;
   }
+}
+
+// The requests have no owner, so their replies are dropped.
+bool Publications::send_one(std::string_view command, std::string_view channel,
+                            std::string_view payload, const Receiver& receiver) {
+  const PoolPlan& pool = *relay_.pools[pool_].plan;
+  if (copies_messages(relay_, pool))
+    return writer_.send(pool, command, channel, payload, receiver, {}) != 0;
+  link::Link* link = link_for(channel);
+  if (link == nullptr) return false;
+  std::string bytes;
+  wire::append_command(bytes, {command, channel, payload});
+  send_on_quorum_link(relay_, receiver, *link, bytes, {}, 1);
+  return true;
 }
 
 link::Link* Publications::link_for(std::string_view channel) {

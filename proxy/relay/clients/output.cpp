@@ -71,7 +71,8 @@ void Output::stream(Link& link, Session& session, uint32_t slot, std::string_vie
 
 void Output::push(base::SlabId id, std::string_view message) {
   Session* session = clients_.find_live(id);
-  if (session == nullptr) return;
+  // A subscriber that is closed for a gap must get no message from behind that gap.
+  if (session == nullptr || session->closing) return;
   session::Subscriber& subscriber = session->own_subscriber();
   const bool after_another =
       subscriber.has_queued && session->slots.is_open(subscriber.queued_slot);

@@ -43,6 +43,7 @@ std::shared_ptr<const relay::ServingPlan> Replicas::plan_from(
     const relay::ServingPlan& plain) const {
   auto plan = std::make_shared<relay::ServingPlan>(plain);
   auto pool = std::make_shared<relay::PoolPlan>(*plain.pools.front());
+  plan->cluster_version = map_.cluster_version;
   pool->consistency = cluster::Consistency::kQuorum;
   pool->replica_table = cluster::ReplicaTable::build(map_, *map_.find_pool("pool"));
   for (auto& backend : plan->backends) {

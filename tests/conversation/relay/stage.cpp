@@ -618,6 +618,7 @@ void Stage::answer_replica_reads() {
     if (socket.is_client || !socket.open || socket.from_relay.empty()) return;
     if (!redis::is_quorum_link(loop_->core(), *socket.link)) return;
     if (socket.link->state() == link::LinkState::kHandshake) return;
+    if (socket.from_relay.find("PUBLISH") != std::string::npos) return;  // the case answers
     const auto replies =
         replicas_->replies_to(socket.backend, std::exchange(socket.from_relay, {}));
     socket.to_relay += fences_[socket.number].mix_into(Flavor::kResp3, replies);

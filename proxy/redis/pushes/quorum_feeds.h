@@ -1,0 +1,39 @@
+// QuorumFeeds: the messages of quorum pools. Each is published on all servers
+// (redis/quorum/message_writer.h), so subscribers stay while a majority of the feeds is left.
+//
+// A Deduplicator for each pool decides. Subscriptions opens the feeds, and is the only caller.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/messages/deduplicator.h"
+#include "proxy/redis/pushes/feed_message.h"
+
+namespace quorate::redis {
+
+class Subscriptions;
+
+class QuorumFeeds {
+ public:
+  QuorumFeeds(Core& relay, Subscriptions& subscriptions)
+      : relay_(relay), subscriptions_(subscriptions) {}
+
+  /// Takes a message of any feed of the pool. `topic` is the number of its topic.
+  void on_message(uint32_t pool, uint32_t topic, const FeedMessage& message);
+  /// Does the work that is due in all pools, and forgets the pools that are gone.
+  void run();
+
+ private:
+  void deliver_ready(uint32_t pool, Deduplicator& copies);
+
+  Core& relay_;
+  Subscriptions& subscriptions_;
+  std::map<uint32_t, Deduplicator> pools_;
+  std::string bytes_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,253 @@
+#include "proxy/redis/pushes/shard_feeds.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/pushes/subscriptions.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// A silent primary is ejected after busy_timeout. Its failover gets this much more time.
+constexpr base::Duration kTimeForFailover = std::chrono::seconds(10);
+
+bool merges_feeds(const PoolPlan& pool) { return pool.consistency == cluster::Consistency::kAll; }
+
+}  // namespace
+
+// --- the plan ---
+
+void ShardFeeds::on_plan() {
+  auto former = std::exchange(shards_, {});
+  servers_by_pool_.clear();
+  servers_.resize(relay_.backends.size());
+  std::vector<cluster::BackendId> former_servers;
+  for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
+    if (std::exchange(servers_[id].shard, nullptr) != nullptr) former_servers.push_back(id);
+  }
+  for (const auto& pool : relay_.pools.plan().pools) {
+    if (pool == nullptr || !merges_feeds(*pool)) continue;
+    for (const relay::ShardPlan& plan : pool->shards) {
+      shards_.insert(former.extract({pool->id, plan.name}));
+      Shard& shard = shards_[{pool->id, plan.name}];
+      adopt(shard, *pool, plan);
+      for (const cluster::BackendId id : shard.servers) {
+        servers_[id].shard = &shard;
+        servers_by_pool_[pool->id].push_back(id);
+      }
+    }
+  }
+  for (auto& [key, shard] : former) end(shard, key.second);
+  for (const cluster::BackendId id : former_servers) {
+    if (servers_[id].shard != nullptr) continue;
+    servers_[id] = {};
+    link::Backend& backend = relay_.backends[id];
+    if (backend.removed() || relay_.primaries.has_other_primary(backend))
+      relay_.losses.give_up(backend.feed());
+  }
+  run();
+}
+
+void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPlan& plan) {
+  if (!shard.servers.empty() && shard.servers.front() != plan.primary)
+    shard.lacks_primary_since = base::kNever;
+  shard.pool = pool.id;
+  shard.servers.clear();
+  shard.servers.push_back(plan.primary);
+  for (const cluster::BackendId replica : plan.awaited) {
+    if (merges_feeds(pool)) shard.servers.push_back(replica);
+  }
+  shard.max_wait = pool.limits.busy_timeout + kTimeForFailover;
+  shard.merger.adopt({.primary = plan.primary,
+                      .view = plan.view,
+                      .since = plan.since,
+                      .awaited = std::span(shard.servers).subspan(1),
+                      .max_bytes = subscriptions_.max_waiting_bytes(pool.shards.size()),
+                      .max_wait = shard.max_wait});
+}
+
+void ShardFeeds::end(Shard& shard, std::string_view name) {
+  wake_waiters(shard);
+  const auto& pools = relay_.pools.plan().pools;
+  if (shard.pool >= pools.size() || pools[shard.pool] == nullptr) return;
+  const PoolPlan& pool = *pools[shard.pool];
+  const auto plan = std::ranges::find(pool.shards, name, &relay::ShardPlan::name);
+  if (plan == pool.shards.end()) return;
+  adopt(shard, pool, *plan);  // only the primary's feed goes on
+  report_gap(shard);
+  while (const auto message = shard.merger.next(relay_.turn.now()))
+    subscriptions_.deliver(shard.pool, *message);
+}
+
+const std::vector<cluster::BackendId>& ShardFeeds::servers_of(uint32_t pool) const {
+  const auto found = servers_by_pool_.find(pool);
+  return found != servers_by_pool_.end() ? found->second : relay_.pools[pool].plan->nodes;
+}
+
+bool ShardFeeds::has_source(const link::Backend& backend) const {
+  return merges(backend) && shard_of(backend)->merger.has_source();
+}
+
+// --- events of feeds ---
+
+void ShardFeeds::on_progress(const link::Backend& backend) {
+  if (Shard* shard = shard_of(backend)) run(*shard);
+}
+
+void ShardFeeds::on_confirmed(const link::Backend& backend, bool is_complete) {
+  Server& server = servers_[backend.number()];
+  server.has_refused = !is_complete;
+  // A link cannot be closed while it is being read.
+  if (server.has_refused) return relay_.turn.wake_at(relay_.turn.now());
+  server.request = 0;
+  server.gets_markers = true;
+  FeedMerger& merger = server.shard->merger;
+  if (!merger.has(backend.number())) merger.join(backend.number(), last_marker_ + 1);
+  run(*server.shard);
+}
+
+void ShardFeeds::on_feed_lost(const link::Backend& backend) {
+  Shard* shard = shard_of(backend);
+  if (shard == nullptr) return;
+  servers_[backend.number()] = {.shard = shard};
+  shard->merger.remove(backend.number());
+  relay_.turn.wake_at(relay_.turn.now());  // the relay may be in the middle of adopting a plan
+}
+
+void ShardFeeds::on_message(const link::Backend& backend, std::string_view message, bool is_local) {
+  Shard& shard = *shard_of(backend);
+  shard.merger.on_message(backend.number(), message);
+  if (is_local) shard.merger.request(++last_marker_);
+  run(shard);
+}
+
+void ShardFeeds::on_own_message(const link::Backend& backend, std::string_view channel,
+                                std::string_view text) {
+  Shard* shard = shard_of(backend);
+  const auto marker = base::parse_integer<FeedMerger::Marker>(text);
+  if (shard == nullptr || channel != channel_ || !marker || *marker > last_marker_) return;
+  shard->merger.on_marker(backend.number(), *marker);
+  run(*shard);
+}
+
+// --- the work after an event ---
+
+void ShardFeeds::on_time() {
+  for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
+    if (servers_[id].has_refused)
+      relay_.losses.drop(relay_.backends[id].feed(), relay::LinkLoss::kGreeting);
+  }
+  run();
+}
+
+void ShardFeeds::run() {
+  for (auto& [key, shard] : shards_) run(shard);
+}
+
+void ShardFeeds::run(Shard& shard) {
+  report_gap(shard);
+  const link::Link& of_primary = relay_.backends[shard.servers.front()].feed();
+  if (!shard.merger.has_source() && of_primary.state() == link::LinkState::kReady)
+    shard.merger.start();
+  while (subscriptions_.can_deliver()) {
+    const auto message = shard.merger.next(relay_.turn.now());
+    if (!message) break;
+    subscriptions_.deliver(shard.pool, *message);
+  }
+  add_feeds(shard);
+  watch_primary(shard);
+  if (shard.merger.marker_due_at() <= relay_.turn.now()) send_marker(shard);
+  if (shard.merger.marker_due_at() > relay_.turn.now())
+    relay_.turn.wake_at(shard.merger.marker_due_at());
+  if (shard.merger.passed() >= shard.awaited) wake_waiters(shard);
+}
+
+void ShardFeeds::report_gap(Shard& shard) {
+  if (!shard.merger.take_gap()) return;
+  shard.lacks_primary_since = base::kNever;
+  // A script may publish on any channel, in any shard that has keys.
+  if (!relay_.pools[shard.pool].plan->is_off_ring(shard.servers.front()))
+    subscriptions_.close_all_subscribers(shard.pool);
+}
+
+/// Subscribes to the markers behind all topics, so that the reply confirms the topics too.
+void ShardFeeds::add_feeds(Shard& shard) {
+  for (const cluster::BackendId id : shard.servers) {
+    Server& server = servers_[id];
+    if (server.request != 0 || (server.gets_markers && shard.merger.has(id))) continue;
+    if (!subscriptions_.has_sent_all(relay_.backends[id])) continue;
+    if (channel_.empty())
+      base::append_number(channel_.append(cluster::kAckChannelPrefix), relay_.random.next());
+    server.request = subscriptions_.send_own(relay_.backends[id], "SUBSCRIBE", channel_);
+  }
+}
+
+/// A replica's keyspace events are not those of its primary. So they serve only until a failover.
+void ShardFeeds::watch_primary(Shard& shard) {
+  const base::Instant now = relay_.turn.now();
+  const bool lacks = shard.merger.has_source() && !shard.merger.is_source(shard.servers.front());
+  base::Instant& since = shard.lacks_primary_since;
+  if (since != base::kNever && (!lacks || now - since >= shard.max_wait)) {
+    subscriptions_.close_keyspace_subscribers(shard.pool);
+    since = base::kNever;
+  }
+  if (!lacks) return;
+  since = std::min(since, now);
+  relay_.turn.wake_at(since + shard.max_wait);
+}
+
+void ShardFeeds::send_marker(Shard& shard) {
+  const cluster::BackendId primary = shard.servers.front();
+  // The primary's feed would miss the marker. Its reply, or its timeout, runs the shard again.
+  if (shard.merger.is_source(primary) && !servers_[primary].gets_markers) return;
+  shard.merger.on_marker_sent(++last_marker_, relay_.turn.now());
+  link::Link* link = relay_.links.for_question(relay_.backends[primary]);
+  if (link == nullptr) return;  // like a marker that is lost
+  bytes_.clear();
+  wire::append_command(bytes_, {"PUBLISH", channel_, std::to_string(last_marker_)});
+  relay_.requests.append(*link, bytes_);
+  relay_.requests.expect(*link, {.detail = link->redis.database,
+                                 .arrival = relay_.turn.now(),
+                                 .kind = link::PendingKind::kDiscard});
+}
+
+// --- commands that wait ---
+
+bool ShardFeeds::await_messages(Session& session) {
+  if (!servers_by_pool_.contains(session.listener_pool)) return false;
+  FeedMerger::Marker& marker = session.subscriber->awaited_marker;
+  if (marker == 0) marker = ++last_marker_;
+  Shard* late = nullptr;
+  for (auto& [key, shard] : shards_) {
+    if (shard.pool != session.listener_pool) continue;
+    shard.merger.request(marker);
+    if (shard.merger.passed() >= marker) continue;
+    if (shard.merger.marker_due_at() <= relay_.turn.now()) send_marker(shard);
+    late = &shard;
+  }
+  if (late == nullptr) {
+    marker = 0;
+    return false;
+  }
+  late->awaited = late->waiters.empty() ? marker : std::min(late->awaited, marker);
+  late->waiters.push_back(session.id);
+  return true;
+}
+
+bool ShardFeeds::await_joiners(Session& session) {
+  const auto has_joiner = [&](const auto& entry) {
+    return entry.second.pool == session.listener_pool && entry.second.merger.has_joiner();
+  };
+  if (std::ranges::any_of(shards_, has_joiner)) return await_messages(session);
+  session.subscriber->awaited_marker = 0;
+  return false;
+}
+
+void ShardFeeds::wake_waiters(Shard& shard) {
+  for (const base::SlabId id : std::exchange(shard.waiters, {})) relay_.clients.on_answer(id);
+}
+
+}  // namespace quorate::redis
