@@ -133,10 +133,11 @@ enum class ClientLimit : uint8_t {
   kMaxSplit,
   kMaxMemory,
   kUnfinishedTimeout,
+  kDatabase,
 };
-inline constexpr std::array<std::string_view, 6> kClientLimitKeys = {
-    "max_client_output", "side_connections", "pinned_connections",
-    "max_split",         "max_memory",       "unfinished_timeout"};
+inline constexpr std::array<std::string_view, 7> kClientLimitKeys = {
+    "max_client_output",  "side_connections", "pinned_connections", "max_split", "max_memory",
+    "unfinished_timeout", "database"};
 
 /// The reasons why a stored value cannot be decoded, by codec::DecodeError.
 inline constexpr auto kDecodeErrorNames =

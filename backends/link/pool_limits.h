@@ -37,6 +37,9 @@ struct PoolLimits {
   uint64_t max_client_output = 64 * limits::kMiB;
   uint32_t sweep_rate = 20'000;  ///< keys per second and worker
 
+  bool check_script_keys = true;
+  uint32_t database = 0;  ///< the number that clients SELECT in a pool with only one database
+
   base::Duration lease_wait = std::chrono::milliseconds(100);
   base::Duration lease_timeout = std::chrono::seconds(10);
   bool replay_deletes = false;  ///< memcached; Redis replays the deletes of keys with leases

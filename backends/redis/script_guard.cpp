@@ -16,18 +16,6 @@ constexpr std::string_view kGuardCode =
 
 std::string lua_boolean(bool value) { return value ? "true" : "false"; }
 
-std::string lua_string(std::string_view bytes) {
-  std::string text = "'";
-  for (const char c : bytes) {
-    if (c >= ' ' && c <= '~' && c != '\'' && c != '\\') {
-      text.push_back(c);
-    } else {
-      text.append("\\").append(std::to_string(1000 + static_cast<unsigned char>(c)), 1);
-    }
-  }
-  return text + "'";
-}
-
 /// Returns true if any server lets a script call the command. Since Redis 7.2, scripts may call the
 /// blocking commands and WAIT, which then do not block.
 bool is_for_scripts(const wire::CommandSpec& spec) {
@@ -93,15 +81,6 @@ std::string channel_rules(const wire::AclUser& user) {
   return text + "},";
 }
 
-std::string route_rules(std::vector<ScriptScope::Prefix> route) {
-  std::ranges::sort(route, std::greater<>());  // a prefix then precedes its own prefixes
-  std::string text = "route={";
-  for (const auto& prefix : route) {
-    text += "{" + lua_string(prefix.text) + "," + lua_boolean(prefix.leads_here) + "},";
-  }
-  return text + "},";
-}
-
 /// Returns the rights of the scripts of `user` in another pool. A rule names keys, so they get no
 /// channel, no other database, and no command about the whole server.
 wire::AclUser rights_on_route(const wire::AclUser* user) {
@@ -118,6 +97,12 @@ wire::AclUser rights_on_route(const wire::AclUser* user) {
   rights.group_rules.push_back({wire::AclCategory::kAdmin, false});
   rights.channels.clear();
   return rights;
+}
+
+/// Returns the place of a guard in `script`.
+size_t start_of_code(std::string_view script) {
+  const size_t line_end = script.starts_with("#!") ? script.find('\n') : std::string_view::npos;
+  return line_end == std::string_view::npos ? 0 : line_end + 1;
 }
 
 std::string guard_of(const wire::AclUser& user, const ScriptScope& scope) {
@@ -138,14 +123,39 @@ std::string guard_of(const wire::AclUser& user, const ScriptScope& scope) {
 
 }  // namespace
 
+std::string lua_string(std::string_view bytes) {
+  std::string text = "'";
+  for (const char c : bytes) {
+    if (c >= ' ' && c <= '~' && c != '\'' && c != '\\') {
+      text.push_back(c);
+    } else {
+      text.append("\\").append(std::to_string(1000 + static_cast<unsigned char>(c)), 1);
+    }
+  }
+  return text + "'";
+}
+
+std::string route_rules(std::vector<ScriptScope::Prefix> route) {
+  std::ranges::sort(route, std::greater<>());  // a prefix then precedes its own prefixes
+  std::string text = "route={";
+  for (const auto& prefix : route) {
+    text += "{" + lua_string(prefix.text) + "," + lua_boolean(prefix.leads_here) + "},";
+  }
+  return text + "},";
+}
+
 std::string script_guard(const wire::AclUser* user, const ScriptScope& scope) {
   if (!scope.route.empty()) return guard_of(rights_on_route(user), scope);
   return user != nullptr ? guard_of(*user, scope) : std::string();
 }
 
 std::string guarded_script(std::string_view guard, std::string_view script) {
-  const size_t line_end = script.starts_with("#!") ? script.find('\n') : std::string_view::npos;
-  return std::string(script).insert(line_end == std::string_view::npos ? 0 : line_end + 1, guard);
+  return std::string(script).insert(start_of_code(script), guard);
+}
+
+std::string_view behind_guard(std::string_view guard, std::string_view script) {
+  const std::string_view code = script.substr(start_of_code(script));
+  return code.substr(code.starts_with(guard) ? guard.size() : 0);
 }
 
 }  // namespace quorate::redis

@@ -38,5 +38,12 @@ std::string script_guard(const wire::AclUser* user, const ScriptScope& scope);
 
 /// Returns `script` with `guard` in front of its code. A "#!" line stays the first line.
 std::string guarded_script(std::string_view guard, std::string_view script);
+/// Returns the code of `script`, without a "#!" line, and without `guard` if it has that.
+std::string_view behind_guard(std::string_view guard, std::string_view script);
+
+/// Returns a Lua literal on one line.
+std::string lua_string(std::string_view bytes);
+/// Returns the field `route` of a guard's rules, with a comma behind it.
+std::string route_rules(std::vector<ScriptScope::Prefix> route);
 
 }  // namespace quorate::redis

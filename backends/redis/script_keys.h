@@ -1,4 +1,5 @@
-// Finds the keys that the text of a Lua script shows, for the metric of undeclared keys.
+// Finds the keys that the text of a Lua script shows: for the metric of undeclared keys, and to
+// choose the backend of a call without KEYS.
 //
 // The search is no parser. It sees the first key of each redis.call() and redis.pcall() whose
 // command is a literal, as far as the key consists of literals, KEYS[n] and ARGV[n], joined by

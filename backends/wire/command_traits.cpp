@@ -112,7 +112,8 @@ constexpr void check_effect(const CommandTraits& entry, const Facts& facts) {
 constexpr void check_quorum_class(RedisCommand id, const CommandTraits& entry, const Facts& facts) {
   const QuorumClass as = entry.quorum_class;
   const bool runs_as_ro = id == RedisCommand::kGeoradius || id == RedisCommand::kGeoradiusbymember;
-  if (facts.is_write && (as == kRead || as == kLocal || as == kKeyspace) && !runs_as_ro)
+  if (facts.is_write && (as == kRead || as == kLocal || (as == kKeyspace && facts.has_keys)) &&
+      !runs_as_ro)
     wrong_line("a write needs a writing QuorumClass, or kUnsupported");
   if (as <= kState && !facts.has_keys) wrong_line("this QuorumClass needs a command with a key");
   if (as == kSplit && entry.route != split(entry.route.join))

@@ -87,7 +87,7 @@ enum class QuorumClass : uint8_t {
   kTransaction,  ///< needs several keys at once: a two-phase commit, or else CROSSSLOT
   kUnsupported,  ///< is refused with an error that names the pool's consistency
   kSplit,        ///< is split into independent commands of one key each
-  kKeyspace,     ///< lists or counts the keys of all backends, without the reserved keys
+  kKeyspace,     ///< lists, counts or deletes all keys, except the reserved keys
   kLocal,        ///< concerns the connection, the proxy or a channel, and stores nothing
 };
 

@@ -113,8 +113,8 @@ TRAITS(kUnlink,         split(kSum), kMayWrite, kInteger, kSplit,       kOnlyDat
 // The whole keyspace.
 //     command     route                 effect     reply     quorum        forms, traits
 TRAITS(kDbsize,    to_all(kSum),         kNoWrite,  kInteger, kKeyspace,    kNoOptions)
-TRAITS(kFlushall,  to_all(kAllOk),       kMayWrite, kStatus,  kUnsupported, options(1, "ASYNC SYNC"))
-TRAITS(kFlushdb,   to_all(kAllOk),       kMayWrite, kStatus,  kUnsupported, options(1, "ASYNC SYNC"))
+TRAITS(kFlushall,  to_all(kAllOk),       kMayWrite, kStatus,  kKeyspace,    options(1, "ASYNC SYNC"))
+TRAITS(kFlushdb,   to_all(kAllOk),       kMayWrite, kStatus,  kKeyspace,    options(1, "ASYNC SYNC"))
 TRAITS(kKeys,      to_all(kConcatenate), kNoWrite,  kArray,   kKeyspace,    kNoOptions)
 TRAITS(kRandomkey, to_all(kFirstNonNil), kNoWrite,  kString,  kKeyspace,    kNoOptions)
 TRAITS(kScan,      kByCursor,            kNoWrite,  kArray,   kKeyspace,    options(2, "MATCH:1 COUNT:1 TYPE:1"))

@@ -96,6 +96,7 @@ class Placement {
   /// REQUIRES: owners.size() == kRedisClusterSlots.
   static Placement of_redis_cluster(std::span<const uint32_t> owners);
 
+  const PlacementSpec& spec() const { return spec_; }
   /// Returns true if no node is on the ring.
   bool empty() const { return ring_.empty() && slots_.empty(); }
 

@@ -207,7 +207,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 68> kPoolKeys{{
+constexpr std::array<Key<P>, 70> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -280,6 +280,8 @@ constexpr std::array<Key<P>, 68> kPoolKeys{{
     {"max_client_output", &PoolLimits::max_client_output, live({64 * kKibibyte, 4096 * kMebibyte})},
     {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.validator = acl_users, .secret = true}},
+    {"check_script_keys", &PoolLimits::check_script_keys, {.only = Protocol::kRedis}},
+    {"database", &PoolLimits::database, {.range = {0, 65535}, .only = Protocol::kRedis}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},
     {"compress_prefixes",
      &P::compress_prefixes,

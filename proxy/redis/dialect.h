@@ -81,8 +81,10 @@
 #include "proxy/redis/filters/command_hooks.h"
 #include "proxy/redis/filters/filter.h"
 #include "proxy/redis/filters/guarded_scripts.h"
+#include "proxy/redis/filters/library_filter.h"
 #include "proxy/redis/filters/prefix_router.h"
 #include "proxy/redis/filters/reserved_key_filter.h"
+#include "proxy/redis/filters/script_key_filter.h"
 #include "proxy/redis/filters/shard_guard.h"
 #include "proxy/redis/filters/slot_redirects.h"
 #include "proxy/redis/joined_replies.h"
@@ -315,15 +317,18 @@ class RedisDialect final : public relay::Dialect {
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
                               paused_writes_, cross_pool_commands_, cross_pool_listings_};
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
+  ScriptKeyFilter script_key_filter_{relay_, guards_, script_calls_, replies_, scripts_};
+  LibraryFilter library_filter_{relay_};
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
   NearCache near_cache_{relay_};
   LeaseWaits lease_waits_{relay_, invalidations_};
   LeaseFilter lease_filter_{relay_, replies_, databases_, cross_pool_commands_, lease_waits_};
-  FilterChain listener_filters_{relay_,
-                                {&byzantine_gate_, &delete_filter_, &write_filter_, &exec_hooks_,
-                                 &codec_filter_, &prefix_router_, &guarded_scripts_}};
+  FilterChain listener_filters_{
+      relay_,
+      {&byzantine_gate_, &delete_filter_, &write_filter_, &exec_hooks_, &codec_filter_,
+       &prefix_router_, &guarded_scripts_, &script_key_filter_, &library_filter_}};
   FilterChain pool_filters_{
       relay_,
       {&shard_guard_, &reserved_key_filter_, &slot_redirects_, &near_cache_, &lease_filter_}};

@@ -93,6 +93,18 @@ class BusyScripts(ShardsTest, QuorumTest):
         wait_until(lambda: "All is well" in self.status(members[0]), "the incident to end")
 
     @slow
+    def test_shards_a_script_with_a_placement_guard_is_refused_by_its_own_name(self):
+        shards = self.shard_servers(2, options=("--busy-reply-threshold", "20"))
+        (member,) = self.found_with_shards(shards, "async")
+        script = "while true do redis.call('get', ARGV[1]) end"
+        with Resp(member.proxy.address()) as client:
+            client.send("EVALSHA", client.ask("SCRIPT", "LOAD", script), 1, "k", "k")
+            wait_until(lambda: name_of(script) in self.status(member), "status to name the script")
+            self.assertTrue(self.is_refused(member, "EVAL", script, 1, "k", "k"))
+        with Resp(member.proxy.address()) as killer:
+            self.assertEqual(killer.ask("SCRIPT", "KILL"), b"OK")
+
+    @slow
     def test_shards_the_promoted_replica_is_spared_and_the_kill_reaches_the_former_primary(self):
         calls = {"async": ([("EVAL_RO", LOOP, 1, "k")], "SCRIPT"),
                  "all": ([("MULTI",), ("FCALL", "spin", 1, "k"), ("EXEC",)], "FUNCTION")}

@@ -39,7 +39,7 @@ REFUSED_ON_KEYS = [line.split() for line in """HSET k f v; LPUSH k v; SADD k v; 
     BLPOP k 1; SORT k; SET k v IFEQ w; WATCH k""".replace("\n", ";").split(";")]
 REFUSED = [line.split() for line in """MULTI; EXEC; DISCARD; EVAL return 0; SCRIPT LOAD return; SCRIPT KILL; FUNCTION LIST
     SUBSCRIBE c; PSUBSCRIBE c; SSUBSCRIBE c; PUBLISH c m; PUBSUB CHANNELS; CLIENT TRACKING on; MONITOR; RANDOMKEY
-    FLUSHALL; CONFIG GET save; DEBUG SLEEP 0; WAIT 0 0; WAITAOF 0 0 0; SLOWLOG GET; LASTSAVE; COMMAND LIST
+    CONFIG GET save; DEBUG SLEEP 0; WAIT 0 0; WAITAOF 0 0 0; SLOWLOG GET; LASTSAVE; COMMAND LIST
     HEXPIRE k 1 FIELDS 1 f; NOSUCH k; OBJECT NOSUCH k""".replace("\n", ";").split(";")]
 
 
@@ -80,6 +80,8 @@ class Commands(ByzantineTest):
             self.assertIn(b"encrypt_prefixes", client.ask("INCR", "s:n"))
 
     def check_refusals(self):
+        with Resp(self.address) as client:  # phpredis would not throw on ERR
+            self.assertRegex(client.ask("EVAL", "return 1", 1, "k"), b"^NOPERM ")
         with Resp(self.address) as client:
             for words in REFUSED + REFUSED_ON_KEYS + under("s:", REFUSED_ON_KEYS):
                 self.assert_refused(client.ask(*words), words)

@@ -170,7 +170,7 @@ class Commands(QuorumTest):
     def test_what_the_mode_cannot_do_is_refused_before_anything_is_sent(self):
         members, _ = self.quorum()
         with Resp(members[0].proxy.address()) as client:
-            for command in (("FLUSHALL",), ("SUNION", "a", "b"), ("SELECT", "1"), ("DEBUG", "SLEEP", 0),
+            for command in (("SUNION", "a", "b"), ("DEBUG", "SLEEP", 0),
                             ("SET", "~q:x", "1"), ("GET", "~q:f:1"), ("SWAPDB", 0, 1),
                             ("BITOP", "NOT", "a", "b"), ("NOSUCH", "a")):
                 reply = client.ask(*command)

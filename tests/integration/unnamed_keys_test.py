@@ -62,6 +62,87 @@ class Sort(harness.Test):
         self.assertRegex(client.ask("SORT", "{t}list", "BY", "{t}*"), b"^ERR BY option of SORT denied")
 
 
+NON_LOCAL = b"Script attempted to access a non local key"
+ANY_CALL = "return redis.call(unpack(ARGV))"
+LOCAL_CALLS = ["SET {t}a 1", "GET t", "DEL {t}a x{t}b", "MSET {t}a 1 {t}b 2", "RENAME {t}a {t}c", "PING",
+               "ZUNIONSTORE {t}z 1 {t}y", "OBJECT ENCODING {t}b", "SORT {t}l BY {t}w_* GET #", "KEYS {t}b*",
+               "PUBLISH channel m"]
+OTHER_CALLS = ["SET a 1", "GET {}{t}", "GET {u}{t}", "DEL {t}a b", "MSET {t}a 1 b 2", "RENAME {t}b c",
+               "ZUNIONSTORE {t}z 1 y", "OBJECT ENCODING b", "SORT {t}l BY w_*", "SORT {t}l STORE out",
+               "KEYS t*", "KEYS ?{t}", "SCAN 0", "DBSIZE", "FLUSHDB"]
+
+
+class PlacementGuard(harness.Test):
+    def connect(self, servers=None, **pool):
+        self.servers = servers or [self.redis() for _ in range(3)]
+        proxy = self.quorate({"p": {"backends": [one.address for one in self.servers], **pool}})
+        return self.enterContext(Resp(proxy.address()))
+
+    def check_calls(self, client, functions=True):
+        for line in LOCAL_CALLS + OTHER_CALLS:
+            spelled = f"return redis.pcall({str(line.split())[1:-1]})"
+            calls = [("EVAL", ANY_CALL), ("EVAL", "#!lua\n" + spelled), ("EVALSHA", client.ask("SCRIPT", "LOAD", spelled))]
+            if functions:
+                code = (f"#!lua name=l\nredis.register_function('f', function() {spelled} end)\n"
+                        f"redis.register_function{{function_name='g', callback=function(_, ARGV) {ANY_CALL} end}}")
+                self.assertEqual(client.ask("FUNCTION", "LOAD", "REPLACE", code), b"l")
+                self.assertEqual(client.ask("FUNCTION", "LIST", "WITHCODE")[0][-1], code.encode())
+                calls += [("FCALL", "f"), ("FCALL", "g")]
+            for start in calls:
+                call, reset = (*start, 1, "{t}k", *line.split()), ("SET", "{t}a", 1)
+                replies = client.ask_all([reset, call, reset, ["MULTI"], call, ["EXEC"]])
+                for reply in (replies[1], replies[5][0]):
+                    if line in OTHER_CALLS:
+                        self.assertIn(NON_LOCAL, reply, call)
+                    else:
+                        self.assertNotIsInstance(reply, Error, call)
+        self.assertEqual(sorted(client.ask("KEYS", "*")), [b"{t}a", b"{t}b", b"{t}c"])
+
+    def test_a_call_fails_unless_its_keys_have_the_hash_tag_of_a_declared_key(self):
+        self.check_calls(self.connect())
+
+    @slow
+    def test_newer_servers_and_a_restricted_user(self):
+        for program in (newer_redis("8.8"), harness.valkey()):
+            self.check_calls(self.connect([self.redis(program=program) for _ in range(2)]))
+        self.check_calls(self.connect(users="user default on nopass ~* &* +@all -append"), functions=False)
+
+    def test_a_script_that_uses_only_its_keys_is_not_changed(self):
+        client, call = self.connect(), ("EVAL", "\nreturn redis.call('INCRBY', KEYS[1], 'x')", 1, "k")
+        with Resp(self.servers[0].address) as server:
+            self.assertEqual(client.ask(*call), server.ask(*call))  # the error has the SHA1 and the line
+
+    def test_a_script_without_keys_runs_where_its_key_lives(self):
+        client = self.connect()
+        for i in range(20):
+            self.assertEqual(client.ask_all([
+                ("EVAL", "return redis.call('INCR', ARGV[1]) + #KEYS", 0, f"k{i}"), ("GET", f"k{i}"),
+                ("EVAL", ANY_CALL, 0, "INCR", f"{{{i}}}"), ("GET", f"{{{i}}}")]), [1, b"1"] * 2)
+        self.assertIn(NON_LOCAL, client.ask("EVAL", ANY_CALL, 0, "GET", "k"))
+
+    def test_evalsha_needs_a_script_that_the_proxy_has_seen(self):
+        first = self.connect()
+        name = first.ask("SCRIPT", "LOAD", ANY_CALL)
+        call = ("EVALSHA", name, 1, "k", "INCR", "k")
+        second = self.connect(self.servers)
+        self.assertRegex(second.ask(*call), b"^NOSCRIPT")
+        self.assertEqual(second.ask("SCRIPT", "EXISTS", name), [0])
+        self.assertEqual(self.connect(self.servers, check_script_keys=False).ask(*call), 1)
+        self.assertEqual(first.ask(*call), 2)
+        second.ask("SCRIPT", "FLUSH")
+        self.assertEqual(first.ask(*call), 3)
+        first.ask("SCRIPT", "FLUSH")
+        self.assertRegex(first.ask(*call), b"^NOSCRIPT")
+        self.assertEqual(first.ask_all([("EVAL", ANY_CALL, *call[2:]), call]), [4, 5])
+
+    def test_a_key_that_a_rule_puts_into_another_pool_is_not_local(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "rule": [{"prefix": "o:", "pool": "o"}]},
+                              "o": {"backends": [self.redis().address]}})
+        with Resp(proxy.address()) as client:
+            self.assertEqual(client.ask("EVAL", ANY_CALL, 1, "k", "INCR", "other"), 1)
+            self.assertIn(NON_LOCAL, client.ask("EVAL", ANY_CALL, 1, "k", "INCR", "o:k"))
+
+
 class Scripts(harness.Test):
     def counted(self, proxy, client, *calls):
         """Returns how many of the calls name no key, and how many show an undeclared key."""
@@ -73,7 +154,7 @@ class Scripts(harness.Test):
         return [after - earlier for after, earlier in zip(figures(), before)]
 
     def test_scripts_that_may_use_keys_of_another_backend_are_counted(self):
-        proxy, _ = self.redis_pool()
+        proxy, _ = self.redis_pool(check_script_keys=False)
         client = self.enterContext(Resp(proxy.address()))
         get = "return redis.call('GET', %s)".__mod__
         sort = "return redis.call('SORT_RO', KEYS[1], %s)".__mod__

@@ -60,8 +60,11 @@ void note_scripts(const config::Settings& settings, const CheckOptions& options,
     }
     to << options.file << ": note: [pool." << pool.name
        << "] has several backends: a script or function must name its keys in KEYS, or give them "
-          "the same hash tag. An undeclared key is read and written on the wrong backend, without "
-          "an error. See the metric quorate_scripts_with_undeclared_keys_total.\n";
+          "the same hash tag. "
+       << (pool.limits.check_script_keys
+               ? "Its call on another key fails."
+               : "Another key is read and written on the wrong backend, without an error.")
+       << " See the metric quorate_scripts_with_undeclared_keys_total.\n";
   }
 }
 

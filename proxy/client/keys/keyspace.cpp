@@ -40,6 +40,8 @@ std::string Keyspace::info(const std::string& section) {
 }
 
 uint32_t Keyspace::count_databases() {
+  // Such a pool has one database, whichever number it accepts for it.
+  if (info("server").find("\nquorate_database:") != std::string::npos) return 1;
   uint32_t count = 1;
   Reply reply;
   while (count < UINT16_MAX && !(reply = ask(0, {"SELECT", std::to_string(count)})).is_error()) {

@@ -40,7 +40,9 @@ void check_quorum_backends(const PoolSettings& pool, const TableFindings& table)
   }
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     if (pool.backends[i].db == 0) continue;
-    table.backend(i).error("db", "db: a quorum pool uses only database 0");
+    table.backend(i).error("db",
+                           "db: a quorum pool uses only database 0 of its servers; the pool's "
+                           "\"database\" is the number that clients select");
   }
   check_own_servers(pool, table);
 }

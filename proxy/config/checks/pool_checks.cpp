@@ -47,6 +47,17 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
   }
 }
 
+void check_database(const PoolSettings& pool, const TableFindings& table) {
+  if (!table.are_valid({"database", "consistency", "discovery", "backends"})) return;
+  const bool has_one =
+      pool.is_quorum() || pool.discovery == Discovery::kCluster ||
+      std::ranges::any_of(pool.backends, [](const auto& one) { return one.db != 0; });
+  if (pool.limits.database == 0 || has_one) return;
+  table.error("database",
+              "database: the clients of this pool can select every database of its servers; to "
+              "serve only one, set \"db\" in the backends");
+}
+
 // With discovery, the keys for placement and ejection have no effect.
 void check_discovery(const PoolSettings& pool, const TableFindings& table) {
   if (!table.are_valid(
@@ -313,6 +324,7 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
   check_pool_times(pool, table);
   check_discovery(pool, table);
   check_advertise(pool, table);
+  check_database(pool, table);
   check_placement(pool, table);
   check_ejection(pool, table);
   check_backends(pool, table);

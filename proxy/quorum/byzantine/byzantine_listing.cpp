@@ -54,7 +54,7 @@ ByzantineListing::ByzantineListing(Wanted wanted,
                                    std::shared_ptr<const cluster::ReplicaTable> table)
     : wanted_(std::move(wanted)), now_(std::move(table)) {
   ASSERT(wanted_.kind != Kind::kRandomKey);
-  if (wanted_.cursor < kBuckets) {
+  if (first_bucket_ < kBuckets) {
     begin();
   } else {
     end("ERR invalid cursor");
@@ -103,7 +103,7 @@ void ByzantineListing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
     server.state = server.cursor == "0" ? Server::State::kListed : Server::State::kWaiting;
     take_names(index, answer->reply);
     if (glob_.is_spent()) return end(wire::GlobBudget::kError);
-    if (wanted_.kind == Kind::kScan) shorten_page();
+    if (wanted_.kind == Kind::kScan || wanted_.kind == Kind::kFlush) shorten_page();
   } else {
     server.state = Server::State::kFailed;
   }
@@ -111,7 +111,8 @@ void ByzantineListing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
     if (has_enough_lists()) return begin_confirming();
     // Without the move these lists would be enough, and the last server may never answer.
     const auto listed = std::ranges::count(servers_, Server::State::kListed, &Server::state);
-    if (now_ != table_ && listed + 1 >= std::ssize(servers_) && attempts_ < kListAttempts)
+    if (now_ != table_ && listed + 1 >= std::ssize(servers_) &&
+        attempts_ - earlier_attempts_ < kListAttempts)
       return begin();
   }
   ask_servers();
@@ -125,7 +126,7 @@ void ByzantineListing::take_names(cluster::BackendIndex server, std::string_view
     if (key.size() > limits::kLargestByzantineKey || key.starts_with(acceptor::kReservedPrefix))
       continue;
     const size_t bucket = ring::hash_of(ring::HashKind::kXxh3, key) % kBuckets;
-    if (bucket < wanted_.cursor || bucket >= end_bucket_ ||
+    if (bucket < first_bucket_ || bucket >= end_bucket_ ||
         !has_replica(table_->slot(table_->slot_of(key)).replica_set, server)) {
       continue;
     }
@@ -145,7 +146,7 @@ void ByzantineListing::shorten_page() {
   const auto names_of = [this](const Server& server) {
     return std::accumulate(server.names.begin(), server.names.begin() + end_bucket_, uint64_t{0});
   };
-  while (end_bucket_ > wanted_.cursor + 1 &&
+  while (end_bucket_ > first_bucket_ + 1 &&
          std::cmp_greater(second_largest(servers_, names_of), limits::kScanPart)) {
     for (const auto& entry : std::exchange(buckets_[--end_bucket_], {}))
       held_bytes_ -= bytes_of_name(entry.first);
@@ -197,7 +198,18 @@ void ByzantineListing::confirm_more() {
        ++open_reads_, ++next_candidate_) {
     unconfirmed_.push_back({next_candidate_, candidates_[next_candidate_].name});
   }
-  if (open_reads_ == 0) stage_ = Stage::kDone;
+  if (open_reads_ != 0) return;
+  if (wanted_.kind == Kind::kFlush && end_bucket_ < kBuckets) return begin_next_page();
+  stage_ = Stage::kDone;
+}
+
+void ByzantineListing::begin_next_page() {
+  stage_ = Stage::kListing;
+  first_bucket_ = std::exchange(end_bucket_, kBuckets);
+  earlier_attempts_ = attempts_;
+  candidates_.clear();
+  next_candidate_ = 0;
+  begin();
 }
 
 void ByzantineListing::on_type(uint32_t tag, std::string_view reply) {
@@ -217,6 +229,7 @@ size_t ByzantineListing::remembered() const {
 
 void ByzantineListing::give_up() {
   if (!error_.empty()) return;
+  if (wanted_.kind == Kind::kFlush) return end(kNoMemoryForFlush);
   end(wanted_.kind == Kind::kScan ? "ERR too many keys to be listed: use MATCH"
                                   : "ERR too many keys to be listed: use SCAN");
 }
@@ -231,6 +244,7 @@ void ByzantineListing::end(std::string_view error) {
 void ByzantineListing::append_reply(const cluster::ReplicaTable&, std::string& out) const {
   ASSERT(is_done());
   if (!error_.empty()) return wire::append_error(out, error_);
+  if (wanted_.kind == Kind::kFlush) return wire::append_simple(out, "OK");
   const auto count = std::ranges::count(candidates_, true, &Candidate::exists);
   if (wanted_.kind == Kind::kSize) return wire::append_integer(out, count);
   if (wanted_.kind == Kind::kScan) {

@@ -1,4 +1,4 @@
-// ByzantineListing: lists the keys of a byzantine pool for one SCAN, KEYS or DBSIZE command.
+// ByzantineListing: lists the keys of a byzantine pool for one SCAN, KEYS, DBSIZE or FLUSHDB.
 //
 // All servers list their names at once. A chosen key is on two correct servers, so the lists of any
 // three replicas of each slot are enough, and nothing waits for the fourth. A name proves nothing:
@@ -12,6 +12,7 @@
 // Names are divided into kBuckets by their hash instead, and the cursor of SCAN is the next bucket.
 // Each page lists all names again, and confirms those of its buckets. So no key is listed twice,
 // and a cursor stays valid when slots move. COUNT is ignored, and WITHTYPES gives no types.
+// FLUSHDB goes through all pages, and the caller deletes each name.
 //
 // Pure. redis::KeyListings creates one object for each command.
 #pragma once
@@ -70,6 +71,7 @@ class ByzantineListing final : public AbstractListing {
   bool has_enough_lists() const;
   void begin_confirming();
   void confirm_more();
+  void begin_next_page();
   void end(std::string_view error);
 
   const Wanted wanted_;
@@ -78,7 +80,9 @@ class ByzantineListing final : public AbstractListing {
   Stage stage_ = Stage::kListing;
   std::string error_;
   uint32_t attempts_ = 0;
-  std::vector<Server> servers_;  // by BackendIndex
+  uint32_t earlier_attempts_ = 0;  // kFlush: those of the earlier pages
+  std::vector<Server> servers_;    // by BackendIndex
+  uint64_t first_bucket_ = wanted_.cursor;
   uint32_t end_bucket_ = kBuckets;
   std::array<Names, kBuckets> buckets_;
   wire::GlobBudget glob_;

@@ -25,6 +25,7 @@ constexpr uint64_t kServers = uint64_t{1} << 7;
 constexpr std::string_view kMoved = "TRYAGAIN keys have moved between backends: begin again";
 
 constexpr uint32_t kPartOfAll = 1000;  // keys per request when all keys are listed
+constexpr uint32_t kMovesOfFlush = 8;  // a flush fails if slots move more often
 
 constexpr std::pair<std::string_view, acceptor::Type> kTypeNames[] = {
     {"string", acceptor::Type::kString}, {"list", acceptor::Type::kList},
@@ -75,6 +76,12 @@ std::optional<std::string> Listing::parse(std::span<const std::string_view> argu
     wanted.kind = Kind::kSize;
   } else if (equal_ignoring_case(arguments[0], "RANDOMKEY")) {
     wanted.kind = Kind::kRandomKey;
+  } else if (!equal_ignoring_case(arguments[0], "SCAN")) {
+    wanted.kind = Kind::kFlush;
+    wanted.count = kPartOfAll;
+    const bool has_mode = equal_ignoring_case(arguments.back(), "SYNC") ||
+                          equal_ignoring_case(arguments.back(), "ASYNC");
+    if (arguments.size() != (has_mode ? 2 : 1)) return "ERR syntax error";
   } else {
     const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
     if (!cursor) return "ERR invalid cursor";
@@ -110,6 +117,7 @@ Listing::Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> tab
                  const Answers& answers, int64_t now_ms, uint64_t seed)
     : wanted_(std::move(wanted)),
       table_(std::move(table)),
+      now_(table_),
       layout_(layout_of(*table_)),
       now_ms_(now_ms),
       random_(seed) {
@@ -156,12 +164,7 @@ void Listing::begin(const Answers& answers) {
       const bool is_silent = backends[i].admitted() && !answers(backends[i].serial);
       if (is_silent) passed_over_ = static_cast<cluster::BackendIndex>(i);
     }
-    bool is_asked = false;
-    for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-      if (last_scanned_of(slot, kNone, is_asked) == kNone) {
-        return end("CLUSTERDOWN no quorum for slot " + std::to_string(slot));
-      }
-    }
+    if (!require_replicas()) return;
     server_ = server_from(0);
     if (wanted_.kind == Kind::kRandomKey && !backends.empty()) {
       const auto any = server_from(random_.below(backends.size()));
@@ -186,6 +189,32 @@ void Listing::begin(const Answers& answers) {
   ask_part();
 }
 
+bool Listing::require_replicas() {
+  bool is_asked = false;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    if (last_scanned_of(slot, kNone, is_asked) != kNone) continue;
+    end("CLUSTERDOWN no quorum for slot " + std::to_string(slot));
+    return false;
+  }
+  return true;
+}
+
+bool Listing::have_slots_moved() const { return now_ != table_ && layout_of(*now_) != layout_; }
+
+void Listing::scan_again() {
+  if (have_slots_moved()) {
+    if (++moves_ > kMovesOfFlush) return end(kMoved);
+    failed_.clear();
+  }
+  table_ = now_;
+  layout_ = layout_of(*table_);
+  passed_over_ = kNone;
+  if (!require_replicas()) return;
+  server_ = server_from(0);
+  place_.assign(1, '0');
+  ask_part();
+}
+
 cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
                                                bool& is_asked) const {
   const cluster::ReplicaList& replica_set = table_->slot(slot).replica_set;
@@ -195,7 +224,8 @@ cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIn
   cluster::BackendIndex last = kNone;
   for (const cluster::ReplicaList::Place& place : replica_set.all()) {
     const bool is_there = place.backend != cluster::kNobody && place.backend != passed_over_ &&
-                          table_->backends()[place.backend].admitted();
+                          table_->backends()[place.backend].admitted() &&
+                          !failed_.contains(table_->backends()[place.backend].serial);
     if (!is_there) continue;
     ++there;
     behind += asker != kNone && place.backend > asker ? 1u : 0u;
@@ -219,9 +249,17 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
   if (tag != 0) {
     const bool is_there =
         answer != nullptr && answer->kind == acceptor::AnswerKind::kOk && !answer->blank;
+    if (is_there && !wants(checking_[tag - 1], answer->meta)) {
+      // Either replica may have missed a write.
+      return unconfirmed_.push_back({tag, checking_[tag - 1]});
+    }
     if (!is_there) listed_.push_back({checking_[tag - 1]});
     --checks_;
   } else if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {
+    if (wanted_.kind == Kind::kFlush) {
+      failed_.insert(table_->backends()[server_].serial);
+      return scan_again();
+    }
     return end("TRYAGAIN backend " + table_->backends()[server_].name + " cannot be scanned now");
   } else {
     on_part(*answer);
@@ -254,7 +292,7 @@ bool Listing::wants_name(std::string_view key) {
   return !wanted_.pattern || glob_.matches(*wanted_.pattern, key);
 }
 
-void Listing::check_locked(std::string_view key) {
+void Listing::pass_to_caller(std::string_view key) {
   if (!wants_name(key)) return;
   checking_.emplace_back(key);
   unconfirmed_.push_back({++checks_, std::string(key)});
@@ -262,6 +300,7 @@ void Listing::check_locked(std::string_view key) {
 
 void Listing::on_part(const acceptor::Answer& answer) {
   checking_.clear();
+  if (wanted_.kind == Kind::kFlush) held_bytes_ = 0;
   acceptor::ScannedKeys keys(answer);
   std::string_view key;
   acceptor::Meta meta;
@@ -281,12 +320,12 @@ void Listing::on_part(const acceptor::Answer& answer) {
       if (is_new) held_bytes_ += sizeof(std::string) + key.size();
       const bool is_newer = is_new || known->second.version < meta.version;
       if (is_newer) known->second = {meta.version, wants(key, meta)};
-      if (is_newer && is_locked) check_locked(key);
+      if (is_newer && is_locked) pass_to_caller(key);
       continue;
     }
     held_bytes_ += sizeof(std::string) + key.size();
-    if (is_locked) {
-      check_locked(key);
+    if (is_locked || wanted_.kind == Kind::kFlush) {
+      pass_to_caller(key);
       continue;
     }
     if (last_scanned == server_) {
@@ -317,6 +356,7 @@ void Listing::go_on() {
     return end("ERR the server has too many keys to be scanned");
   }
   if (place_ == "0") server_ = server_from(size_t{server_} + 1);
+  if (wanted_.kind == Kind::kFlush && server_ == kNone && have_slots_moved()) return scan_again();
   const bool is_enough =
       wanted_.kind == Kind::kScan || (wanted_.kind == Kind::kRandomKey && !listed_.empty());
   if (!is_enough && server_ == kNone && wanted_.kind == Kind::kRandomKey && laps_++ == 0) {
@@ -333,6 +373,7 @@ void Listing::give_up() {
   if (!error_.empty()) return;
   asked_.clear();
   unconfirmed_.clear();
+  if (wanted_.kind == Kind::kFlush) return end(kNoMemoryForFlush);
   end(is_whole() ? "ERR too many keys to be listed: use SCAN"
                  : "ERR too many keys to be listed: use a lower COUNT");
 }
@@ -364,6 +405,7 @@ void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) c
         if (known.wanted) wire::append_bulk(out, key);
       }
       return;
+    case Kind::kFlush: return wire::append_simple(out, "OK");
     case Kind::kSize: return wire::append_integer(out, static_cast<int64_t>(count_wanted()));
     case Kind::kRandomKey:
       if (listed_.empty()) return wire::append_null(out, true);

@@ -1,13 +1,16 @@
-// Listing: lists the keys of a quorum pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
+// Listing: lists the keys of a quorum pool for one SCAN, KEYS, DBSIZE, RANDOMKEY or FLUSHDB.
 //
 // Any N-q+1 replicas of a slot together hold every chosen key. So that many replicas are scanned,
 // one after the other in the order of the table. A key from an earlier replica is listed only if
-// the last of them has no trace of it. So every key that exists throughout is listed, and a key
+// the last of them does not list it. So every key that exists throughout is listed, and a key
 // that all replicas have is listed once. (During a repair a key may be listed twice, which SCAN
 // allows.) KEYS and DBSIZE instead keep the newest version of each key.
 //
 // A transaction may be answered while its keys are still locked, so the meta of a locked key says
 // nothing. The caller reads the TYPE of such a key, and that read waits for the lock.
+//
+// For FLUSHDB the caller deletes each key that any scanned replica has, one part after the other.
+// If a server fails or slots move, the scan begins again.
 //
 // With WITHTYPES, the reply of SCAN has a third element: for each key its type, or nil if the value
 // is large or its size is not known. That is one replica's word, and only saves a backup two reads.
@@ -28,6 +31,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -45,7 +49,7 @@ namespace quorate::quorum {
 /// What redis::KeyListings needs of a Listing, or of a ByzantineListing.
 class AbstractListing {
  public:
-  enum class Kind : uint8_t { kScan, kKeys, kSize, kRandomKey };
+  enum class Kind : uint8_t { kScan, kKeys, kSize, kRandomKey, kFlush };
   struct Wanted {
     Kind kind = Kind::kScan;
     uint64_t cursor = 0;
@@ -60,7 +64,7 @@ class AbstractListing {
     cluster::BackendSerial backend{};
     redis::acceptor::Request request;
   };
-  /// A key whose TYPE the caller must read.
+  /// A key whose TYPE the caller must read. For kFlush, the caller must delete the key.
   struct Unconfirmed {
     uint32_t tag = 0;
     std::string key;
@@ -69,13 +73,13 @@ class AbstractListing {
   virtual ~AbstractListing() = default;
 
   /// Notes the pool's current table.
-  virtual void adopt(const std::shared_ptr<const cluster::ReplicaTable>&) {}
+  virtual void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) = 0;
   /// Returns the requests that the caller must send now.
   std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
   /// `answer` is nullptr if the request was lost.
   virtual void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) = 0;
   std::vector<Unconfirmed> take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
-  /// Takes the reply to the TYPE of such a key.
+  /// Takes the reply to the TYPE or DEL of such a key.
   virtual void on_type(uint32_t tag, std::string_view reply) = 0;
 
   /// Returns the number of keys that the listing holds in memory.
@@ -90,6 +94,9 @@ class AbstractListing {
   virtual void append_reply(const cluster::ReplicaTable& now, std::string& out) const = 0;
 
  protected:
+  static constexpr std::string_view kNoMemoryForFlush =
+      "TRYAGAIN the proxy has no memory for the names of the keys";
+
   std::vector<Asked> asked_;
   std::vector<Unconfirmed> unconfirmed_;
 };
@@ -99,7 +106,8 @@ class Listing final : public AbstractListing {
   using Answers = std::function<bool(cluster::BackendSerial)>;
 
   /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
-  /// [COUNT n] [TYPE t] [WITHTYPES]", "KEYS p", "DBSIZE" or "RANDOMKEY".
+  /// [COUNT n] [TYPE t] [WITHTYPES]", "KEYS p", "DBSIZE", "RANDOMKEY", or FLUSHDB or FLUSHALL with
+  /// their option.
   static std::optional<std::string> parse(std::span<const std::string_view> arguments,
                                           Wanted& wanted);
 
@@ -107,6 +115,7 @@ class Listing final : public AbstractListing {
   Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table, const Answers& answers,
           int64_t now_ms, uint64_t seed);
 
+  void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) override { now_ = table; }
   void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) override;
   void on_type(uint32_t tag, std::string_view reply) override;
 
@@ -121,6 +130,11 @@ class Listing final : public AbstractListing {
   static constexpr cluster::BackendIndex kNone = cluster::kNobody;
 
   void begin(const Answers& answers);
+  /// Returns false, and ends the listing, if too few replicas of a slot can be scanned.
+  bool require_replicas();
+  /// kFlush: begins again, with the current table and without the servers that have failed.
+  void scan_again();
+  bool have_slots_moved() const;
   void ask_part();
   void go_on();
   void end(std::string_view error);
@@ -128,7 +142,7 @@ class Listing final : public AbstractListing {
   bool is_whole() const { return wanted_.kind == Kind::kKeys || wanted_.kind == Kind::kSize; }
   bool wants(std::string_view key, const redis::acceptor::Meta& meta);
   bool wants_name(std::string_view key);
-  void check_locked(std::string_view key);
+  void pass_to_caller(std::string_view key);
   /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
   cluster::BackendIndex last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
                                         bool& is_asked) const;
@@ -139,8 +153,9 @@ class Listing final : public AbstractListing {
   uint64_t cursor() const;
 
   const Wanted wanted_;
-  const std::shared_ptr<const cluster::ReplicaTable> table_;
-  const uint64_t layout_;  ///< layout_of(*table_)
+  std::shared_ptr<const cluster::ReplicaTable> table_;  // when the scan began
+  std::shared_ptr<const cluster::ReplicaTable> now_;
+  uint64_t layout_;  ///< layout_of(*table_)
   const int64_t now_ms_;
   base::Random random_;
   bool is_done_ = false;
@@ -148,7 +163,9 @@ class Listing final : public AbstractListing {
   cluster::BackendIndex server_ = kNone;  // the current server; kNone after the last server
   cluster::BackendIndex passed_over_ = kNone;
   std::string place_ = "0";
-  uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
+  uint32_t laps_ = 0;                        // kRandomKey: completed laps over all servers
+  uint32_t moves_ = 0;                       // kFlush: how often slots have moved
+  std::set<cluster::BackendSerial> failed_;  // kFlush: the servers that are not scanned
   uint32_t checks_ = 0;
   std::deque<std::string> checking_;  // keys that need one more answer; by tag - 1
   struct Known {

@@ -35,7 +35,7 @@ bool is_name(std::string_view text) {
                              [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
 }
 
-/// Returns the name that named_like() has given to `body`, or an empty text.
+/// Returns the name that with_name() has given to `body`, or an empty text.
 std::string_view given_name(std::string_view body) {
   const size_t size = kNameComment.size() + relay::kScriptNameSize;
   if (body.size() < size || !body.substr(body.size() - size).starts_with(kNameComment)) return {};
@@ -45,9 +45,14 @@ std::string_view given_name(std::string_view body) {
 
 }  // namespace
 
-std::string named_like(std::string wrapper, std::string_view script) {
-  wrapper.append(kNameComment).append(relay::script_name(script));
+std::string with_name(std::string wrapper, std::string_view name) {
+  wrapper.append(kNameComment).append(name);
   return wrapper;
+}
+
+std::string name_of_body(std::string_view body) {
+  const std::string_view given = given_name(body);
+  return given.empty() ? relay::script_name(body) : base::lower(given);
 }
 
 bool claims_name(const Command& command) {
@@ -93,6 +98,13 @@ std::vector<ScriptCall> ScriptCalls::in(std::string_view request, base::Instant 
   return calls;
 }
 
+void ScriptCalls::add_alias(std::string_view alias, std::string_view name, base::Instant now) {
+  const uint64_t hash = hash_words(static_cast<uint64_t>(Given::kName), {&alias, 1});
+  auto script = call_of(Given::kName, name, {}, 0, now).script;
+  if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
+  scripts_[hash] = std::move(script);
+}
+
 bool ScriptCalls::note_sent(const ScriptCall& call) {
   sent_.resize(kKnownCalls);
   Sent& sent = sent_[call.arguments % kKnownCalls];
@@ -106,8 +118,7 @@ ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments wo
   if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
   std::shared_ptr<KnownScript>& script = scripts_[hash];
   if (script == nullptr) {
-    const std::string_view stated = given == Given::kName ? text : given_name(text);
-    const std::string name = stated.empty() ? relay::script_name(text) : base::lower(stated);
+    const std::string name = given == Given::kName ? base::lower(text) : name_of_body(text);
     // All spellings of a script share one record, so that none of them counts as a new script.
     const std::string_view word = name;
     auto& named = scripts_[hash_words(static_cast<uint64_t>(Given::kName), {&word, 1})];

@@ -16,8 +16,10 @@
 
 namespace quorate::redis {
 
-/// Returns `wrapper` with a comment that gives it the name of the client's `script`.
-std::string named_like(std::string wrapper, std::string_view script);
+/// Returns `wrapper` with a comment that gives it `name`, the name of the client's script.
+std::string with_name(std::string wrapper, std::string_view name);
+/// Returns the name in such a comment, or else the script's own name.
+std::string name_of_body(std::string_view body);
 /// Returns true if the client's own script ends with such a comment. It could get another script
 /// refused.
 bool claims_name(const Command& command);
@@ -30,6 +32,8 @@ class ScriptCalls {
   std::optional<ScriptCall> of(const acceptor::Request& request, base::Instant now);
   /// Returns the calls in `request`, which is a command or a whole transaction.
   std::vector<ScriptCall> in(std::string_view request, base::Instant now);
+  /// Makes EVALSHA of `alias`, the name of a wrapper, count as a call of the script `name`.
+  void add_alias(std::string_view alias, std::string_view name, base::Instant now);
   /// Returns true if the call is rare: it was not sent often lately. Notes that it is sent now.
   bool note_sent(const ScriptCall& call);
 

@@ -30,6 +30,8 @@ bool is_served_when_byzantine(const CommandSpec& spec) {
     case kScan:
     case kKeys:
     case kDbsize:
+    case kFlushdb:
+    case kFlushall:
     case kUnwatch: return true;  // connection pools send it when they take a connection back
     case kClientTracking:
     case kClientCaching:
@@ -113,14 +115,17 @@ std::string keys_of_call(Arguments call) {
 
 }  // namespace
 
-std::string byzantine_refusal(std::string_view command, std::string_view pool) {
-  return "ERR '" + std::string(command) + "' is not supported in " +
+std::string byzantine_refusal(std::string_view command, std::string_view pool,
+                              std::string_view code) {
+  return std::string(code) + " '" + std::string(command) + "' is not supported in " +
          cluster::describe_pool(pool, cluster::Consistency::kByzantine);
 }
 
 std::optional<std::string> refusal_in_byzantine_pool(const Command& command,
                                                      std::string_view pool) {
   const CommandSpec& spec = command.spec;
+  // phpredis turns ERR into `false`, as it does a script's nil. Laravel would then lose its jobs.
+  if (runs_script(spec)) return byzantine_refusal(spec.name, pool, "NOPERM");
   if (!is_served_when_byzantine(spec)) return byzantine_refusal(spec.name, pool);
   // Another pool's server may have described a newer form of the command.
   const CommandSpec& listed = wire::redis_command_table()[static_cast<size_t>(spec.id)];

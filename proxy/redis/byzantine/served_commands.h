@@ -11,7 +11,8 @@
 namespace quorate::redis {
 
 /// Returns the error for a command that the pool does not serve, without the leading '-'.
-std::string byzantine_refusal(std::string_view command, std::string_view pool);
+std::string byzantine_refusal(std::string_view command, std::string_view pool,
+                              std::string_view code = "ERR");
 /// Returns nothing if the pool serves this call, and its keys and its value are not too large.
 std::optional<std::string> refusal_in_byzantine_pool(const Command& command, std::string_view pool);
 /// Returns the error for a call that the built-in table refuses. No server is asked about it.

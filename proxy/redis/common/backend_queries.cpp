@@ -1,5 +1,6 @@
 #include "proxy/redis/common/backend_queries.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "backends/wire/key_walk.h"
@@ -57,6 +58,13 @@ bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Ar
     if (pool.holds_reply_for(arguments[key.index])) return false;
   }
   return !keys.empty();
+}
+
+bool has_one_database(const Core& relay, const PoolPlan& pool) {
+  return pool.is_quorum() || pool.limits.database != 0 ||
+         std::ranges::any_of(pool.nodes, [&](cluster::BackendId node) {
+           return relay.backends.plan_of(node).database != 0;
+         });
 }
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {

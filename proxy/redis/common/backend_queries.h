@@ -44,4 +44,8 @@ bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Ar
                 !is_exempt_from_acks(*relay.backends.pool_of(link).plan, command));
 }
 
+/// Returns true if the pool has only one database. Clients know it by the number of the setting
+/// `database`, and Session::database stays 0.
+bool has_one_database(const Core& relay, const PoolPlan& pool);
+
 }  // namespace quorate::redis

@@ -7,6 +7,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/connection/info_text.h"
 #include "proxy/relay/shared/reserved_keys.h"
@@ -163,6 +164,8 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
   if (const size_t each = relay::count_single_keys(plan))
     hide_keys(info, "db0", each * texts.size(), 0);
   info.put("Server", "quorate_version", facts.version);
+  if (has_one_database(relay_, plan))
+    info.put("Server", "quorate_database", std::to_string(plan.limits.database));
   for (const std::string_view name : {"redis_mode", "server_mode"}) {  // Valkey has the second name
     info.set(name, plan.emulates_cluster ? "cluster" : "standalone");
   }

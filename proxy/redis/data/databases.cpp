@@ -6,6 +6,7 @@
 #include "backends/redis/handshake.h"
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
 
@@ -25,25 +26,34 @@ DispatchResult Databases::select(const Command& command) {
     return replies_.refuse(
         session, "ERR value is out of range, value must between -2147483648 and 2147483647");
   }
+  PoolRuntime& pool = relay_.pools[session.pool];
+  if (*index >= 0 && has_one_database(relay_, *pool.plan)) {
+    if (*index == pool.plan->limits.database) return replies_.ok(session);
+    close_after_select(session);
+    return replies_.refuse(session, kOutOfRange);
+  }
   if (*index < 0 || *index >= link::kOpenDatabase) return replies_.refuse(session, kOutOfRange);
   const auto database = static_cast<uint16_t>(*index);
   if (database != 0) {
     // One backend decides whether the database exists. The other backends are asked at first use.
-    PoolRuntime& pool = relay_.pools[session.pool];
     link::Backend& backend = relay_.backends.any(pool, session);
-    if (relay_.pools.plan().backends[backend.number()]->database != 0) {
-      return replies_.refuse(session, kOutOfRange);
-    }
     if (!backend.databases.contains(database)) {
       // After a lost SELECT, many clients would continue in the wrong database.
       const bool is_refused = failed_.has(session) && !failed_.is_lost(session);
       const DispatchResult progress = verify(session, backend, database);
       if (progress.is_done() && !is_refused) session.closing = true;
+      if (is_refused && pool.plan->by_slot) close_after_select(session);
       return progress;
     }
   }
   session.database = link::with_database(session.database, database);
   return replies_.ok(session);
+}
+
+void Databases::close_after_select(Session& session) {
+  relay_.clients.report_limit(session, link::ClientLimit::kDatabase,
+                              "the client was closed, because it has selected another database");
+  session.closing = true;
 }
 
 Stop Databases::check_target(const Command& command) {

@@ -38,6 +38,9 @@ class Databases final : public QuestionReceiver {
   Stop require(Session& session, link::Backend& backend);
 
  private:
+  /// Closes a client whose SELECT a plain server would accept. Many libraries ignore the error,
+  /// and would go on in the wrong database.
+  void close_after_select(Session& session);
   /// Asks the backend for the database, or refuses the command if that question has failed.
   DispatchResult verify(Session& session, link::Backend& backend, uint16_t database);
   DispatchResult try_select(Session& session, link::Link& link, uint16_t database);

@@ -150,14 +150,9 @@ void Scripts::update_cache(const Command& command) {
   const Arguments arguments = command.arguments;
   switch (command.spec.id) {
     case RedisCommand::kEval:
-    case RedisCommand::kEvalRo: {
-      // A server keeps no script of a command with an invalid number of keys.
-      const auto keys = base::parse_integer<int64_t>(arguments[2]);
-      const bool is_valid =
-          keys && *keys >= 0 && static_cast<size_t>(*keys) + 3 <= arguments.size();
-      if (is_valid) add_to_cache(session, arguments[1]);
+    case RedisCommand::kEvalRo:
+      if (has_valid_key_count(arguments)) add_to_cache(session, arguments[1]);
       return;
-    }
     case RedisCommand::kScriptLoad: return add_to_cache(session, arguments[2]);
     case RedisCommand::kScriptFlush:
       if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.listener_pool);
@@ -193,6 +188,11 @@ DispatchResult Scripts::exists_in_cache(const Command& command) {
     wire::append_integer(text_, known ? 1 : 0);
   }
   return replies_.send(command.session, text_);
+}
+
+bool Scripts::has_valid_key_count(Arguments arguments) {
+  const auto keys = base::parse_integer<int64_t>(arguments[2]);
+  return keys && *keys >= 0 && static_cast<size_t>(*keys) + 3 <= arguments.size();
 }
 
 bool Scripts::is_valid_flush(std::span<const std::string_view> arguments) {

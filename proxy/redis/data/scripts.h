@@ -60,6 +60,8 @@ class Scripts final : public QuestionReceiver {
   void mark_cached(const Command& command, Join& join);
   /// Answers SCRIPT EXISTS from the cache alone.
   DispatchResult exists_in_cache(const Command& command);
+  /// Returns false if a server refuses this EVAL, and so does not keep its script.
+  static bool has_valid_key_count(Arguments arguments);
   /// Returns true if a server accepts these arguments of SCRIPT FLUSH.
   static bool is_valid_flush(std::span<const std::string_view> arguments);
 

@@ -1,5 +1,5 @@
 // UndeclaredKeys: counts the calls of scripts that may use keys of another backend, for the
-// metrics. Nothing is refused.
+// metrics. It refuses nothing; ScriptKeyFilter makes such calls fail.
 //
 // A script runs on the backend of its KEYS, and that server cannot tell its own keys from others.
 // The proxy sees two signs without changing the script: a call that names no key, and a key in the

@@ -76,7 +76,8 @@ DispatchResult GuardedScripts::eval_guarded(const Command& command, std::string_
   std::string bytes;
   wire::append_array(bytes, command.arguments.size());
   wire::append_bulk(bytes, eval.name);
-  wire::append_bulk(bytes, named_like(guarded_script(guards_.of(session), script), script));
+  wire::append_bulk(
+      bytes, with_name(guarded_script(guards_.of(session), script), relay::script_name(script)));
   for (const auto argument : command.arguments.subspan(2)) {
     wire::append_bulk(bytes, argument);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backends/wire/key_walk.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
@@ -26,18 +27,19 @@ std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,
 }
 
 bool has_database(const Core& relay, const Session& session, cluster::PoolId pool) {
-  if (link::database_of(session.database) == 0) return true;
+  const uint16_t database = link::database_of(session.database);
   const PoolPlan& plan = *relay.pools[pool].plan;
-  return !plan.is_quorum() && !plan.by_slot &&
-         relay.backends.plan_of(plan.nodes.front()).database == 0;
+  if (database == 0 || (plan.is_quorum() && database == plan.limits.database)) return true;
+  return !plan.by_slot && !has_one_database(relay, plan);
 }
 
 std::optional<std::string> refusal_for(const Core& relay, const Session& session,
                                        TargetPool target) {
   if (target.unserved != nullptr) return unserved_error(*target.unserved);
   if (has_database(relay, session, target.pool)) return std::nullopt;
-  return "ERR a rule puts the key in pool '" + relay.pools[target.pool].plan->name +
-         "', which has only database 0";
+  const PoolPlan& plan = *relay.pools[target.pool].plan;
+  return "ERR a rule puts the key in pool '" + plan.name + "', which has only database " +
+         std::to_string(plan.is_quorum() ? plan.limits.database : 0);
 }
 
 }  // namespace quorate::redis

@@ -68,7 +68,8 @@ class ClientOperations {
   bool try_to_pop(Session& session, const QuorumCommand& command);
   /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
   bool check_key(cluster::PoolId pool, base::SlabId check, const QuorumCommand& read);
-  /// Returns false if there is no room. The reply to `read` goes to OnListed.
+  /// Returns false if there is no room. The reply to `read`, which is a DEL for a flush, goes to
+  /// OnListed.
   bool read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
                         const QuorumCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.

@@ -47,6 +47,7 @@ KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::
   const auto is_reachable = [&](cluster::BackendSerial serial) {
     return pools_.link_to(pool, serial) != nullptr;
   };
+  const bool flushes = wanted.kind == quorum::Listing::Kind::kFlush;
   std::unique_ptr<quorum::AbstractListing> keys;
   if (relay_.pools[id].plan->distrusts_backends()) {
     keys = std::make_unique<quorum::ByzantineListing>(std::move(wanted), pool.table);
@@ -56,6 +57,7 @@ KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::
                                           pools_.now().wall.count() / 1000, relay_.random.next());
   }
   RunningListing& listing = listings_.emplace(id, std::move(keys));
+  listing.flushes = flushes;
   listing.session = session.id;
   listing.resp3 = session.flavor == link::Flavor::kResp3;
   return listing;
@@ -72,11 +74,12 @@ void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answe
 void KeyListings::read_unconfirmed_keys() {
   while (!unconfirmed_keys_.empty()) {
     const UnconfirmedKey& next = unconfirmed_keys_.front();
-    if (const RunningListing* listing = listings_.find(next.listing)) {
-      const std::array<std::string_view, 2> words{"TYPE", next.read.key};
+    if (RunningListing* listing = listings_.find(next.listing)) {
+      const std::array<std::string_view, 2> words{listing->flushes ? "DEL" : "TYPE", next.read.key};
       QuorumCommand read;
       const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
       ASSERT(!refusal);
+      listing->has_deleted = listing->flushes;
       if (!operations_.read_for_listing(listing->pool, next.listing, next.read.tag, read)) return;
     }
     unconfirmed_keys_.pop_front();
@@ -86,6 +89,7 @@ void KeyListings::read_unconfirmed_keys() {
 void KeyListings::on_type(base::SlabId id, uint32_t tag, std::string_view reply) {
   RunningListing* listing = listings_.find(id);
   if (listing == nullptr) return;
+  listing->keys->adopt(pools_[listing->pool].table);
   listing->keys->on_type(tag, reply);
   advance(*listing);
 }
@@ -94,7 +98,8 @@ void KeyListings::advance(RunningListing& listing) {
   const base::SlabId id = listing.id;
   size_t remembered = 0;
   listings_.for_each([&](const RunningListing& one) { remembered += one.keys->remembered(); });
-  const bool is_abandoned = relay_.clients.find(listing.session) == nullptr;
+  // As on a server, a flush goes on when its client has stopped waiting.
+  const bool is_abandoned = !listing.flushes && relay_.clients.find(listing.session) == nullptr;
   constexpr size_t kCopies = 3;  // the reply, its RESP2 form, the client's output
   if (is_abandoned || remembered > quorum::limits::kListedKeys ||
       !relay_.memory.reserve(listing.reservation, kCopies * listing.keys->held_bytes())) {
@@ -116,12 +121,19 @@ void KeyListings::advance(RunningListing& listing) {
     if (!listing.resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
     if (listing.resp3) reply = std::move(resp3);
   }
+  if (listing.flushes && reply.starts_with('-')) on_flush_failed(listing, reply);
   if (listing.join) {
     relay_.joins.answer_fragment(*listing.join, listing.slot, reply);
   } else {
     relay_.output.answer_slot(listing.session, listing.slot, reply);
   }
   listings_.erase(id);
+}
+
+void KeyListings::on_flush_failed(const RunningListing& listing, std::string& error) {
+  if (listing.has_deleted && !error.starts_with("-INDETERMINATE"))
+    error.insert(1, "INDETERMINATE executed in part: ");
+  if (Session* client = relay_.clients.find_live(listing.session)) relay_.clients.hang_up(*client);
 }
 
 bool KeyListings::has_any_in(cluster::PoolId pool) {

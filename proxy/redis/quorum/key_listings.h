@@ -1,4 +1,4 @@
-// KeyListings: the running SCAN, KEYS and similar commands in quorum pools. A
+// KeyListings: the running SCAN, KEYS, FLUSHDB and similar commands in quorum pools. A
 // quorum::Listing decides which replicas to ask and merges their keys; this class sends its
 // requests and delivers its reply. limits::kListings bounds the number of listings.
 #pragma once
@@ -31,9 +31,9 @@ class KeyListings {
                   base::SlabId join, uint32_t fragment);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
   void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
-  /// Begins the reads of as many unconfirmed keys as there is room for.
+  /// Begins the reads or deletes of as many unconfirmed keys as there is room for.
   void read_unconfirmed_keys();
-  /// Handles the reply to one of these reads.
+  /// Handles the reply to one of these commands.
   void on_type(base::SlabId id, uint32_t tag, std::string_view reply);
   bool has_any_in(cluster::PoolId pool);
 
@@ -50,6 +50,8 @@ class KeyListings {
     uint32_t slot = 0;  ///< with `join`: the fragment
     bool is_silent = false;
     bool resp3 = false;
+    bool flushes = false;
+    bool has_deleted = false;         ///< a DEL has begun
     base::Reservation reservation{};  ///< for the copies of the reply
   };
 
@@ -61,6 +63,8 @@ class KeyListings {
   RunningListing& open(const Session& session, cluster::PoolId id, quorum::Listing::Wanted wanted);
   /// Queues the listing's next requests, or replies to the client if the listing is done.
   void advance(RunningListing& listing);
+  /// Makes the error of a flush tell its outcome, and applies close_on_failure.
+  void on_flush_failed(const RunningListing& listing, std::string& error);
 
   Core& relay_;
   QuorumPools& pools_;

@@ -2,12 +2,10 @@
 
 #include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/waiting_command.h"
-#include "consensus/base/text.h"
 
 namespace quorate::redis {
 
 using wire::CommandSpec;
-using wire::RedisCommand;
 
 DispatchResult QuorumRouter::route(const Command& command) {
   const CommandSpec& spec = command.spec;
@@ -18,7 +16,7 @@ DispatchResult QuorumRouter::route(const Command& command) {
   if (waits(spec.id, command.arguments)) return quorum_blocking_.block(command);
   const QuorumClass quorum_class = class_of(spec);
   switch (quorum_class) {
-    case QuorumClass::kLocal: return route_local(command);
+    case QuorumClass::kLocal: return router_.route(command);
     case QuorumClass::kSplit: return quorum_commands_.split(command);
     case QuorumClass::kRead:
     case QuorumClass::kBlind:
@@ -30,16 +28,6 @@ DispatchResult QuorumRouter::route(const Command& command) {
     case QuorumClass::kUnsupported: break;
   }
   return replies_.refuse(command.session, refusal_text(spec, quorum_class, pool.plan->name));
-}
-
-DispatchResult QuorumRouter::route_local(const Command& command) {
-  if (command.spec.id == RedisCommand::kSelect) {
-    const auto index = base::parse_integer<int32_t>(command.arguments[1]);
-    if (index && *index != 0) {
-      return replies_.refuse(command.session, "ERR DB index is out of range");
-    }
-  }
-  return router_.route(command);
 }
 
 }  // namespace quorate::redis

@@ -29,10 +29,6 @@ class QuorumRouter {
   DispatchResult route(const Command& command);
 
  private:
-  /// Routes a command about the connection or a channel as in any other pool. No replica stores
-  /// such state.
-  DispatchResult route_local(const Command& command);
-
   Core& relay_;
   OwnReplies& replies_;
   QuorumDataCommands& quorum_commands_;

@@ -195,6 +195,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.unfinished_timeout = duration_of(value);
   else if (name == "preconnect")
     settings_.limits.preconnect = value == "yes";
+  else if (name == "check_script_keys")
+    settings_.limits.check_script_keys = value == "yes";
   else if (name == "replay_deletes")
     settings_.limits.replay_deletes = value == "yes";
   else if (name == "busy_threshold")

@@ -153,6 +153,7 @@ void Draw::draw_policies(PoolSettings& pool) {
     pool.limits.replay_deletes = false;
   } else {
     const PoolLimits defaults;
+    pool.limits.check_script_keys = defaults.check_script_keys;
     pool.limits.lease_wait = defaults.lease_wait;
     pool.limits.lease_timeout = defaults.lease_timeout;
     pool.limits.near_cache_size = defaults.near_cache_size;
@@ -227,6 +228,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   }
 
   if (pool.is_quorum() || pool.discovery != Discovery::kNone) pool.resolve = Resolve::kOne;
+  if (!pool.is_quorum()) pool.limits.database = 0;
   pool.points = std::min(pool.points, 1000u);
   const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
   pool.min_up = std::min(pool.min_up, static_cast<uint32_t>(regular));

@@ -48,7 +48,7 @@ class ListedPool {
     std::vector<std::string> found;
     uint64_t cursor = 0;
     do {
-      const std::string reply = page(cursor);
+      const std::string reply = page({.cursor = cursor});
       if (reply.starts_with('-')) return {reply};
       wire::RespCursor elements(reply);
       wire::RespElement element;
@@ -60,14 +60,15 @@ class ListedPool {
     std::ranges::sort(found);
     return found;
   }
+  std::string flush() { return page({.kind = AbstractListing::Kind::kFlush}); }
 
   size_t pages = 0;
   size_t reads = 0;
 
  private:
-  std::string page(uint64_t cursor) {
+  std::string page(const AbstractListing::Wanted& wanted) {
     ++pages;
-    ByzantineListing listing({.cursor = cursor}, table_);
+    ByzantineListing listing(wanted, table_);
     listing.adopt(later_table_);
     std::deque<AbstractListing::Asked> open;
     while (!listing.is_done()) {
@@ -131,6 +132,13 @@ TEST_CASE("a byzantine SCAN lists each key once, whatever one server does while 
     CHECK(pool.pages == 1);
     CHECK(pool.reads <= (liar == kInventing ? 3500 : 1500));
   }
+}
+
+TEST_CASE("a byzantine flush deletes the keys of all pages, while a server hides its names") {
+  using enum Lister;
+  ListedPool pool({kHiding, kCorrect, kCorrect, kCorrect}, 12'000);
+  CHECK(pool.flush() == "+OK\r\n");
+  CHECK(pool.reads == 12'000);
 }
 
 TEST_CASE("a byzantine SCAN of many keys has few pages, also while a server never ends its list") {

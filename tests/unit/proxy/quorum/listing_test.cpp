@@ -62,8 +62,12 @@ class Pool {
         1);
     for (auto asked = listing.take_asked(); !asked.empty(); asked = listing.take_asked()) {
       for (const Listing::Asked& one : asked) answer(listing, one);
-      for (const auto& one : listing.take_unconfirmed())
-        listing.on_type(one.tag, types_.at(one.key));
+      after_answers();
+      listing.adopt(table_);
+      for (const auto& one : listing.take_unconfirmed()) {
+        if (wanted.kind == Kind::kFlush) deleted.insert(one.key);
+        listing.on_type(one.tag, wanted.kind == Kind::kFlush ? ":1\r\n" : type_of(one.key));
+      }
     }
     REQUIRE(listing.is_done());
     std::string reply;
@@ -100,11 +104,21 @@ class Pool {
 
   std::set<cluster::BackendIndex> silent;
   std::set<cluster::BackendIndex> scanned;
+  std::set<std::string> deleted;
+  std::function<void()> after_answers = [] {};
   int64_t now_ms = 1000;
   cluster::ClusterMap& map() { return map_; }
   const std::shared_ptr<const cluster::ReplicaTable>& table() const { return table_; }
 
  private:
+  std::string type_of(const std::string& key) {
+    if (types_.contains(key)) return types_[key];
+    acceptor::Meta newest;
+    for (auto& [index, keys] : stored_) {
+      if (keys.contains(key) && newest.version < keys[key].version) newest = keys[key];
+    }
+    return newest.present() ? "+string\r\n" : "+none\r\n";
+  }
   cluster::BackendIndex index_of(cluster::BackendSerial serial) const {
     const auto backends = table_->backends();
     const auto found = std::ranges::find(backends, serial, &cluster::ReplicaBackend::serial);
@@ -283,6 +297,33 @@ TEST_CASE("what cannot be a SCAN is refused as redis-server does") {
   CHECK(pool.ask({"SCAN", "0", "COUNT", "x"}) == "ERR value is not an integer or out of range");
   CHECK(pool.ask({"SCAN", "0", "MATCH"}) == "ERR syntax error");
   CHECK(pool.ask({"SCAN", "5"}) == "-ERR invalid cursor\r\n");
+}
+
+TEST_CASE("a key is listed and flushed although one replica has only its old tombstone") {
+  for (const std::string where : {"ab", "ac", "bc"}) {
+    Pool pool(3);
+    pool.put("k", "abc", 1, acceptor::Type::kNone);
+    pool.put("k", where, 2);
+    CHECK(pool.scan("10") == std::vector<std::string>{"k"});
+    CHECK(pool.ask({"FLUSHDB"}) == "+OK\r\n");
+    CHECK(pool.deleted.contains("k"));
+  }
+}
+
+TEST_CASE("a flush deletes every key, although a server fails or restarts meanwhile") {
+  for (const bool restarts : {false, true}) {
+    Pool pool(3);
+    for (const std::string where : {"ab", "ac", "bc"}) pool.put(where, where);
+    pool.after_answers = [&] {
+      if (!pool.silent.insert(2).second || !restarts) return;
+      cluster::restart(pool.map(), "c");
+      pool.rebuild();
+    };
+    CHECK(pool.ask({"FLUSHALL", "SYNC"}) == "+OK\r\n");
+    CHECK(pool.deleted.size() == 3);
+    pool.silent.insert(1);
+    CHECK(pool.ask({"FLUSHALL"}).starts_with("-CLUSTERDOWN"));
+  }
 }
 
 TEST_CASE("a list that is given up ends with an error and asks nobody") {

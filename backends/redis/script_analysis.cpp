@@ -1,0 +1,209 @@
+#include "backends/redis/script_analysis.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "backends/redis/lua_tokens.h"
+#include "backends/wire/redis_commands.h"
+#include "consensus/base/limits.h"
+
+namespace quorate::redis {
+
+namespace {
+
+constexpr size_t kAnalyzedBytes = 128 * limits::kKiB;
+constexpr size_t kMaxKeyCounts = 128;
+
+/// Returns nothing unless the token names a command whose keys are exactly its first arguments.
+std::optional<uint32_t> leading_keys_of(const LuaToken& token) {
+  if (token.kind != LuaToken::Kind::kString) return std::nullopt;
+  const wire::CommandSpec* spec = wire::find_command(token.text);
+  if (spec == nullptr || spec->subcommand_count != 0) return std::nullopt;
+  if (spec->categories.has(wire::AclCategory::kPubsub)) return 0;
+  if (spec->key_spec_count == 0 && spec->categories.has(wire::AclCategory::kKeyspace))
+    return std::nullopt;
+  int32_t count = 0;
+  for (const wire::KeySpec& keys : spec->key_specs()) {
+    const bool follows = keys.begin.kind == wire::BeginSearch::Kind::kIndex &&
+                         keys.begin.position == count + 1 &&
+                         keys.find.kind == wire::FindKeys::Kind::kRange && keys.find.step == 1;
+    if (!follows || keys.find.last < -1) return std::nullopt;
+    if (keys.find.last == -1) return ScriptAnalysis::kAllArguments;
+    count += 1 + keys.find.last;
+  }
+  return static_cast<uint32_t>(count);
+}
+
+/// Follows the elements of KEYS through a script. Variables of one name count as one variable.
+class KeyFlow {
+ public:
+  explicit KeyFlow(std::span<const LuaToken> tokens) : tokens_(tokens) {
+    find_key_parameters();
+    for (size_t i = 0; i < tokens_.size(); ++i) {
+      if (at(i).is("=")) note_assignment(i);
+      if (at(i).is("in")) note_loop(i);
+      if (at(i).is("function")) note_function(i);
+    }
+  }
+
+  bool uses_only_keys() const {
+    if (keys_ == "ARGV") return false;
+    for (const std::string_view name :
+         std::initializer_list<std::string_view>{keys_, "unpack", "ipairs", "pairs"}) {
+      if (given_keys_.contains(name) || given_others_.contains(name)) return false;
+    }
+    for (size_t i = 0; i < tokens_.size(); ++i) {
+      if (is_any(i, {"_G", "load", "loadstring", "getfenv", "setfenv"})) return false;
+      if (at(i).is(keys_) && !only_reads_keys(i)) return false;
+      if (is_any(i, {"redis", "server"}) && !is_known_call(i)) return false;
+    }
+    return true;
+  }
+
+ private:
+  /// Returns an empty token for an index before the first or behind the last token.
+  LuaToken at(size_t i) const { return i < tokens_.size() ? tokens_[i] : LuaToken{.partner = i}; }
+  bool is_any(size_t i, std::initializer_list<std::string_view> codes) const {
+    return std::ranges::any_of(codes, [&](std::string_view code) { return at(i).is(code); });
+  }
+  bool is_sequence(size_t i, std::initializer_list<std::string_view> codes) const {
+    return std::ranges::all_of(codes, [&](std::string_view code) { return at(i++).is(code); });
+  }
+  bool ends_expression(size_t i) const {
+    if (at(i).is_word()) return !is_any(i, {"and", "or"});
+    return i == tokens_.size() || is_any(i, {",", ")", ";"});
+  }
+  /// Returns the index behind the expression at `i`, if that is exactly an element of `table`.
+  std::optional<size_t> behind_element(size_t i, std::string_view table) const {
+    const size_t end = at(i + 1).partner + 1;
+    return is_sequence(i, {table, "["}) && ends_expression(end) ? std::optional(end) : std::nullopt;
+  }
+
+  /// Returns the indexes of the callbacks in all calls of redis.register_function.
+  std::set<size_t> find_callbacks() const {
+    std::set<size_t> found;
+    for (size_t i = 0; i < tokens_.size(); ++i) {
+      if (!is_any(i - 3, {"redis", "server"}) || !is_sequence(i - 2, {".", "register_function"}))
+        continue;
+      if (at(i).is("(") && at(i + 1).kind == LuaToken::Kind::kString && at(i + 2).is(","))
+        found.insert(i + 3);
+      if (is_sequence(i, {"{", "function_name", "="}) && is_sequence(i + 4, {",", "callback", "="}))
+        found.insert(i + 7);
+    }
+    return found;
+  }
+
+  /// In a library, KEYS is the first parameter of the functions that only the server calls.
+  void find_key_parameters() {
+    const std::set<size_t> callbacks = find_callbacks();
+    if (callbacks.empty()) return;
+    std::set<std::string_view> used;  // the names that are not only defined and registered
+    for (size_t i = 0; i < tokens_.size(); ++i) {
+      const bool is_registered = callbacks.contains(i) && is_any(i + 1, {",", ")", "}"});
+      if (at(i).is_word() && !is_registered && !at(i - 1).is("function")) used.insert(at(i).text);
+    }
+    for (size_t i = 0; i < tokens_.size(); ++i) {
+      if (!at(i - 1).is("(") || !at(i).is_word()) continue;
+      if ((at(i - 2).is("function") && callbacks.contains(i - 2)) ||
+          (is_sequence(i - 4, {"local", "function"}) && !used.contains(at(i - 2).text))) {
+        if (key_parameters_.empty()) keys_ = at(i).text;
+        if (at(i).is(keys_)) key_parameters_.insert(i);
+      }
+    }
+  }
+
+  /// Returns the variables in the list that ends before `end`, the last one first. For a field,
+  /// that is the variable of its table.
+  std::vector<std::string_view> targets_before(size_t end) const {
+    std::vector<std::string_view> names;
+    for (size_t i = end - 1;; --i) {
+      while (at(i).partner < i || at(i).kind == LuaToken::Kind::kString) i = at(i).partner - 1;
+      const std::string_view name = at(i).is_word() && !at(i).is("in") ? at(i--).text : "";
+      if (is_any(i, {".", ":"})) continue;
+      names.push_back(name);
+      if (!at(i).is(",")) return names;
+    }
+  }
+
+  void note_assignment(size_t sign) {
+    size_t value = sign + 1;
+    for (auto names = targets_before(sign); !names.empty(); names.pop_back()) {
+      auto end = behind_element(value, keys_);
+      (end ? given_keys_ : given_others_).insert(names.back());
+      if (!end) end = behind_element(value, "ARGV");
+      value = end && at(*end).is(",") ? *end + 1 : tokens_.size();
+    }
+  }
+
+  void note_loop(size_t in) {
+    const auto names = targets_before(in);
+    const bool walks_keys = names.size() == 2 && is_any(in + 1, {"ipairs", "pairs"}) &&
+                            is_sequence(in + 2, {"(", keys_, ")", "do"});
+    if (walks_keys) given_keys_.insert(names.front());
+    given_others_.insert(names.begin() + (walks_keys ? 1 : 0), names.end());
+  }
+
+  /// Notes the name and the parameters of a function. A method has the parameter `self`, too.
+  void note_function(size_t i) {
+    given_others_.insert("self");
+    while (++i < tokens_.size() && !is_any(i, {")", "function"})) {
+      if (!key_parameters_.contains(i)) given_others_.insert(at(i).text);
+    }
+  }
+
+  bool only_reads_keys(size_t i) const {
+    if (at(i + 1).is("[") || at(i - 1).is("#") || key_parameters_.contains(i)) return true;
+    return at(i - 1).is("(") && is_any(i - 2, {"unpack", "ipairs", "pairs"}) &&
+           !is_any(i - 3, {".", ":"}) && (at(i - 2).is("unpack") || at(i - 3).is("in"));
+  }
+
+  /// Returns the index behind the argument at `i`, if that gives only declared keys.
+  std::optional<size_t> behind_keys(size_t i) const {
+    if (is_sequence(i, {"unpack", "(", keys_}) && is_any(i + 3, {",", ")"}))
+      return at(i + 1).partner + 1;
+    const std::string_view name = at(i).text;
+    if (at(i).is_word() && given_keys_.contains(name) && !given_others_.contains(name))
+      return i + 1;
+    return behind_element(i, keys_);
+  }
+
+  /// Returns true if the use of `redis` at `i` runs no command, or one on declared keys.
+  bool is_known_call(size_t i) const {
+    if (!at(i + 1).is(".")) return false;
+    if (!is_any(i + 2, {"call", "pcall"})) return true;
+    const auto count = leading_keys_of(at(i + 4));
+    if (!at(i + 3).is("(") || !count) return false;
+    size_t next = i + 5;
+    for (uint32_t seen = 0; seen < *count && at(next).is(","); ++seen) {
+      const auto end = behind_keys(next + 1);
+      if (!end) return false;
+      next = *end;
+    }
+    return is_any(next, {",", ")"});
+  }
+
+  std::span<const LuaToken> tokens_;
+  std::string_view keys_ = "KEYS";
+  std::set<size_t> key_parameters_;
+  std::set<std::string_view> given_keys_;    // the variables that get a declared key somewhere
+  std::set<std::string_view> given_others_;  // those that get another value somewhere
+};
+
+}  // namespace
+
+ScriptAnalysis analyze_script(std::string_view script) {
+  const std::vector<LuaToken> tokens = lua_tokens(script.substr(0, kAnalyzedBytes));
+  ScriptAnalysis analysis;
+  analysis.uses_only_keys = script.size() <= kAnalyzedBytes && KeyFlow(tokens).uses_only_keys();
+  for (const LuaToken& token : tokens) {
+    if (analysis.key_counts.size() == kMaxKeyCounts) break;
+    if (const auto count = leading_keys_of(token)) analysis.key_counts.emplace(token.text, *count);
+  }
+  return analysis;
+}
+
+}  // namespace quorate::redis

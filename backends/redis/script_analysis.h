@@ -1,0 +1,27 @@
+// Tells from the text of a script whether it needs a placement guard (placement_guard.h).
+//
+// A script is known to use only its KEYS if it never changes KEYS, spells the command of each
+// redis.call(), and gives each key as KEYS[…], as unpack(KEYS), or by a variable that never gets
+// another value than such a key. A function of a library has its first parameter for KEYS. The
+// analysis errs only on the safe side.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string_view>
+
+namespace quorate::redis {
+
+struct ScriptAnalysis {
+  static constexpr uint32_t kAllArguments = INT32_MAX;
+
+  bool uses_only_keys = false;
+  /// The strings of the script that name a command whose keys are its first arguments, each with
+  /// the number of these keys. Views into the script; at most 128.
+  std::map<std::string_view, uint32_t> key_counts{};
+};
+
+/// Reads at most 128 KiB. A longer script is not known to use only its KEYS.
+ScriptAnalysis analyze_script(std::string_view script);
+
+}  // namespace quorate::redis
