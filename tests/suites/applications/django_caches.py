@@ -1,4 +1,4 @@
-"""Tries each operation of one of Django's caches, for codec_suite.py."""
+"""Tries each operation of one of Django's caches, for codec_suite.py and applications_suite.py."""
 
 import importlib.metadata
 import os

@@ -1,4 +1,4 @@
-// One trial of an npm application: node_trials.js NAME HOST PORT [PREFIX]
+// One trial of an npm application: node_trials.js NAME HOST PORT [PREFIX or settings]
 // Prints the application's version first. Exits with 0 if the application did all its work.
 'use strict';
 const assert = require('node:assert/strict');
@@ -114,6 +114,78 @@ const trials = {
       await (await lock.extend(60000)).unlock();
       await redlock.lock(`lock:${number}`, 60000);
     }
+    if (prefix) await (await redlock.lock(numbers.map((number) => prefix + number), 60000)).extend(60000);
+  },
+
+  async bottleneck() {
+    const Bottleneck = require('bottleneck');
+    const limiters = [0, 1].map(() => new Bottleneck({
+      id: prefix ?? 'limiter', datastore: 'ioredis', clientOptions: server, maxConcurrent: 2, reservoir: 50,
+    }).on('error', fail));
+    let running = 0;
+    const work = async (number) => {
+      assert.ok(++running <= 2);
+      await promisify(setTimeout)(5);
+      --running;
+      return 2 * number;
+    };
+    assert.deepEqual(await Promise.all(numbers.map((one) => limiters[one % 2].schedule(work, one))), doubled);
+    assert.equal(await limiters[0].currentReservoir(), 30);
+  },
+
+  async 'node-resque'() {
+    const { Queue, Scheduler, Worker } = require('node-resque');
+    const options = { connection: { ...server, namespace: prefix ?? 'resque' }, timeout: 50 };
+    const jobs = { double: { perform: async (number) => 2 * number } };
+    const queue = new Queue(options, jobs);
+    const worker = new Worker({ ...options, name: 'worker', queues: ['jobs'] }, jobs);
+    const scheduler = new Scheduler(options);
+    for (const part of [queue, worker, scheduler]) await part.on('error', fail).connect();
+    for (const number of numbers) {
+      const job = ['jobs', 'double', [number]];
+      await (number === 2 ? queue.enqueueIn(200, ...job) : queue.enqueue(...job));
+    }
+    const results = [];
+    worker.on('success', (_queue, _job, result) => results.push(result)).start();
+    scheduler.start();
+    while (results.length < numbers.length) await once(worker, 'success');
+    assert.deepEqual(results.sort((a, b) => a - b), doubled);
+    await scheduler.end();
+    await worker.end();
+    assert.equal((await queue.stats()).processed, '20');
+  },
+
+  async rsmq() {
+    const RedisSMQ = require('rsmq');
+    const queue = new RedisSMQ({ ...server, ns: prefix ?? 'rsmq' });
+    for (const qname of ['a', 'b', 'c', 'd']) {
+      await queue.createQueueAsync({ qname, vt: 600 });
+      for (const number of numbers) await queue.sendMessageAsync({ qname, message: `${number}` });
+      const received = [];
+      for (const number of numbers) {
+        const { id, message } = await queue[number % 2 ? 'popMessageAsync' : 'receiveMessageAsync']({ qname });
+        received.push(Number(message));
+        if (number % 4 === 0) assert.equal(await queue.deleteMessageAsync({ qname, id }), 1);
+      }
+      assert.deepEqual(received.sort((a, b) => a - b), numbers);
+      assert.equal((await queue.getQueueAttributesAsync({ qname })).msgs, 5);
+    }
+  },
+
+  async keyv() {
+    const { createKeyv } = require('@keyv/redis');
+    const { many, namespace } = JSON.parse(prefix ?? '{}');
+    const cache = createKeyv(`redis://${host}:${port}`, { namespace }).on('error', fail);
+    const keys = numbers.map((number) => `key${number}`);
+    const fill = () => (many ? cache.setMany(keys.map((key, value) => ({ key, value })))
+      : Promise.all(keys.map((key, number) => cache.set(key, number, 600000))));
+    await fill();
+    await cache.clear();
+    assert.deepEqual(await cache.getMany(keys), keys.map(() => undefined));
+    await fill();
+    assert.deepEqual(await cache.getMany(keys), numbers);
+    assert.ok(await (many ? cache.deleteMany(keys.slice(0, 10)) : cache.delete('key0')));
+    assert.equal(await cache.has('key0'), false);
   },
 
   // Two servers, each with one client. fetchSockets() needs to know how many servers there are.

@@ -123,6 +123,8 @@ def try_limits():
         for number in NUMBERS:
             expect([limiter.hit(limit, str(number)) for _ in range(3)], [True, True, False])
             expect(limiter.get_window_stats(limit, str(number))[1], 0)
+    if SETTINGS.get("reset"):
+        storage.reset()
 
 
 def try_channels_redis():
@@ -143,6 +145,8 @@ def try_channels_redis():
         await layers[0].group_send("room", {"type": "all"})
         for layer, channel in zip(layers, channels):
             expect(await layer.receive(channel), {"type": "all"})
+        if SETTINGS.get("flush"):
+            await layers[0].flush()
 
     asyncio.run(talk())
 

@@ -1,4 +1,4 @@
-# Tries each operation of one of Rails' caches, for codec_suite.py.
+# Tries each operation of one of Rails' caches, for codec_suite.py and applications_suite.py.
 require "active_support"
 require "active_support/cache"
 require "active_support/core_ext/numeric/time"
