@@ -92,9 +92,10 @@ std::span<const Choice<Discovery>> choices<Discovery>() {
 
 template <>
 std::span<const Choice<Reads>> choices<Reads>() {
-  static constexpr std::array<Choice<Reads>, 3> kChoices{{
+  static constexpr std::array<Choice<Reads>, 4> kChoices{{
       {"primary", Reads::kPrimary},
       {"replica", Reads::kReplica},
+      {"nearest", Reads::kNearest},
       {"early", Reads::kEarly},
   }};
   return kChoices;

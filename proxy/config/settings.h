@@ -51,7 +51,8 @@ enum class Resolve : uint8_t {
 enum class Reads : uint8_t {
   kPrimary,
   kReplica,
-  kEarly,  ///< at the primary, without waiting for the replicas of an `all` pool
+  kNearest,  ///< at a server in the zone of the proxy
+  kEarly,    ///< at the primary, without waiting for the replicas of an `all` pool
 };
 enum class Compress : uint8_t { kRead, kOn };
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
@@ -190,6 +191,7 @@ struct PoolSettings {
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if the nodes of the ring are shards, which may have several servers.
   bool has_shards() const;
+  bool reads_replicas() const { return reads == Reads::kReplica || reads == Reads::kNearest; }
   /// Returns the nodes of the ring: each backend, or the first server of each shard.
   std::vector<ring::RingNode> ring_nodes() const;
   /// Returns `rules` as the cluster keeps them.

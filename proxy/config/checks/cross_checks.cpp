@@ -157,6 +157,22 @@ void check_shared_servers(const Settings& settings, const Locations& locations,
   }
 }
 
+void check_nearest_reads(const Settings& settings, const PoolSettings& pool,
+                         const TableFindings& table) {
+  if (pool.reads != Reads::kNearest) return;
+  const std::string& zone = settings.cluster.zone;
+  if (!pool.has_shards()) {
+    table.error("reads",
+                R"(reads: "nearest" needs replicas with zones: consistency "async" or "all")");
+  } else if (zone.empty()) {
+    table.error("reads", R"(reads: "nearest" needs the "zone" of this proxy in [cluster])");
+  } else if (std::ranges::count(pool.backends, zone, &BackendSettings::zone) == 0) {
+    table.warning(
+        "reads",
+        "reads: no backend is in the zone of this proxy, so the primaries serve its reads");
+  }
+}
+
 void check_admin(const Settings& settings, const Locations& locations, Findings& findings) {
   const auto& listen = settings.admin.listen;
   if (!listen || !locations.is_valid("admin.listen") || is_loopback(*listen)) return;
@@ -188,6 +204,8 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
     check_consistency(pool, scope, table, is_alone);
     check_policies(settings, scope, pool, table);
     check_dns_names(pool, table);
+    if (!findings.has_errors() && scope == Scope::kProxy)
+      check_nearest_reads(settings, pool, table);
     if (!findings.has_errors()) check_zones(pool, table);
     if (!findings.has_errors()) check_ring_builds(pool, table);
   }

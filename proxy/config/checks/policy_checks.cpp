@@ -121,6 +121,8 @@ std::optional<std::string> refusal_of_list(const cluster::PrefixList& list,
   if (pool.discovery == Discovery::kCluster) return R"(is not available with discovery "cluster")";
   if (pool.reads == Reads::kReplica)
     return R"(is not available with reads "replica", because a replica may have an old value)";
+  if (pool.reads == Reads::kNearest)
+    return R"(is not available with reads "nearest", because a replica may have an old value)";
   cluster::PoolSpec spec;
   spec.consistency = pool.consistency;
   spec.placement = pool.placement_spec();

@@ -19,8 +19,7 @@ void set_policies(relay::PoolPlan& pool, const config::PoolSettings& from,
   pool.keyring = codec::Keyring::select(policies.key_ids, from.available_keys());
   pool.policies = std::move(policies);
   // The map may have these lists although the file lacks them. A replica would break their promise.
-  pool.reads_from_replicas =
-      from.reads == config::Reads::kReplica && !pool.has_leases() && !pool.has_near_cache();
+  pool.reads_from_replicas = from.reads_replicas() && !pool.has_leases() && !pool.has_near_cache();
 }
 
 std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
@@ -63,6 +62,7 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   backend.serial = agreed.serial;
   backend.name = agreed.spec.name;
   backend.state = agreed.state;
+  backend.zone = agreed.spec.zone;
   backend.database = static_cast<uint16_t>(
       config::database_for(from, {backend.host, backend.port, backend.path}, backend.name));
   return backend;
@@ -396,6 +396,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const config::PoolSettings& from = settings.pools[i];
     auto pool = local_part(from);
     pool->id = ids[i];
+    if (from.reads == config::Reads::kNearest) pool->read_zone = settings.cluster.zone;
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
     if (pool->follows_servers && (agreed == nullptr || !has_copies(*agreed))) {

@@ -58,7 +58,7 @@ void describe_timeouts(const StatusPage& page, const relay::PoolPlan& pool,
   json["timeouts"] = {{"busy_ms", pool.limits.busy_timeout / unit},
                       {"request_ms", or_null(pool.limits.request_timeout / unit)},
                       {"eject_ms", or_null(ms_to_eject(page, pool))}};
-  if (pool.reads_from_replicas) json["reads"] = "replica";
+  if (pool.reads_from_replicas) json["reads"] = pool.read_zone.empty() ? "replica" : "nearest";
   if (pool.reads_early) json["reads"] = "early";
   if (!pool.follows_servers) return;
   nlohmann::ordered_json primaries = nlohmann::ordered_json::array();

@@ -30,16 +30,28 @@ DispatchResult ReplicaReads::send(const Command& command) {
   const auto place = std::find(plan.nodes.begin(), plan.nodes.end(), owner->number());
   const auto node = static_cast<size_t>(place - plan.nodes.begin());
   if (node >= plan.replicas.size()) return forwarder_.send(command, *owner);
-  const auto& replicas = plan.replicas[node];
-  for (size_t i = 0; i < replicas.size(); ++i) {
-    link::Backend& replica = relay_.backends[replicas[(session.id.place + i) % replicas.size()]];
-    if (!replica.available()) continue;
-    const link::Link& link = replica.main_link(session.flavor, session.id.place);
-    const bool just_failed =
-        link.state() == link::LinkState::kClosed && relay_.turn.now() < link.times.not_before;
-    if (!just_failed) return forwarder_.send(command, replica);
+  link::Backend* replica = find_replica(session, plan.replicas[node], plan.read_zone);
+  if (replica == nullptr && !is_usable(session, *owner)) {
+    replica = find_replica(session, plan.replicas[node], {});
   }
-  return forwarder_.send(command, *owner);
+  return forwarder_.send(command, replica != nullptr ? *replica : *owner);
+}
+
+link::Backend* ReplicaReads::find_replica(const Session& session,
+                                          std::span<const cluster::BackendId> replicas,
+                                          std::string_view zone) const {
+  for (size_t i = 0; i < replicas.size(); ++i) {
+    const cluster::BackendId id = replicas[(session.id.place + i) % replicas.size()];
+    if (!zone.empty() && relay_.backends.plan_of(id).zone != zone) continue;
+    if (is_usable(session, relay_.backends[id])) return &relay_.backends[id];
+  }
+  return nullptr;
+}
+
+bool ReplicaReads::is_usable(const Session& session, link::Backend& server) const {
+  if (!server.available()) return false;
+  const link::Link& link = server.main_link(session.flavor, session.id.place);
+  return link.state() != link::LinkState::kClosed || relay_.turn.now() >= link.times.not_before;
 }
 
 bool ReplicaReads::reads_only(const Command& command) const {

@@ -44,6 +44,7 @@ struct BackendPlan {
   std::string host;                 ///< a name or an IP address; empty for a unix socket
   uint16_t port{};
   std::string path;  ///< the unix socket; empty for TCP
+  std::string zone{};
   tls::Choice tls{};
   std::string user;
   std::string password;
@@ -149,6 +150,8 @@ struct PoolPlan {
   /// new nodes without slots, listed last in `nodes`
   std::vector<cluster::BackendId> without_slots;
   bool reads_from_replicas = false;
+  /// With reads_from_replicas: only the replicas in this zone are preferred. Empty for all.
+  std::string read_zone;
   bool reads_early = false;  ///< the replies to reads do not wait for replicas
   bool fails_over = false;   ///< another server takes the keys of a server that does not answer
   bool emulates_cluster = false;

@@ -177,7 +177,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.replicas = 1;
   pool.bounded_loss = false;
   pool.mac_key.clear();
-  if (pool.reads == Reads::kEarly) pool.reads = Reads::kPrimary;
+  if (pool.reads != Reads::kReplica) pool.reads = Reads::kPrimary;
   if (cluster.grouped() && coin()) replicate(pool);
   if (pool.hash == HashKind::kRedisCluster && !pool.is_quorum()) pool.hash = HashKind::kXxh3;
   pool.name = "pool-" + std::to_string(index);
