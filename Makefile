@@ -102,7 +102,7 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
-	for suite in applications codec queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
+	for suite in applications codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 screenshots: deps-test $(BUILT)
 	QUORATE=$(PROGRAM) $(PYTHON) tests/integration/screenshots.py

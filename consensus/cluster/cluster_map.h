@@ -66,7 +66,7 @@ enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 struct FilePool {
   std::string name;
   bool has_tls = false;  ///< for any of its servers
-  /// The "host:port" to which cluster clients are sent for the member's slots. May be empty.
+  /// The "host:port" at which the clients of other proxies find this member. May be empty.
   std::string client_address{};
   bool has_client_tls = false;  ///< at `client_address`
   KeyId mac_key_id{};

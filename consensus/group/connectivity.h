@@ -33,10 +33,20 @@ struct IncidentSummary {
   bool operator==(const IncidentSummary&) const = default;
 };
 
+/// Whether clients should be sent to a proxy. Empty unless one of its pools lists the proxies.
+struct Readiness {
+  uint64_t since_ms = 0;  ///< the cluster's time since which it is ready; 0 if it is not
+  cluster::SessionId session{};
+  bool is_upgrading = false;  ///< it serves clients even while it has no link and no session
+
+  bool operator==(const Readiness&) const = default;
+};
+
 /// What a proxy tells the other proxies about its service.
 struct HealthSummary {
   std::vector<std::string> pools{};  ///< the pools of its file, sorted; none while it starts
   std::vector<IncidentSummary> incidents{};  ///< the worst first
+  Readiness readiness{};
 
   bool operator==(const HealthSummary&) const = default;
 };

@@ -11,7 +11,10 @@ constexpr size_t kPaddingBytes = 1500;
 
 }  // namespace
 
-void Group::State::set_health(HealthSummary health) { health_ = std::move(health); }
+void Group::State::set_health(HealthSummary health) {
+  if (health.readiness != health_.readiness) next_flood_ = now_;
+  health_ = std::move(health);
+}
 
 /// A member that has just started learns the cluster version from the leader. If it is cut off from
 /// the leader, the link states of the others show that the version allows them.

@@ -101,7 +101,7 @@ struct Format {
                kMaxSummaryTextBytes);
   }
   static void fields(auto& io, Is<HealthSummary> auto& m) {
-    io(m.pools, m.incidents);
+    io(m.pools, m.incidents, m.readiness.since_ms, m.readiness.session, m.readiness.is_upgrading);
     const auto is_name = [](const std::string& name) {
       return name.size() <= cluster::kMaxNameBytes;
     };

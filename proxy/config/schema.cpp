@@ -207,7 +207,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 70> kPoolKeys{{
+constexpr std::array<Key<P>, 71> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -249,6 +249,7 @@ constexpr std::array<Key<P>, 70> kPoolKeys{{
      &P::sentinel_password,
      {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
+    {"emulate_sentinel", &P::emulate_sentinel, {.only = Protocol::kRedis}},
     {"advertise", &P::advertise, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 

@@ -158,7 +158,8 @@ struct PoolSettings {
   std::string sentinel_user{};         ///< the login at the sentinels themselves
   std::string sentinel_password{};     ///< empty if the sentinels need no password
   bool emulate_cluster = false;        ///< answer the commands of cluster clients
-  std::optional<Address> advertise{};  ///< for cluster clients; default: an entry of `listen`
+  bool emulate_sentinel = false;       ///< answer as a Sentinel, with the name and the login above
+  std::optional<Address> advertise{};  ///< for both kinds of client; default: an entry of `listen`
   /// A backend failure closes the client, without an error reply. Default: under "async" and "all".
   std::optional<bool> close_on_failure{};
 
@@ -191,6 +192,10 @@ struct PoolSettings {
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if the nodes of the ring are shards, which may have several servers.
   bool has_shards() const;
+  /// Returns true if clients can ask the pool for the addresses of the proxies.
+  bool lists_proxies() const { return emulate_cluster || emulate_sentinel; }
+  /// Returns the name under which emulate_sentinel shows the pool.
+  const std::string& master_name() const { return sentinel_name.empty() ? name : sentinel_name; }
   bool reads_replicas() const { return reads == Reads::kReplica || reads == Reads::kNearest; }
   /// Returns the nodes of the ring: each backend, or the first server of each shard.
   std::vector<ring::RingNode> ring_nodes() const;

@@ -237,6 +237,8 @@ void Voter::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_ro
 
 void Voter::set_health(const group::HealthSummary& health) {
   if (group_) group_->set_health(health);
+  // The others must know of an upgrade before its connections close.
+  if (health.readiness.is_upgrading) pump();
 }
 
 std::shared_ptr<const group::Connectivity> Voter::connectivity() const {

@@ -109,7 +109,7 @@ Process::Process(RunOptions options)
               discoverer_, quorum_controller_.admission(), quorum_controller_.copy_alarms(),
               incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
               listeners_, membership_.clock_sync()},
-             queries_),
+             queries_, [this] { readiness_.update(); }),
       commands_(topology_, queries_, changes_, drills_, reloader_, upgrader_),
       admin_port_(&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
                   admin_access_, pages_, commands_),
@@ -182,6 +182,7 @@ void Process::list_components() {
   components_.add(fault_distributor_);
   components_.add(incident_tracker_);  // knows a backend before its first probe
   components_.add(health_checker_);
+  components_.add(readiness_);
   components_.add(shards_);  // shards_ and service_ show the incidents of the same tick
   components_.add(migrations_);
   components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
@@ -227,6 +228,8 @@ member::Upcalls Process::membership_upcalls() {
           [this](raft::MemberId member) {
             forwarding_.on_member_lost(member);
             membership_.handover().on_member_lost(member);
+            readiness_.proxies().on_member_lost(member);
+            mailbox_.post([this] { readiness_.update(); });
           },
       .on_drill_message = [this](const member::DrillMessage& note) { drills_.on_message(note); },
       .on_drill_link = [this](const std::string& proxy) { drills_.agent().on_link(proxy); },
@@ -294,7 +297,11 @@ Takeover::Upcalls Process::takeover_upcalls() {
             return false;
           },
       .publish_plan = [this] { publish_plan(); },
-      .on_serving = [this] { announce(); },
+      .on_serving =
+          [this] {
+            announce();
+            readiness_.update();
+          },
       .on_client =
           [this](worker::TransferredClient client) { upgrader_.take_client(std::move(client)); },
       .fail =
@@ -311,6 +318,11 @@ Upgrader::Upcalls Process::upgrader_upcalls() {
             // A sweep would go on deleting by the ring of this process.
             return changes_.is_sweeping() ? "a sweep for orphans is running; wait for its end" : "";
           },
+          .announce_upgrade =
+              [this] {
+                readiness_.update();
+                return readiness_.proxies().own().since_ms;
+              },
           .renew_ready_file = [this] { renew_ready_file(); },
           .drain =
               [this](base::Duration timeout) {
@@ -370,6 +382,7 @@ bool Process::inherit_sockets() {
     return true;
   }
   const std::string why = takeover_.await_offer(common::Descriptor(options_.take_over));
+  readiness_.proxies().inherit(takeover_.predecessor().ready_since_ms());
   return why.empty() || cannot_start("cannot take over", {{"why", why}});
 }
 
@@ -549,6 +562,7 @@ void Process::on_signal(int number) {
   phase_ = control::Phase::kDraining;
   upgrader_.give_up("the proxy is shutting down");
   service_.stopping();
+  readiness_.update();
   common::log_info("draining", {{"clients", worker_driver_.clients()}});
   // Leadership and slots move before the clients leave, so that no command waits for a new owner.
   membership_.handover().leave([this] {

@@ -43,6 +43,7 @@
 #include "proxy/process/listeners.h"
 #include "proxy/process/membership_driver.h"
 #include "proxy/process/memory_monitor.h"
+#include "proxy/process/readiness_tracker.h"
 #include "proxy/process/reloader.h"
 #include "proxy/process/run.h"
 #include "proxy/process/service/service_manager.h"
@@ -149,6 +150,8 @@ class Process {
   StateTransfer state_transfer_;
   Takeover takeover_;
   Upgrader upgrader_;
+  ReadinessTracker readiness_{{phase_, settings_, topology_, incident_tracker_, pages_, upgrader_},
+                              [this] { publish_plan(); }};
   Reloader reloader_;
   Signals signals_;
 

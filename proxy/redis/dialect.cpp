@@ -245,6 +245,9 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
                                                                   const wire::CommandLookup& lookup,
                                                                   std::string_view raw) {
   if (session.has_policies && dispatch_with_near_cache(session, lookup, raw)) return kDone;
+  if (sentinel_.is_needed()) [[unlikely]] {
+    if (const Stop stop = sentinel_.run(session, lookup, request_.arguments)) return *stop;
+  }
   const DispatchResult progress =
       lookup.error == wire::CommandError::kNone
           ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})

@@ -15,6 +15,7 @@
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   migration/     commands that go to another owner after the pause of a migration
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
+//   sentinel/      the commands and the events of emulate_sentinel
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   byzantine/     the commands of a byzantine pool, and the filter that refuses all others
 //   prefixes/      commands whose keys a rule puts in other pools
@@ -58,6 +59,7 @@
 #include "proxy/redis/connection/connection_commands.h"
 #include "proxy/redis/connection/exec_replies.h"
 #include "proxy/redis/connection/info_command.h"
+#include "proxy/redis/connection/listed_proxies.h"
 #include "proxy/redis/connection/local_commands.h"
 #include "proxy/redis/connection/pubsub.h"
 #include "proxy/redis/connection/quorate_command.h"
@@ -108,6 +110,7 @@
 #include "proxy/redis/quorum/quorum_transactions.h"
 #include "proxy/redis/redirects.h"
 #include "proxy/redis/router.h"
+#include "proxy/redis/sentinel/sentinel_commands.h"
 #include "proxy/redis/shard_retries.h"
 
 namespace quorate::redis {
@@ -286,6 +289,8 @@ class RedisDialect final : public relay::Dialect {
   ConnectionCommands connection_{relay_,   subscriptions_, invalidations_, monitors_,
                                  replies_, server_,        users_};
   ClusterEmulation cluster_{relay_, replies_, server_};
+  SentinelCommands sentinel_{relay_, replies_, users_, client_questions_};
+  ImpairedProxyCloser impaired_proxy_closer_{relay_};
   QuorateCommand quorate_{relay_, replies_};
   LocalCommands local_{relay_, quorum_driver_, replies_, databases_,  forwarder_, users_,
                        info_,  pubsub_,        client_,  connection_, cluster_};

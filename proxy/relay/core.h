@@ -42,6 +42,8 @@ struct Core {
   Dialects dialects;
   Receivers receivers{turn};
   Meter meter;
+  /// Returns the IP address to which a client has connected, or "". The io layer may set it.
+  std::string (*local_ip_of)(const Session&) = nullptr;
 
   // The two sides.
   Backends backends{chunks, random, turn, pools};

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -68,7 +69,7 @@ struct ClientFilter {
 
 /// A request to one worker about its clients.
 struct ClientQuestion {
-  enum class Kind : uint8_t { kList, kKill, kPause, kUnpause, kUnblock, kLocate };
+  enum class Kind : uint8_t { kList, kKill, kPause, kUnpause, kUnblock, kLocate, kRefresh };
   Kind kind{};
   ClientFilter filter;
   redis::ServerRelease release;  ///< kList: decides on the fields of a line
@@ -80,6 +81,9 @@ struct ClientQuestion {
   bool is_silent = false;    ///< the calling client wants no reply
   uint64_t asker = 0;        ///< the id of the calling client
   size_t asker_bytes = 0;    ///< the size of the caller's command
+  /// kRefresh asks nothing. When it returns, the caller's worker has a plan with all that the
+  /// control thread had been sent before. This function then makes the reply, on that worker.
+  std::function<std::string()> make_reply{};
 };
 
 struct ClientAnswer {

@@ -37,6 +37,7 @@ struct MovedClient {
   std::string library_version;
   bool no_evict = false;
   bool follows_redirects = false;
+  bool has_sentinel_login = false;
   std::string unread;  ///< bytes that were read from the socket, but not executed
   std::string tls;     ///< the keys and the state of a TLS connection; empty for a plain one
 

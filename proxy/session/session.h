@@ -121,6 +121,7 @@ struct ClientDetails {
   size_t question_bytes = 0;            ///< its CLIENT LIST or KILL, while others come first
   bool no_evict = false;                ///< CLIENT NO-EVICT, which only CLIENT LIST shows
   bool follows_redirects = false;       ///< CLIENT CAPA redirect, which only CLIENT LIST shows
+  bool has_sentinel_login = false;      ///< the client has given the pool's sentinel_password
   ClientRouting routing;                ///< only in a pool that shows its owners to cluster clients
 };
 
@@ -305,7 +306,12 @@ struct Session : link::Channel, SlowPathFlags {
   /// Returns true if the client has ended its input but can still read replies. Returns false if
   /// the client is gone, or if the proxy ended the input to shut down.
   bool is_half_closed() const { return has_left && io != nullptr; }
-  bool is_subscribed() const { return subscriber != nullptr && subscriber->any(); }
+  bool is_subscribed() const {
+    return (subscriber != nullptr && subscriber->any()) || has_sentinel_topics();
+  }
+  bool has_sentinel_topics() const {
+    return subscriber != nullptr && !subscriber->sentinel_topics.empty();
+  }
   /// Returns true if the client may receive a push at any time.
   bool listens() const {
     return is_subscribed() || tracking != nullptr || monitor != nullptr ||

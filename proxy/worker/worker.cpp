@@ -65,13 +65,14 @@ class Gather {
 
 io::Stream& stream_of(link::Channel& channel) { return *static_cast<io::Stream*>(channel.io); }
 
-session::PeerAddress peer_of(io::Stream& stream) {
+/// `get` is uv_tcp_getpeername or uv_tcp_getsockname.
+session::PeerAddress socket_address(io::Stream& stream, decltype(uv_tcp_getpeername)* get) {
   session::PeerAddress peer;
   if (!stream.is_tcp()) return peer;
   sockaddr_storage address{};
   int size = sizeof address;
   const auto* handle = reinterpret_cast<const uv_tcp_t*>(stream.handle());
-  if (uv_tcp_getpeername(handle, reinterpret_cast<sockaddr*>(&address), &size) != 0) return peer;
+  if (get(handle, reinterpret_cast<sockaddr*>(&address), &size) != 0) return peer;
   if (address.ss_family == AF_INET6) {
     const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
     peer.ip_bytes = 16;
@@ -103,6 +104,10 @@ Worker::Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcal
       dialer_(&loop_, backend_side_, buffer_),
       relay_(number, seed, facts) {
   relay_.set_dialects({redis_, memcached_text_, memcached_binary_});
+  core_.local_ip_of = [](const Session& session) {
+    auto* stream = static_cast<io::Stream*>(session.io);
+    return stream != nullptr ? socket_address(*stream, uv_tcp_getsockname).ip_text() : "";
+  };
   ASSERT(uv_loop_init(&loop_) == 0);
   uv_prepare_init(&loop_, &prepare_);
   uv_timer_init(&loop_, &timer_);
@@ -350,7 +355,7 @@ Session& Worker::open_session(io::Stream& stream, cluster::PoolId pool, uint64_t
   stream.tune(static_cast<unsigned>(keepalive.count()));
   Session& session = relay_.open_session(pool, client_id, now());
   session.listener = address;
-  session.peer = peer_of(stream);
+  session.peer = socket_address(stream, uv_tcp_getpeername);
   session.io = &stream;
   stream.owner = &session;
   faults_.on_client(session);

@@ -5,6 +5,7 @@ import re
 
 import harness
 from firewall import LARGE_PACKETS, from_ports
+from counting_clients import SENTINEL, listed, named
 from harness import HOST, slow, wait_until
 from partitions import WELL, PartitionsTest, headline, is_ready, serves
 from resp import Resp
@@ -51,6 +52,16 @@ class All(CutTest):
             with Resp(member.proxy.address()) as client:
                 self.assertEqual(client.ask("MGET", *keys), [key.encode() for key in keys])
         self.heal()
+
+    def test_sentinel_clients_are_sent_away_from_a_proxy_that_cannot_reach_the_primary(self):
+        primary, _ = self.start_all(**SENTINEL)
+        first = named(self.members)
+        with Resp(first.proxy.address()) as client:
+            self.assertEqual(client.ask("ROLE")[0], b"master")
+            self.cut((first, primary))
+            successor = named([one for one in self.members if one is not first])
+            self.assertTrue(client.at_end())
+        self.assertEqual(listed(first)[0], successor.proxy.address())
 
     def test_a_link_that_drops_only_large_packets_is_broken(self):
         primary, replica = self.start_all()

@@ -173,6 +173,23 @@ void check_nearest_reads(const Settings& settings, const PoolSettings& pool,
   }
 }
 
+void check_sentinel_emulation(const Settings& settings, const PoolSettings& pool,
+                              const TableFindings& table) {
+  if (!pool.emulate_sentinel) return;
+  if (!pool.listen.empty() && std::ranges::all_of(pool.listen, &Address::is_unix)) {
+    table.error("emulate_sentinel", R"(emulate_sentinel: needs a TCP address in "listen")");
+  }
+  if (pool.master_name().find(' ') != std::string::npos) {
+    table.error("sentinel_name", "sentinel_name: must not contain a space");
+  }
+  for (const PoolSettings& other : settings.pools) {
+    if (&other >= &pool || !other.emulate_sentinel || other.master_name() != pool.master_name())
+      continue;
+    table.error(table.first_set("sentinel_name", "emulate_sentinel"),
+                "sentinel_name: [pool." + other.name + "] has this name, too");
+  }
+}
+
 void check_admin(const Settings& settings, const Locations& locations, Findings& findings) {
   const auto& listen = settings.admin.listen;
   if (!listen || !locations.is_valid("admin.listen") || is_loopback(*listen)) return;
@@ -206,6 +223,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
     check_dns_names(pool, table);
     if (!findings.has_errors() && scope == Scope::kProxy)
       check_nearest_reads(settings, pool, table);
+    if (!findings.has_errors()) check_sentinel_emulation(settings, pool, table);
     if (!findings.has_errors()) check_zones(pool, table);
     if (!findings.has_errors()) check_ring_builds(pool, table);
   }

@@ -85,7 +85,7 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
       table.warning(key, std::string(key) + " has no effect: " + std::string(why));
     }
   };
-  if (!sentinel && !pool.sentinel_name.empty()) {
+  if (!sentinel && !pool.emulate_sentinel && !pool.sentinel_name.empty()) {
     unused("sentinel_name", "discovery is not \"sentinel\"");
   }
   if (none) return;
@@ -111,8 +111,9 @@ void check_advertise(const PoolSettings& pool, const TableFindings& table) {
   if (!pool.advertise || !table.are_valid({"advertise"})) return;
   if (pool.advertise->is_unix() || pool.advertise->port == 0 || is_wildcard_host(*pool.advertise)) {
     table.error("advertise", "advertise: needs a host and a port to which clients can connect");
-  } else if (!pool.emulate_cluster) {
-    table.warning("advertise", "advertise has no effect without emulate_cluster");
+  } else if (!pool.lists_proxies()) {
+    table.warning("advertise",
+                  "advertise has no effect without emulate_cluster or emulate_sentinel");
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 
 #include "consensus/cluster/pool_access.h"
@@ -13,10 +14,9 @@ namespace quorate::control {
 namespace {
 
 /// Returns the first TCP listener that is not loopback, or else the first TCP listener. Returns
-/// nullptr if the pool does not show its owners.
-const config::Address* cluster_listener(const config::PoolSettings& pool,
-                                        const cluster::Pool& agreed) {
-  if (!pool.emulate_cluster || !agreed.spec.has_redis_cluster_slots()) return nullptr;
+/// nullptr if the pool lists no proxies.
+const config::Address* cluster_listener(const config::PoolSettings& pool) {
+  if (!pool.lists_proxies()) return nullptr;
   const config::Address* loopback = nullptr;
   for (const config::Address& address : pool.listen) {
     if (address.is_unix() || address.port == 0) continue;
@@ -33,14 +33,23 @@ std::string cluster_node_id(const cluster::ClusterMap& map, const std::string& m
                      static_cast<uint32_t>(map.cluster.low));
 }
 
+/// Returns the member's session if it may own slots of the pool, and otherwise 0.
+cluster::SessionId owner_session(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                 cluster::MemberId member) {
+  for (const auto& [id, session] : map.sessions) {
+    if (session.member == member && cluster::may_own_slots(map, session, pool)) return id;
+  }
+  return {};
+}
+
 }  // namespace
 
 std::optional<config::Address> advertised_address(const config::ClusterSettings& cluster,
-                                                  const config::PoolSettings& pool,
-                                                  const cluster::Pool& agreed) {
-  const config::Address* listener = cluster_listener(pool, agreed);
+                                                  const config::PoolSettings& pool) {
+  const config::Address* listener = cluster_listener(pool);
   const std::optional<config::Address> peer = cluster.own_address();
-  if (listener == nullptr || !peer) return std::nullopt;
+  if (listener == nullptr || !peer || cluster.role == config::MemberRole::kObserver)
+    return std::nullopt;
   config::Address address = pool.advertise.value_or(*listener);
   address.tls = listener->tls;
   if (config::is_wildcard_host(address)) address.host = peer->host;
@@ -51,27 +60,50 @@ std::optional<config::Address> advertised_address(const config::ClusterSettings&
   return address;
 }
 
-std::optional<relay::ClusterNodes> cluster_nodes_of(const config::ClusterSettings& cluster,
-                                                    const config::PoolSettings& pool,
-                                                    const cluster::ClusterMap& map,
-                                                    const cluster::Pool& agreed) {
-  const config::Address* listener = cluster_listener(pool, agreed);
-  if (listener == nullptr) return std::nullopt;
-  relay::ClusterNodes found{.nodes = {{.id = cluster_node_id(map, cluster.member)}},
-                            .listen_port = listener->port};
-  for (const auto& [id, session] : map.sessions) {
-    const auto member = map.members.find(session.member);
-    if (member == map.members.end() || !cluster::may_own_slots(map, session, agreed)) continue;
-    const cluster::FilePool* noted = cluster::in_file_of(member->second, agreed);
-    if (noted == nullptr || noted->has_client_tls != static_cast<bool>(listener->tls)) continue;
+relay::ClusterNodes cluster_nodes_of(const config::ClusterSettings& cluster,
+                                     const config::PoolSettings& pool,
+                                     const cluster::ClusterMap& map, const ProxyList& proxies) {
+  const auto listed = advertised_address(cluster, pool);
+  const config::Address own = listed.value_or(pool.advertise.value_or(config::Address()));
+  relay::ClusterNodes found{
+      .nodes = {{.id = cluster.grouped() ? cluster_node_id(map, cluster.member) : "",
+                 .host = own.host,
+                 .port = own.port}}};
+  const config::Address* listener = cluster_listener(pool);
+  if (listener == nullptr) return found;
+  if (!config::is_wildcard_host(*listener)) found.listen_host = listener->host;
+  found.listen_port = listener->port;
+  const cluster::Pool* agreed = map.find_pool(pool.name);
+  found.shows_owners = pool.emulate_cluster && agreed != nullptr && agreed->spec.is_quorum() &&
+                       agreed->spec.has_redis_cluster_slots();
+  const auto own_rank = std::ranges::find(proxies.ready, cluster.member);
+  const bool is_ready = own_rank != proxies.ready.end();
+  auto best = is_ready && !listed ? proxies.ready.begin() : own_rank;
+  for (const auto& [id, member] : map.members) {
+    const auto noted = std::ranges::find(member.pools, pool.name, &cluster::FilePool::name);
+    if (noted == member.pools.end() || noted->has_client_tls != static_cast<bool>(listener->tls))
+      continue;
     const auto address = config::parse_address(noted->client_address);
     if (!address.ok()) continue;
     // An operator who advertises a loopback address knows that the clients can use it.
     found.has_loopback =
         found.has_loopback || (!pool.advertise && config::is_loopback(address.value()));
-    relay::ClusterNode& node =
-        session.name == cluster.member ? found.nodes.front() : found.nodes.emplace_back();
-    node = {id, cluster_node_id(map, session.name), address.value().host, address.value().port};
+    const auto session =
+        found.shows_owners ? owner_session(map, *agreed, id) : cluster::SessionId{};
+    if (member.name == cluster.member) found.nodes.front().session = session;
+    // The proxies behind one load balancer are one node.
+    if (member.name == cluster.member || noted->client_address == own.text()) continue;
+    const auto rank = std::ranges::find(proxies.ready, member.name);
+    if (rank < best) {
+      best = rank;
+      found.primary = found.nodes.size();
+    }
+    found.nodes.push_back({session, cluster_node_id(map, member.name), address.value().host,
+                           address.value().port, rank != proxies.ready.end()});
+  }
+  if (found.nodes.size() > 1) {  // otherwise the clients have no better choice
+    found.nodes.front().is_ready = is_ready;
+    found.is_impaired = proxies.is_impaired;
   }
   return found;
 }

@@ -1,4 +1,4 @@
-// The addresses that cluster clients get for the owners of a quorum pool's slots.
+// The addresses of the proxies, for the clients of emulate_cluster and emulate_sentinel.
 //
 // Each member records one address for each such pool in the map (FilePools). PlanBuilder collects
 // these addresses for the workers. Pure.
@@ -8,20 +8,19 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
+#include "proxy/control/plan/ready_proxies.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
 
-/// Returns the address of this proxy for the pool's cluster clients. Returns nullopt if the pool
-/// does not show its owners, or if the clients of other proxies could not connect.
+/// Returns the address under which other proxies list this one. Returns nullopt if the pool lists
+/// no proxies, or if the clients of other proxies could not connect.
 std::optional<config::Address> advertised_address(const config::ClusterSettings& cluster,
-                                                  const config::PoolSettings& pool,
-                                                  const cluster::Pool& agreed);
+                                                  const config::PoolSettings& pool);
 
-/// Returns nullopt if the pool does not show its owners.
-std::optional<relay::ClusterNodes> cluster_nodes_of(const config::ClusterSettings& cluster,
-                                                    const config::PoolSettings& pool,
-                                                    const cluster::ClusterMap& map,
-                                                    const cluster::Pool& agreed);
+/// A proxy that the others cannot list, such as an observer, is its own primary while it is ready.
+relay::ClusterNodes cluster_nodes_of(const config::ClusterSettings& cluster,
+                                     const config::PoolSettings& pool,
+                                     const cluster::ClusterMap& map, const ProxyList& proxies);
 
 }  // namespace quorate::control

@@ -379,7 +379,7 @@ void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) 
 std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const config::Settings& settings, const cluster::ClusterMap& map,
     const std::map<std::string, FoundServers>& found, cluster::SessionId session,
-    const relay::DrillPlan& drill) {
+    const relay::DrillPlan& drill, const ProxyList& proxies) {
   auto plan = std::make_shared<relay::ServingPlan>();
   is_in_cluster_ = settings.cluster.grouped();
   plan->drill = drill;
@@ -409,9 +409,15 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
       }
     } else if (agreed != nullptr && agreed->spec.protocol == from.protocol) {
       place(*plan, *pool, from, map, *agreed);
-      pool->cluster_nodes = cluster_nodes_of(settings.cluster, from, map, *agreed);
     } else {
       add_placeholder_pool(*plan, *pool, from);
+    }
+    if (from.lists_proxies())
+      pool->cluster_nodes = cluster_nodes_of(settings.cluster, from, map, proxies);
+    if (from.emulate_sentinel) {
+      pool->sentinel = {from.master_name(),
+                        from.sentinel_user.empty() ? "default" : from.sentinel_user,
+                        from.sentinel_password};
     }
     pool->is_drilled = drill.is_running();
     if (pool->reserves_keys()) add_key_refuser(*plan, *pool);

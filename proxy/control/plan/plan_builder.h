@@ -19,6 +19,7 @@
 #include "proxy/control/discovery/discovery.h"
 #include "proxy/control/plan/id_allocator.h"
 #include "proxy/control/plan/pool_registry.h"
+#include "proxy/control/plan/ready_proxies.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
@@ -40,7 +41,7 @@ class PlanBuilder {
   std::shared_ptr<const relay::ServingPlan> build(
       const config::Settings& settings, const cluster::ClusterMap& map,
       const std::map<std::string, FoundServers>& found = {}, cluster::SessionId session = {},
-      const relay::DrillPlan& drill = {});
+      const relay::DrillPlan& drill = {}, const ProxyList& proxies = {});
   /// Returns the last plan together with the pools that only the workers still know.
   const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const { return for_workers_; }
   /// Gives backends the ids that they have in another process. REQUIRES: no plan was built.

@@ -40,7 +40,7 @@ void AdminPages::on_map() {
 
 admin::Readiness AdminPages::readiness() {
   admin::Readiness result = check_readiness(!has_been_ready_);
-  has_been_ready_ = has_been_ready_ || result.ready;
+  if (result.ready && !std::exchange(has_been_ready_, true)) on_ready_();
   return result;
 }
 

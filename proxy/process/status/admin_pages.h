@@ -51,8 +51,10 @@ class AdminPages final : public admin::Pages, public control::Component {
     const std::optional<member::ClockSync>& clock_sync;  ///< only in a cluster
   };
 
-  AdminPages(const Sources& sources, control::WorkerQueries& queries)
-      : from_(sources), queries_(queries) {}
+  /// `on_ready` is called before readiness() first says that the proxy is ready.
+  AdminPages(const Sources& sources, control::WorkerQueries& queries,
+             std::function<void()> on_ready)
+      : from_(sources), queries_(queries), on_ready_(std::move(on_ready)) {}
 
   void set_membership(member::Membership& membership) override;
   void on_map() override;
@@ -91,6 +93,7 @@ class AdminPages final : public admin::Pages, public control::Component {
 
   const Sources from_;
   control::WorkerQueries& queries_;
+  const std::function<void()> on_ready_;
   member::Membership* membership_ = nullptr;
   bool has_been_ready_ = false;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster

@@ -69,6 +69,8 @@ void Predecessor::on_greeting_answered(Message& message, common::Descriptor desc
   if (auto* offer = std::get_if<Offer>(&message)) {
     offer_ = std::move(*offer);
     has_offer_ = true;
+  } else if (const auto* ready = std::get_if<ReadySince>(&message)) {
+    ready_since_ms_ = ready->time_ms;
   } else if (!descriptor.is_open()) {
     refuse("a descriptor did not arrive");
   } else if (auto* socket = std::get_if<Socket>(&message)) {

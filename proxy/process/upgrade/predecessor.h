@@ -37,6 +37,8 @@ class Predecessor final : private Channel::Listener {
   std::string await_offer(common::Descriptor channel, common::ListeningSockets& sockets);
   /// Returns an empty offer if no upgrade has started this process.
   const Offer& offer() const { return offer_; }
+  /// Returns the time of the message ReadySince, or 0.
+  uint64_t ready_since_ms() const { return ready_since_ms_; }
   /// Returns true between the offer and the commit. The old process still owns everything.
   bool is_taking_over() const { return stage_ != Stage::kNone && stage_ != Stage::kServing; }
   /// Returns true while clients may still come.
@@ -68,6 +70,7 @@ class Predecessor final : private Channel::Listener {
   std::vector<common::ListeningSockets::Entry> sockets_;
   common::Descriptor error_output_;
   Offer offer_;
+  uint64_t ready_since_ms_ = 0;
   bool has_offer_ = false;
   std::vector<std::string> warnings_;
   std::string blocker_;

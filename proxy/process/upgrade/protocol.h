@@ -90,9 +90,13 @@ struct Commit {
 struct Serving {};
 /// One MovedClient has arrived.
 struct Received {};
+/// Comes before the Offer, and only from a proxy that others list: see group::Readiness.
+struct ReadySince {
+  uint64_t time_ms = 0;
+};
 
 using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script,
-                             Commit, Serving, session::MovedClient, Received>;
+                             Commit, Serving, session::MovedClient, Received, ReadySince>;
 
 std::string encode(const Message& message);
 base::Result<Message, base::DecodeError> decode(std::string_view bytes);

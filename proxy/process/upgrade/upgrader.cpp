@@ -49,8 +49,7 @@ void Upgrader::take_client(worker::TransferredClient client) {
 
 std::string Upgrader::refusal_for_changes() const {
   if (client_transfer_) return "an upgrade has replaced this process";
-  const bool is_upgrading = successor_.is_starting() || predecessor_.is_taking_over();
-  return is_upgrading ? "an upgrade is running; try again when it has ended" : "";
+  return is_upgrading() ? "an upgrade is running; try again when it has ended" : "";
 }
 
 bool Upgrader::postpones_reload() {
@@ -88,6 +87,8 @@ std::string Upgrader::send_offer() {
     channel_.send(upgrade::Socket{entry.key, entry.is_lent}, std::move(copy));
   }
   channel_.send(upgrade::ErrorOutput{}, common::Descriptor::copy_of(STDERR_FILENO));
+  if (const uint64_t since_ms = upcalls_.announce_upgrade())
+    channel_.send(upgrade::ReadySince{since_ms});
   upgrade::Offer offer{.admin_port = admin_port_.port(),
                        .token = admin_port_.token(),
                        .has_log = membership_.handover().has_log()};

@@ -30,6 +30,8 @@ class Upgrader final : public control::Component {
   struct Upcalls {
     /// Returns the running work that an upgrade must wait for, as a refusal; or "".
     std::function<std::string()> refusal;
+    /// Returns group::Readiness::since_ms. Tells the other proxies of the upgrade.
+    std::function<uint64_t()> announce_upgrade;
     std::function<void()> renew_ready_file;
     /// Ends the process when its last clients have left, or after `timeout`.
     std::function<void(base::Duration timeout)> drain;
@@ -67,6 +69,8 @@ class Upgrader final : public control::Component {
   void on_tick(const control::Tick& tick) override;
   void close() override { channel_.close(); }
 
+  /// Returns true in both processes, until the new one serves.
+  bool is_upgrading() const { return successor_.is_starting() || predecessor_.is_taking_over(); }
   bool is_replaced() const { return client_transfer_.has_value(); }
   /// Returns why the state of this process must not change now, or "". A new process has copied
   /// that state, and would miss the change.

@@ -107,6 +107,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
         ++answer.count;
       });
       break;
+    case ClientQuestion::Kind::kRefresh: break;
     case ClientQuestion::Kind::kLocate:
       relay_.clients.for_each([&](Session& session) {
         if (!is_chosen(session)) return;
@@ -158,6 +159,7 @@ void ClientQuestions::append_gathered(std::string& out, const Session& session,
       return wire::append_integer(out, static_cast<int64_t>(sum.count));
     case ClientQuestion::Kind::kPause:
     case ClientQuestion::Kind::kUnpause: out.append("+OK\r\n"); return;
+    case ClientQuestion::Kind::kRefresh: out.append(question.make_reply()); return;
     case ClientQuestion::Kind::kLocate: return;  // a search has no reply
   }
 }

@@ -1,7 +1,6 @@
 #include "proxy/redis/connection/cluster_emulation.h"
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 #include <string_view>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/slot_targets.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -19,31 +19,6 @@ namespace {
 
 constexpr int64_t kLastSlot = ring::kRedisClusterSlots - 1;
 constexpr int kBusOffset = 10000;
-
-/// The address at which the client can connect to this proxy again.
-struct OwnAddress {
-  std::string host;  ///< empty means the host that the client already uses, as in Redis
-  uint16_t port = 0;
-};
-
-OwnAddress own_address(const Session& session) {
-  const std::string& text = session.local_address();
-  const size_t colon = text.rfind(':');
-  if (text.starts_with("unix:") || colon == std::string::npos) return {};
-  std::string host = text.substr(0, colon);
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  if (host == "0.0.0.0" || host == "::" || host == "?") host.clear();
-  return {.host = std::move(host),
-          .port = base::parse_integer<uint16_t>(text.substr(colon + 1)).value_or(0)};
-}
-
-bool is_on_this_machine(const session::PeerAddress& peer) {
-  constexpr std::array<uint8_t, 16> kLoopback{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
-  constexpr std::array<uint8_t, 13> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127};
-  if (peer.ip_bytes == 4) return peer.ip[0] == 127;
-  return std::ranges::equal(peer.ip, kLoopback) ||
-         std::equal(kMapped.begin(), kMapped.end(), peer.ip.begin());
-}
 
 /// The cluster that one client sees.
 struct ShownCluster {
@@ -56,7 +31,18 @@ struct ShownCluster {
 
   std::vector<relay::ClusterNode> nodes;  ///< this proxy is the first
   std::vector<Range> ranges;              ///< ascending
+  std::optional<size_t> primary{};        ///< not set if each owner of slots is a primary
 
+  /// Returns true if the node has no slots, and takes over if the only primary fails.
+  bool is_replica(size_t node) const { return primary && node != *primary; }
+  /// Returns the primary `node`, and then its ready replicas.
+  std::vector<size_t> shard_of(size_t node) const {
+    std::vector<size_t> shard{node};
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      if (is_replica(i) && nodes[i].is_ready) shard.push_back(i);
+    }
+    return shard;
+  }
   std::vector<Range> ranges_of(size_t node) const {
     std::vector<Range> own;
     std::ranges::copy_if(ranges, std::back_inserter(own),
@@ -69,11 +55,19 @@ struct ShownCluster {
 
 ShownCluster shown_cluster(const Session& session, const PoolPlan& pool,
                            const std::string& run_id) {
-  ShownCluster shown{.nodes = {{.id = run_id}}, .ranges = {{0, kLastSlot, 0}}};
-  if (sees_owners(session, pool)) {
-    shown = {.nodes = pool.cluster_nodes->nodes, .ranges = {}};
-    for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-      const size_t node = node_of_slot(pool, slot);
+  ShownCluster shown{.nodes = {{}}, .ranges = {}, .primary = 0};
+  if (is_at_listed_address(session, pool)) {
+    const relay::ClusterNodes& listed = *pool.cluster_nodes;
+    std::vector<size_t> places;  // of the listed nodes among the shown ones
+    shown.nodes.clear();
+    for (const relay::ClusterNode& node : listed.nodes) {
+      places.push_back(shown.nodes.size());
+      if (node.is_ready || shown.nodes.empty()) shown.nodes.push_back(node);
+    }
+    shown.primary = places[listed.primary];
+    if (listed.shows_owners) shown.primary.reset();
+    for (uint16_t slot = 0; listed.shows_owners && slot < cluster::kSlots; ++slot) {
+      const size_t node = places[node_of_slot(pool, slot)];
       const int64_t first = int64_t{slot} * cluster::kRedisSlotsInSlot;
       if (shown.ranges.empty() || shown.ranges.back().node != node) {
         shown.ranges.push_back({.first = first, .node = node});
@@ -81,6 +75,8 @@ ShownCluster shown_cluster(const Session& session, const PoolPlan& pool,
       shown.ranges.back().last = first + cluster::kRedisSlotsInSlot - 1;
     }
   }
+  if (shown.primary) shown.ranges = {{0, kLastSlot, *shown.primary}};
+  if (shown.nodes.front().id.empty()) shown.nodes.front().id = run_id;
   if (relay::ClusterNode& self = shown.nodes.front(); self.host.empty()) {
     OwnAddress own = own_address(session);
     self.host = std::move(own.host);
@@ -114,44 +110,73 @@ std::string info_text(const ShownCluster& shown) {
   return text;
 }
 
-std::string nodes_text(const ShownCluster& shown) {
-  std::string text;
-  for (size_t i = 0; i < shown.nodes.size(); ++i) {
-    const relay::ClusterNode& node = shown.nodes[i];
-    text += node.id + " " + node.host + ":" + std::to_string(node.port) + "@" +
-            std::to_string(node.port + kBusOffset) + (i == 0 ? " myself,master" : " master") +
-            " - 0 0 " + std::to_string(shown.epoch_of(i)) + " connected";
-    for (const ShownCluster::Range& range : shown.ranges_of(i)) {
-      text += " " + std::to_string(range.first) + "-" + std::to_string(range.last);
-    }
-    text += "\n";
+std::string node_line(const ShownCluster& shown, size_t index) {
+  const relay::ClusterNode& node = shown.nodes[index];
+  std::string text =
+      node.id + " " + node.host + ":" + std::to_string(node.port) + "@" +
+      std::to_string(node.port + kBusOffset) + (index == 0 ? " myself," : " ") +
+      (shown.is_replica(index) ? "slave " + shown.nodes[*shown.primary].id : "master -") + " 0 0 " +
+      std::to_string(shown.epoch_of(index)) + " connected";
+  for (const ShownCluster::Range& range : shown.ranges_of(index)) {
+    text += " " + std::to_string(range.first) + "-" + std::to_string(range.last);
   }
   return text;
+}
+
+std::string nodes_text(const ShownCluster& shown) {
+  std::string text;
+  for (size_t i = 0; i < shown.nodes.size(); ++i) text += node_line(shown, i) + "\n";
+  return text;
+}
+
+void append_replica_lines(std::string& out, const ShownCluster& shown, std::string_view primary) {
+  if (!shown.primary || shown.nodes[*shown.primary].id != primary)
+    return wire::append_array(out, 0);
+  const std::vector<size_t> shard = shown.shard_of(*shown.primary);
+  wire::append_array(out, shard.size() - 1);
+  for (size_t i = 1; i < shard.size(); ++i) wire::append_bulk(out, node_line(shown, shard[i]));
 }
 
 void append_slots(std::string& out, const ShownCluster& shown) {
   wire::append_array(out, shown.ranges.size());
   for (const ShownCluster::Range& range : shown.ranges) {
-    const relay::ClusterNode& node = shown.nodes[range.node];
-    wire::append_array(out, 3);
+    const std::vector<size_t> shard = shown.shard_of(range.node);
+    wire::append_array(out, 2 + shard.size());
     wire::append_integer(out, range.first);
     wire::append_integer(out, range.last);
-    wire::append_array(out, 4);
-    wire::append_bulk(out, node.host);
-    wire::append_integer(out, node.port);
-    wire::append_bulk(out, node.id);
-    wire::append_array(out, 0);
+    for (const size_t index : shard) {
+      const relay::ClusterNode& node = shown.nodes[index];
+      wire::append_array(out, 4);
+      wire::append_bulk(out, node.host);
+      wire::append_integer(out, node.port);
+      wire::append_bulk(out, node.id);
+      wire::append_array(out, 0);
+    }
   }
 }
 
-void append_shards(std::string& out, const ShownCluster& shown, bool resp3) {
+void append_shard_node(std::string& out, const ShownCluster& shown, size_t index, bool resp3) {
   const auto add = [&out](std::string_view name, std::string_view value) {
     wire::append_bulk(out, name);
     wire::append_bulk(out, value);
   };
-  wire::append_array(out, shown.nodes.size());
+  const relay::ClusterNode& node = shown.nodes[index];
+  wire::append_map(out, 7, resp3);
+  add("id", node.id);
+  wire::append_bulk(out, "port");
+  wire::append_integer(out, node.port);
+  add("ip", node.host);
+  add("endpoint", node.host);
+  add("role", shown.is_replica(index) ? "replica" : "master");
+  wire::append_bulk(out, "replication-offset");
+  wire::append_integer(out, 0);
+  add("health", "online");
+}
+
+void append_shards(std::string& out, const ShownCluster& shown, bool resp3) {
+  wire::append_array(out, shown.primary ? 1 : shown.nodes.size());
   for (size_t i = 0; i < shown.nodes.size(); ++i) {
-    const relay::ClusterNode& node = shown.nodes[i];
+    if (shown.is_replica(i)) continue;
     const std::vector<ShownCluster::Range> ranges = shown.ranges_of(i);
     wire::append_map(out, 2, resp3);
     wire::append_bulk(out, "slots");
@@ -161,32 +186,19 @@ void append_shards(std::string& out, const ShownCluster& shown, bool resp3) {
       wire::append_integer(out, range.last);
     }
     wire::append_bulk(out, "nodes");
-    wire::append_array(out, 1);
-    wire::append_map(out, 7, resp3);
-    add("id", node.id);
-    wire::append_bulk(out, "port");
-    wire::append_integer(out, node.port);
-    add("ip", node.host);
-    add("endpoint", node.host);
-    add("role", "master");
-    wire::append_bulk(out, "replication-offset");
-    wire::append_integer(out, 0);
-    add("health", "online");
+    const std::vector<size_t> shard = shown.shard_of(i);
+    wire::append_array(out, shard.size());
+    for (const size_t index : shard) append_shard_node(out, shown, index, resp3);
   }
 }
 
 }  // namespace
 
-bool sees_owners(const Session& session, const PoolPlan& pool) {
-  return pool.cluster_nodes && own_address(session).port == pool.cluster_nodes->listen_port &&
-         (!pool.cluster_nodes->has_loopback || is_on_this_machine(session.peer));
-}
-
 size_t node_of_slot(const PoolPlan& pool, uint16_t slot) {
   const std::vector<relay::ClusterNode>& nodes = pool.cluster_nodes->nodes;
   const auto owner =
       std::ranges::find(nodes, pool.replica_table->slot(slot).owner, &relay::ClusterNode::session);
-  return owner == nodes.end() ? 0 : static_cast<size_t>(owner - nodes.begin());
+  return owner == nodes.end() || !owner->is_ready ? 0 : static_cast<size_t>(owner - nodes.begin());
 }
 
 bool ClusterEmulation::needs_no_cluster(const Command& command) const {
@@ -224,12 +236,15 @@ DispatchResult ClusterEmulation::run(const Command& command) {
     case RedisCommand::kClusterNodes:
       wire::append_verbatim(text_, nodes_text(shown()), is_resp3(session));
       break;
-    case RedisCommand::kClusterLinks:
+    case RedisCommand::kClusterLinks: wire::append_array(text_, 0); break;
     case RedisCommand::kClusterReplicas:
-    case RedisCommand::kClusterSlaves: wire::append_array(text_, 0); break;
+    case RedisCommand::kClusterSlaves:
+      append_replica_lines(text_, shown(), command.arguments[2]);
+      break;
     default:
-      if (command.spec.name == "cluster|myshardid") {  // a shard has only one node
-        wire::append_bulk(text_, shown().nodes.front().id);
+      if (command.spec.name == "cluster|myshardid") {
+        const ShownCluster all = shown();
+        wire::append_bulk(text_, all.nodes[all.primary.value_or(0)].id);
         break;
       }
       return replies_.refuse(

@@ -1,6 +1,7 @@
 // ClusterEmulation: CLUSTER, READONLY, READWRITE and ASKING in a pool with emulate_cluster. The
-// proxy appears as one node with all slots, so that cluster-only clients work. In a quorum pool
-// with the slots of Redis Cluster, each owner appears as a node. The backends stay hidden.
+// ready proxies appear as one shard with all slots, so that a client which asks all primaries gets
+// each key once. In a quorum pool with the slots of Redis Cluster, each owner appears as a primary.
+// The backends stay hidden.
 #pragma once
 
 #include <string>
@@ -12,10 +13,8 @@
 
 namespace quorate::redis {
 
-/// Returns true if the client is told of the pool's other owners.
-bool sees_owners(const Session& session, const PoolPlan& pool);
 /// Returns the index of the slot's owner in ClusterNodes::nodes. This proxy, with index 0, takes
-/// the place of an owner that has no address. REQUIRES: pool.cluster_nodes is set.
+/// the place of an owner that is not listed or not ready. REQUIRES: the pool shows its owners.
 size_t node_of_slot(const PoolPlan& pool, uint16_t slot);
 
 class ClusterEmulation {

@@ -7,6 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/connection/client_info.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -45,7 +46,8 @@ DispatchResult ConnectionCommands::auth(const Command& command) {
   const Arguments arguments = command.arguments;
   if (arguments.size() > 3) return replies_.refuse(session, "ERR syntax error");
   const bool named = arguments.size() == 3;
-  if (!named && users_.password_matches(session, "default", "")) {
+  if (!named && users_.password_matches(session, "default", "") &&
+      !users_.is_sentinel_login(session, "default", arguments.back())) {
     return replies_.refuse(
         session,
         "ERR AUTH <password> called without any password configured for the default "
@@ -80,12 +82,13 @@ DispatchResult ConnectionCommands::hello(const Command& command) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
       if (const Stop stop = admit_login(session, arguments[i + 1], arguments[i + 2])) return *stop;
-      if (!users_.password_matches(session, arguments[i + 1], arguments[i + 2])) {
+      const bool is_user = users_.password_matches(session, arguments[i + 1], arguments[i + 2]);
+      if (!is_user && !users_.is_sentinel_login(session, arguments[i + 1], arguments[i + 2])) {
         relay_.logins.on_failure(session, arguments[i + 1], arguments[i + 2]);
         return replies_.refuse(session, kWrongPassword);
       }
       credentials = {arguments[i + 1], arguments[i + 2]};
-      authenticated = true;
+      authenticated = authenticated || is_user;
       i += 2;
     } else if (equal_ignoring_case(arguments[i], "SETNAME") && left >= 1) {
       if (const auto error = name_error("Client names", arguments[i + 1])) {
@@ -99,18 +102,20 @@ DispatchResult ConnectionCommands::hello(const Command& command) {
           std::string("ERR Syntax error in HELLO option '").append(arguments[i]).append("'"));
     }
   }
-  if (!authenticated) {
+  if (!authenticated && !credentials && !users_.may_ask_sentinel(session)) {
     return replies_.refuse(
         session,
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the "
         "HELLO AUTH <user> <pass> option can be used to authenticate the client "
         "and select the RESP protocol version at the same time");
   }
-  if (const Stop stop = server_.await_connection(session)) return *stop;
+  if (authenticated) {
+    if (const Stop stop = server_.await_connection(session)) return *stop;
+  }
   if (!switch_flavor(session, flavor)) return Wait::kAnswered;
   if (credentials) users_.authenticate(session, credentials->first, credentials->second);
   session.restrict_commands();  // RESP2 restricts the commands of a subscriber
-  server_.refresh(session);
+  if (authenticated) server_.refresh(session);
   return send_hello_reply(session);
 }
 
@@ -149,7 +154,10 @@ bool ConnectionCommands::switch_flavor(Session& session, link::Flavor flavor) {
 
 DispatchResult ConnectionCommands::send_hello_reply(Session& session) {
   text_.clear();
-  const link::ServerDescription server = server_.description(session);
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
+  // Only a client of emulate_sentinel gets here without a login.
+  const link::ServerDescription server =
+      session.authenticated ? server_.description(session) : link::ServerDescription();
   wire::append_map(text_, server.zone.empty() ? 7 : 8, is_resp3(session));
   wire::append_bulk(text_, "server");
   wire::append_bulk(text_, server.name);
@@ -160,10 +168,11 @@ DispatchResult ConnectionCommands::send_hello_reply(Session& session) {
   wire::append_bulk(text_, "id");
   wire::append_integer(text_, static_cast<int64_t>(session.client_id));
   wire::append_bulk(text_, "mode");
-  wire::append_bulk(text_,
-                    relay_.pools[session.pool].plan->emulates_cluster ? "cluster" : "standalone");
+  wire::append_bulk(text_, !session.authenticated  ? "sentinel"
+                           : pool.emulates_cluster ? "cluster"
+                                                   : "standalone");
   wire::append_bulk(text_, "role");
-  wire::append_bulk(text_, "master");
+  wire::append_bulk(text_, emulated_primary(session, pool) != nullptr ? "replica" : "master");
   wire::append_bulk(text_, "modules");
   wire::append_array(text_, server.modules.size());
   for (const link::ServerModule& module : server.modules) {

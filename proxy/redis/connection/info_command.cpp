@@ -10,6 +10,7 @@
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/connection/info_text.h"
+#include "proxy/redis/connection/listed_proxies.h"
 #include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
@@ -195,6 +196,13 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
   info.set("role", "master");
   info.set("connected_slaves", "0");
   info.remove_numbered("slave");
+  if (const relay::ClusterNode* primary = emulated_primary(session, plan)) {
+    info.set("role", "slave");
+    info.put("Replication", "master_host", primary->host);
+    info.put("Replication", "master_port", std::to_string(primary->port));
+    info.put("Replication", "master_link_status", "up");
+    info.put("Replication", "slave_read_only", "0");
+  }
   info.set("cluster_enabled", plan.emulates_cluster ? "1" : "0");
   wire::append_verbatim(out, info.render(), is_resp3(session));
 }

@@ -3,11 +3,30 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
+
+namespace {
+
+/// `primary` is nullptr if this proxy is no replica.
+void append_role(std::string& out, const relay::ClusterNode* primary) {
+  if (primary == nullptr) {
+    out.append("*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n");
+    return;
+  }
+  wire::append_array(out, 5);
+  wire::append_bulk(out, "slave");
+  wire::append_bulk(out, primary->host);
+  wire::append_integer(out, primary->port);
+  wire::append_bulk(out, "connected");
+  wire::append_integer(out, 0);
+}
+
+}  // namespace
 
 DispatchResult LocalCommands::run(const Command& command) {
   Session& session = command.session;
@@ -29,7 +48,9 @@ DispatchResult LocalCommands::run(const Command& command) {
       wire::append_bulk(text_, std::to_string(now % 1'000'000));
       break;
     }
-    case RedisCommand::kRole: text_ = "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"; break;
+    case RedisCommand::kRole:
+      append_role(text_, emulated_primary(session, *relay_.pools[session.listener_pool].plan));
+      break;
     case RedisCommand::kHello: return connection_.hello(command);
     case RedisCommand::kAuth: return connection_.auth(command);
     case RedisCommand::kSelect: return databases_.select(command);

@@ -55,8 +55,23 @@ bool Users::password_matches(const Session& session, std::string_view user,
   return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
 }
 
+bool Users::is_sentinel_login(const Session& session, std::string_view user,
+                              std::string_view password) const {
+  const auto& sentinel = relay_.pools[session.listener_pool].plan->sentinel;
+  return sentinel && !sentinel->password.empty() && user == sentinel->user &&
+         wire::sha256_hex(password) == wire::sha256_hex(sentinel->password);
+}
+
+bool Users::may_ask_sentinel(const Session& session) const {
+  const auto& sentinel = relay_.pools[session.listener_pool].plan->sentinel;
+  return sentinel && (sentinel->password.empty() || session.authenticated ||
+                      (session.details != nullptr && session.details->has_sentinel_login));
+}
+
 bool Users::authenticate(Session& session, std::string_view user, std::string_view password) {
-  if (!password_matches(session, user, password)) return false;
+  const bool is_for_sentinel = is_sentinel_login(session, user, password);
+  if (is_for_sentinel) session.own_details().has_sentinel_login = true;
+  if (!password_matches(session, user, password)) return is_for_sentinel;
   session.user = find(session, user);
   session.authenticated = true;
   session.restrict_commands();

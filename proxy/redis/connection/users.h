@@ -31,7 +31,13 @@ class Users {
   std::shared_ptr<const wire::AclUser> find(const Session& session, std::string_view name) const;
   bool password_matches(const Session& session, std::string_view user,
                         std::string_view password) const;
-  /// Returns false if the password is wrong. Otherwise logs the session in.
+  /// Returns true for the login of emulate_sentinel, which gives no access to data.
+  bool is_sentinel_login(const Session& session, std::string_view user,
+                         std::string_view password) const;
+  /// Returns true if the pool emulates a Sentinel, and the session may use its commands.
+  bool may_ask_sentinel(const Session& session) const;
+  /// Returns false if the password is wrong. Otherwise logs the session in: as a user, at the
+  /// Sentinel, or both.
   bool authenticate(Session& session, std::string_view user, std::string_view password);
 
   /// Returns the error if the rules of the session's user forbid the command.

@@ -6,6 +6,7 @@
 #include "backends/wire/key_walk.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/redis/connection/cluster_emulation.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -35,7 +36,7 @@ DispatchResult SlotRedirects::run(const Command& command, const Next& next) {
   // A proxy without a leader may have an older map than the client.
   if (!routing.on_other_slot() || owner.since <= session.created ||
       relay_.turn.now() < owner.since + kDelayOfMoved || !relay_.facts.has_leader ||
-      !sees_owners(session, pool)) {
+      !is_at_listed_address(session, pool)) {
     return next(command);
   }
   const relay::ClusterNode& node = pool.cluster_nodes->nodes[node_of_slot(pool, slot)];

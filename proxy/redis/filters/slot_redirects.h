@@ -19,7 +19,9 @@ class SlotRedirects final : public Filter {
  public:
   SlotRedirects(Core& relay, OwnReplies& replies) : relay_(relay), replies_(replies) {}
 
-  bool is_needed(const PoolPlan& pool) const override { return pool.cluster_nodes.has_value(); }
+  bool is_needed(const PoolPlan& pool) const override {
+    return pool.cluster_nodes && pool.cluster_nodes->shows_owners;
+  }
   DispatchResult run(const Command& command, const Next& next) override;
 
  private:

@@ -53,6 +53,10 @@ void ClientReader::consume_slow_path(Session& session, const char* begin, const 
     if (session.hooks != nullptr) output_.run_due_hooks(session);
     if (session.dead) return;
   }
+  if (!session.authenticated && session.wait == Wait::kAnswered &&
+      session.backlog_bytes() > limits::kOutputHighWater / 2) {
+    return clients_.cut_off(session);  // the same holds behind a command of emulate_sentinel
+  }
   if (session.wait == Wait::kNone && session.backlog == nullptr) {
     meter_.on_arrival(session);
     consume(session, begin, end);

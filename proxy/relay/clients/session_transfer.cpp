@@ -106,6 +106,7 @@ MovedClient SessionTransfer::export_session(Session& session) {
     client.library_version = details->library_version;
     client.no_evict = details->no_evict;
     client.follows_redirects = details->follows_redirects;
+    client.has_sentinel_login = details->has_sentinel_login;
   }
   if (session.backlog != nullptr) {
     client.unread.resize(session.backlog->size());
@@ -142,7 +143,8 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
                              .library_version = client.library_version,
                              .user = client.user,
                              .no_evict = client.no_evict,
-                             .follows_redirects = client.follows_redirects};
+                             .follows_redirects = client.follows_redirects,
+                             .has_sentinel_login = client.has_sentinel_login};
   }
   if (!client.authenticated) return true;  // it has the rights of a new client
   session.authenticated = true;

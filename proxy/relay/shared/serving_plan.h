@@ -83,19 +83,37 @@ struct PrefixPlan : cluster::PrefixRule {
   bool operator==(const PrefixPlan&) const = default;
 };
 
-/// A proxy as cluster clients see it.
+/// A proxy as the clients of emulate_cluster and emulate_sentinel see it.
 struct ClusterNode {
-  cluster::SessionId session{};  ///< 0 if the proxy has none
-  std::string id;                ///< 40 hexadecimal digits
+  cluster::SessionId session{};  ///< 0 unless the proxy may own slots that clients see
+  std::string id;                ///< 40 hexadecimal digits; empty outside a cluster
   std::string host{};            ///< empty if the proxy advertises no address
   uint16_t port = 0;
+  bool is_ready = true;
+
+  bool operator==(const ClusterNode&) const = default;
 };
 
-/// The proxies to which cluster clients are sent for the keys of a quorum pool.
+/// The proxies to which these clients are sent.
 struct ClusterNodes {
-  std::vector<ClusterNode> nodes;  ///< this proxy, and then the other owners that have an address
-  uint16_t listen_port = 0;        ///< only the clients of this port see the other owners
+  std::vector<ClusterNode> nodes;  ///< this proxy, and then the other members that have an address
+  size_t primary = 0;              ///< the first ready proxy, or this one if none is ready
+  std::string listen_host{};       ///< of this proxy's advertised listener; empty for a wildcard
+  uint16_t listen_port = 0;        ///< of that listener
   bool has_loopback = false;       ///< only clients on this machine can use the addresses
+  bool shows_owners = false;  ///< cluster clients are sent to the owners of a quorum pool's slots
+  bool is_impaired = false;   ///< this proxy refuses commands that another one may serve
+
+  bool operator==(const ClusterNodes&) const = default;
+};
+
+/// The settings of emulate_sentinel.
+struct SentinelPlan {
+  std::string master_name;
+  std::string user;
+  std::string password;  ///< empty if the commands of a Sentinel need no login
+
+  bool operator==(const SentinelPlan&) const = default;
 };
 
 /// What the workers know of a pool's migrations. See docs/internals/migration.md.
@@ -155,7 +173,8 @@ struct PoolPlan {
   bool reads_early = false;  ///< the replies to reads do not wait for replicas
   bool fails_over = false;   ///< another server takes the keys of a server that does not answer
   bool emulates_cluster = false;
-  /// Set if the pool emulates a cluster, and has the slots of Redis Cluster.
+  std::optional<SentinelPlan> sentinel;  ///< set if the pool emulates a Sentinel
+  /// Set if the pool emulates a cluster or a Sentinel.
   std::optional<ClusterNodes> cluster_nodes;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
   /// The replicas of each of `nodes` that may serve reads: those that discovery has found, or the

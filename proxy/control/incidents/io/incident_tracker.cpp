@@ -201,6 +201,19 @@ void IncidentTracker::on_reports(const std::vector<relay::WorkerReport>& reports
   failures_.on_reports(reports, from_.topology.plan(), incidents(), injected_, now_ms());
 }
 
+void IncidentTracker::set_readiness(const group::Readiness& readiness) {
+  if (std::exchange(told_readiness_, readiness) != readiness) tell_peers();
+}
+
+void IncidentTracker::tell_peers() {
+  // A proxy that starts has incidents that say nothing about the cluster.
+  group::HealthSummary health = has_caught_up_
+                                    ? summary_for_peers(incidents(), from_.topology.plan())
+                                    : group::HealthSummary();
+  health.readiness = told_readiness_;
+  membership_->set_health(health);
+}
+
 void IncidentTracker::on_tick(const Tick& tick) {
   if (!tick.is_serving) return;
   const base::Duration delay = tick.now - tick_due_.value_or(tick.now);
@@ -225,9 +238,7 @@ void IncidentTracker::on_tick(const Tick& tick) {
       now - assessed_ms_ >= every_ms) {
     fresh_incidents();
   }
-  // A proxy that starts has incidents that say nothing about the cluster.
-  membership_->set_health(has_caught_up_ ? summary_for_peers(incidents(), from_.topology.plan())
-                                         : group::HealthSummary());
+  tell_peers();
   handshakes_.on_counts(tls::Tally::of_process().counts(), common::monotonic_now(), batch_);
   publish();
 }

@@ -67,6 +67,8 @@ class IncidentTracker final : public Component {
   void on_no_connection(cluster::BackendId backend, std::string_view refusal);
   void on_reports(const std::vector<relay::WorkerReport>& reports);
   void on_tick(const Tick& tick) override;
+  /// Sets the readiness that the other proxies get with the incidents.
+  void set_readiness(const group::Readiness& readiness);
 
   /// Returns the incident list of this moment.
   const IncidentList& fresh_incidents();
@@ -94,6 +96,7 @@ class IncidentTracker final : public Component {
   void note_refusals();
   const std::vector<std::string>& drift();
   ClusterCondition cluster_condition(const member::MemberStatus& member_status) const;
+  void tell_peers();
   void publish();
 
   const Sources from_;
@@ -109,6 +112,7 @@ class IncidentTracker final : public Component {
   KeyShares shares_;
   IncidentDebouncer debouncer_;
   ReadinessCheck readiness_;
+  group::Readiness told_readiness_;
   EventBatch batch_;
   group::LocalHealth local_health_;
   HostLoad host_load_;

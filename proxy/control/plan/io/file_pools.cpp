@@ -26,8 +26,7 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
     pools.push_back({.name = pool.name,
                      .has_tls = config::has_backend_tls(pool),
                      .mac_key_id = pool.mac_key_id()});
-    if (agreed == nullptr) continue;
-    const auto address = advertised_address(settings.cluster, pool, *agreed);
+    const auto address = advertised_address(settings.cluster, pool);
     if (!address || address->text().size() > cluster::kMaxNameBytes) continue;
     pools.back().client_address = address->text();
     pools.back().has_client_tls = static_cast<bool>(address->tls);

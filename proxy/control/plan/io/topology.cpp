@@ -32,13 +32,15 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
     return true;
   };
   // Members matter only for their advertised addresses, and sessions only as owners of slots.
-  const bool shows_owners = std::ranges::any_of(
-      map_->pools, [](const auto& entry) { return entry.second.spec.has_redis_cluster_slots(); });
+  const bool lists_proxies =
+      plan_ != nullptr && std::ranges::any_of(plan_->pools, [](const auto& pool) {
+        return pool != nullptr && pool->cluster_nodes;
+      });
   return !std::ranges::equal(before->pools, map_->pools, kGiveTheSamePlan) ||
          !std::ranges::equal(before->backends, map_->backends, is_the_same) ||
          before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
          (before->sessions != map_->sessions && has_replicas()) ||
-         (shows_owners && before->members != map_->members);
+         (lists_proxies && before->members != map_->members);
 }
 
 bool Topology::renew_canary_pass(base::WallTime now) {
@@ -48,7 +50,7 @@ bool Topology::renew_canary_pass(base::WallTime now) {
 void Topology::build_plan(const config::Settings& settings,
                           const std::map<std::string, FoundServers>& found,
                           cluster::SessionId session) {
-  plan_ = builder_.build(settings, *map_, found, session, canary_pass_.plan());
+  plan_ = builder_.build(settings, *map_, found, session, canary_pass_.plan(), proxies_);
   is_plan_behind_ = false;
   ids_.clear();
   for (const auto& backend : plan_->backends) {

@@ -27,6 +27,8 @@ class Topology {
   bool is_plan_behind() const { return is_plan_behind_; }
   /// Returns true if the plan must be rebuilt, because a drill has begun or is over.
   bool renew_canary_pass(base::WallTime now);
+  /// Returns true if the plan must be rebuilt, because the list has changed.
+  bool set_proxies(const ProxyList& proxies) { return std::exchange(proxies_, proxies) != proxies; }
   /// Builds the next plan from the current map; see PlanBuilder::build().
   void build_plan(const config::Settings& settings,
                   const std::map<std::string, FoundServers>& found, cluster::SessionId session);
@@ -71,6 +73,7 @@ class Topology {
  private:
   PlanBuilder builder_;
   CanaryAccess canary_pass_;
+  ProxyList proxies_;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
   std::unordered_map<cluster::BackendSerial, cluster::BackendId> ids_;  ///< of `plan_`

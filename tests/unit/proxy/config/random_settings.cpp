@@ -216,6 +216,10 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
     pool.listen.push_back(unix_socket ? Address{"", 0, "/run/" + std::to_string(port)}
                                       : Address{"127.0.0.1", port, ""});
   }
+  if (pool.protocol != Protocol::kRedis || pool.listen.front().is_unix() ||
+      !pool.sentinel_name.empty()) {
+    pool.emulate_sentinel = false;
+  }
   for (size_t i = pool.replicas + random_.below(5); i > 0; --i) {
     pool.backends.push_back(backend(pool, i));
   }

@@ -11,21 +11,17 @@ namespace quorate::control {
 namespace {
 
 struct Advertiser {
-  Advertiser() {
-    pool.emulate_cluster = true;
-    agreed.spec.placement.hash = ring::HashKind::kRedisCluster;
-  }
+  Advertiser() { pool.emulate_cluster = true; }
   std::string address(const std::string& peer, const std::vector<std::string>& listen) {
     cluster.listen = config::parse_address(peer).value();
     pool.listen.clear();
     for (const std::string& one : listen) pool.listen.push_back(config::parse_address(one).value());
-    const auto found = advertised_address(cluster, pool, agreed);
+    const auto found = advertised_address(cluster, pool);
     return found ? found->text() : "";
   }
 
   config::ClusterSettings cluster;
   config::PoolSettings pool;
-  cluster::Pool agreed;
 };
 
 TEST_CASE("a member advertises only an address that the clients of other members can use") {
@@ -37,7 +33,7 @@ TEST_CASE("a member advertises only an address that the clients of other members
   CHECK(it.address("127.0.0.1:7400", {"127.0.0.1:1"}) == "127.0.0.1:1");
   it.pool.advertise = config::parse_address("a.example.com:9").value();
   CHECK(it.address("10.0.0.1:7400", {"127.0.0.1:1"}) == "a.example.com:9");
-  it.agreed.spec.placement.hash = ring::HashKind::kXxh3;
+  it.pool.emulate_cluster = false;
   CHECK(it.address("10.0.0.1:7400", {"0.0.0.0:1"}).empty());
 }
 
