@@ -92,17 +92,18 @@ void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, No
 }
 
 void Coordinator::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
-                             base::Term seen, Now now) {
+                             base::Term seen, const WriteIdentity& identity, Now now) {
   begin_event(now);
   if (!context_.faults().serves(command)) [[unlikely]]
     return output_.forwarded_commands_ended.push_back({id, End::kFailed, kNotServed});
-  router_.on_forward(id, command, seen);
+  router_.on_forward(id, command, seen, identity);
   finish_event();
 }
 
-void Coordinator::on_forward_reply(ForwardId id, End end, std::string_view reply, Now now) {
+void Coordinator::on_forward_reply(ForwardId id, End end, std::string_view reply,
+                                   const OwnerVersion& owner, Now now) {
   begin_event(now);
-  router_.on_forward_reply(id, end, reply);
+  router_.on_forward_reply(id, end, reply, owner);
   finish_event();
 }
 
@@ -206,6 +207,12 @@ void Coordinator::on_slot_lost(uint16_t slot) {
 void Coordinator::execute(Operation& operation) {
   if (operation.command.is_coordinated() && transactions_.execute(operation)) return;
   executor_.start(operation);
+}
+
+OwnerVersion Coordinator::owner_version(const Operation& operation, End end) const {
+  if (end == End::kInDoubt) return {operation.proposal.version};
+  if (!operation.identity.is_set()) return {};  // the sender may run an older release
+  return {{slots_[operation.key->slot].term, slots_.counter()}, context_.options().worker};
 }
 
 void Coordinator::on_operation_finished(Operation& operation) {

@@ -11,7 +11,7 @@
 //
 // Invariants: a version is only ever proposed with one state, and only under this worker's term. A
 // key has one proposal at a time, and its operations take effect in the order of submission. An
-// operation ends as kFailed only if no replica can have accepted it. Every queue has a bound
+// operation ends as kFailed only if it can never be chosen. Every queue has a bound
 // (limits.h).
 //
 // Only the worker calls the coordinator, and never from within another call. After each event the
@@ -88,14 +88,15 @@ class Coordinator final : private Operations::Listener,
   /// table, and a command that is not empty. A command of several keys keeps no order with others.
   void submit(OperationId id, const redis::QuorumCommand& command, Now now);
   /// Starts a command that was forwarded to this worker as the slot's owner. The command ends
-  /// exactly once, in Output::forwarded_commands_ended. `seen` is the sender's
-  /// Output::Forwarded::seen.
+  /// exactly once, in Output::forwarded_commands_ended. `seen` and `identity` are those of the
+  /// sender's Output::Forwarded.
   void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
-                  Now now);
+                  const WriteIdentity& identity, Now now);
 
   /// Handles the outcome of a forward. Ignores an unknown id.
-  void on_forward_reply(ForwardId id, End end, std::string_view reply, Now now);
-  /// Handles a lost connection to a proxy. Writes that were forwarded to it end as unknown.
+  void on_forward_reply(ForwardId id, End end, std::string_view reply, const OwnerVersion& owner,
+                        Now now);
+  /// Handles a lost connection to a proxy. Writes that were forwarded to it are in doubt.
   void on_peer_lost(cluster::SessionId session, Now now);
   /// Marks a proxy as unreachable, because another worker could not forward to it.
   void on_peer_absent(cluster::SessionId session, Now now);
@@ -147,6 +148,7 @@ class Coordinator final : private Operations::Listener,
   void on_slot_lost(uint16_t slot) override;
   void execute(Operation& operation) override;
   void on_operation_finished(Operation& operation) override;
+  OwnerVersion owner_version(const Operation& operation, End end) const override;
 
   Context context_;
   Output output_;

@@ -10,6 +10,7 @@
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/settlement.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/owner_reader.h"
@@ -45,6 +46,10 @@ Executor::Executor(const Context& context, Output& output, Counters& counters,
 void Executor::start(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   operation.attempt = {.term = slots_[slot].term};
+  if (operation.identity.is_query) [[unlikely]] {
+    operation.attempt.damage.is_suspected = true;  // a replica that is not read may have the write
+    return owner_reader_.start(operation);
+  }
   if (operation.caller.origin == Origin::kExpiry && is_known_to_have_expired(operation)) {
     return proposer_.propose_deleted(operation, Purpose::kExpire);
   }
@@ -94,6 +99,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
     operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
   }
   operation.attempt.is_plan_made = true;
+  make_record(operation);
   switch (operation.plan.kind) {
     case redis::Plan::Kind::kReply:
       if (!operation.attempt.has_owner_read && !mutated(Mutation::kReplyWithoutConfirmation)) {
@@ -109,7 +115,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
       operation.state.form = operation.plan.form;
       operation.state.type = operation.plan.type;
       operation.state.expires_at_ms = operation.plan.expires_at_ms;
-      operation.state.recorded.clear();
+      operation.state.recorded.assign(operation.record);
       operation.state.payload.assign(operation.plan.payload);
       return proposer_.propose_full(operation, Purpose::kClient);
     case redis::Plan::Kind::kDelta:
@@ -142,6 +148,7 @@ void Executor::on_chosen(Operation& operation) {
     if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
     if (operation.caller.origin == Origin::kExpiry) operation.caller.is_answered = true;
     if (operation.caller.is_answered) return operations_.finish(operation);
+    if (operation.identity.is_query) return end_query(operation);
     if (slots_.is_term_over(operation)) return give_up(operation);
     operation.attempt.has_owner_read = true;
     if (!context_.faults().trusts_values()) return go_on_from_result(operation);
@@ -163,6 +170,8 @@ void Executor::on_chosen(Operation& operation) {
   repairer_.start(operation, lagging);
 }
 
+void Executor::end_query(Operation& query) { router_.on_verdict(query); }
+
 void Executor::restart(Operation& operation) {
   abandon_withdrawal(operation);
   const bool is_wanted = !operation.caller.is_answered || operation.is_sweep();
@@ -181,8 +190,7 @@ void Executor::give_up(Operation& operation) {
     operation.proposal.has_reply = false;
     return router_.route_later(operation);
   }
-  operations_.answer_unknown(operation);
-  operations_.finish(operation);
+  router_.on_in_doubt(operation);
 }
 
 void Executor::withdraw(Operation& operation, ReplicaMask full) {

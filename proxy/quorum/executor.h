@@ -43,6 +43,8 @@ class Executor {
   void make_plan(Operation& operation, std::string_view read_reply = {});
 
   void on_chosen(Operation& operation);
+  /// Tells the verdict on a write that was in doubt (ownership/settlement.h).
+  void end_query(Operation& query);
   /// Starts again without the cached state. REQUIRES: no replica can have accepted the proposal.
   void restart(Operation& operation);
   /// Ends a proposal whose term is over. Retries the command only if it was certainly not applied.

@@ -47,6 +47,12 @@ enum class Mutation : uint8_t {
   kLostForwardIsFailed,
   kForwardAgain,
   kHopTwice,
+  kForwardUnderAnyTerm,
+  kSettleUnderSameTerm,
+  kSettleWithoutChoosing,
+  kSettleByAnyTag,
+  kOverwrittenIsUnapplied,
+  kUnsettledIsFailed,
   // Joint phases.
   kSkipJoint,  // M24
   // Sweeps.

@@ -1,5 +1,6 @@
 #include "proxy/quorum/operation.h"
 
+#include "backends/wire/resp_cursor.h"
 #include "proxy/quorum/mutation.h"
 
 namespace quorate::quorum {
@@ -9,6 +10,11 @@ bool assign_exists(redis::QuorumCommand& command, std::string_view key) {
       wire::redis_command_table()[static_cast<size_t>(wire::RedisCommand::kExists)];
   const std::array<std::string_view, 2> words{exists.name, key};
   return !command.assign(exists, words, {});
+}
+
+bool is_one_reply(std::string_view bytes) {
+  wire::RespCursor cursor(bytes);
+  return !cursor.skip().empty() && cursor.at_end();
 }
 
 bool runs_on_one(const Operation& operation) {

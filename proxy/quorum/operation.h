@@ -73,6 +73,7 @@ struct Operation {
     bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
     Damage damage{};
     LateReads late_reads{};
+    End verdict = End::kUnknown;  ///< of a query, once the proposed state is chosen (settlement.h)
   };
   /// The progress of a sweep's check.
   struct Check {
@@ -104,6 +105,7 @@ struct Operation {
   Check check;
   Attempt attempt;
   Proposal proposal;
+  WriteIdentity identity;
 
   // These buffers keep their memory. A stage fills a buffer before it reads the buffer.
   ReplicaSet set;
@@ -117,6 +119,8 @@ struct Operation {
   std::string read_reply;
   std::string refusal;  ///< a server's error, without the leading '-'
   std::string reply;
+  std::string record;            ///< the write's tag and recorded reply, or empty (settlement.h)
+  std::string reply_if_applied;  ///< of a write in doubt; empty if it is not known
 
   void begin(Origin origin, uint64_t id, const redis::QuorumCommand& new_command) {
     enter<Queued>();
@@ -125,6 +129,8 @@ struct Operation {
     check = {};
     attempt = {};
     proposal = {};
+    identity = {};
+    record.clear();
     command = new_command;
     reply.clear();
   }
@@ -182,6 +188,9 @@ struct Operation {
 
 /// Returns false if the key's name is reserved. Otherwise makes `command` an EXISTS of the key.
 bool assign_exists(redis::QuorumCommand& command, std::string_view key);
+
+/// Returns true for exactly one RESP value. Any other count would shift the client's later replies.
+bool is_one_reply(std::string_view bytes);
 
 /// Returns true if only one replica may run the command under the proposed version.
 bool runs_on_one(const Operation& operation);

@@ -99,8 +99,8 @@ void Operations::answer(Operation& operation, End end) {
   if (operation.caller.origin == Origin::kClient) {
     output_.ended.push_back({OperationId{operation.caller.id}, end, reply});
   } else {
-    output_.forwarded_commands_ended.push_back(
-        {ForwardedCommandId{operation.caller.id}, end, reply});
+    output_.forwarded_commands_ended.push_back({ForwardedCommandId{operation.caller.id}, end, reply,
+                                                listener_.owner_version(operation, end)});
   }
 }
 
@@ -113,6 +113,8 @@ void Operations::succeed_direct_read(Operation& operation) {
 }
 
 void Operations::fail(Operation& operation, std::string_view why) {
+  if (operation.identity.is_query && !mutated(Mutation::kUnsettledIsFailed))
+    return answer_unknown(operation);
   operation.reply.assign("-").append(why).append("\r\n");
   answer(operation, End::kFailed);
 }
@@ -154,7 +156,7 @@ void Operations::recycle() {
     for (std::string* text :
          {&operation.state.payload, &operation.read_reply, &operation.reply,
           &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply,
-          &operation.plan.messages, &operation.effects.bulks}) {
+          &operation.plan.messages, &operation.effects.bulks, &operation.reply_if_applied}) {
       if (text->capacity() > max) base::release(*text);
       operation.spare_bytes += text->capacity();
     }

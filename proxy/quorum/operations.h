@@ -35,6 +35,8 @@ class Operations {
   class Listener {
    public:
     virtual void on_operation_finished(Operation& operation) = 0;
+    /// Returns what the sender of a forwarded command gets with this outcome.
+    virtual OwnerVersion owner_version(const Operation& operation, End end) const = 0;
 
    protected:
     ~Listener() = default;

@@ -36,6 +36,30 @@ enum class End : uint8_t {
   // Only forwards have these outcomes. Both mean certainly not applied.
   kNotOwner,      ///< the receiver does not own the slot; the reply is the fence's "T:S"
   kNotDelivered,  ///< the connection is missing (empty reply) or full (any other reply)
+  // The outcomes of forwards that settlement.h adds.
+  kNotApplied,  ///< the write is not applied and never will be, so the sender may start it again
+  kApplied,     ///< the answer to a query; the reply is the tag and the recorded reply, or kNoReply
+  kInDoubt,     ///< the owner's term has ended; the reply is valid if the write is applied, or
+                ///< kNoReply
+};
+inline constexpr std::string_view kNoReply = "?";
+
+/// How a write can be recognized in its key's meta (ownership/settlement.h).
+struct WriteIdentity {
+  uint64_t request_id = 0;  ///< 0 if the write has no tag
+  base::Version after{};    ///< the write has a higher version of the same term, or none
+  base::Version version{};  ///< zero if it is not known
+  bool is_query = false;    ///< the write is in doubt: the owner does not run it, but settles it
+
+  bool is_set() const { return request_id != 0 || is_query; }
+};
+
+/// What an owner tells with the outcome of a forward.
+struct OwnerVersion {
+  /// The slot's term and the worker's counter; with End::kInDoubt, the write's version. May be
+  /// zero.
+  base::Version version{};
+  uint32_t worker = 0;
 };
 
 /// The state of a key on which a majority of its replicas agreed in a direct read.
@@ -67,11 +91,13 @@ struct Output {
     /// The highest term that the sender has seen in the slot's fences. The owner must know it, too.
     base::Term seen;
     const redis::QuorumCommand* command = nullptr;
+    WriteIdentity identity{};
   };
   struct ForwardedCommandEnded {
     ForwardedCommandId id{};
     End end{};
     std::string_view reply;
+    OwnerVersion owner{};
   };
   /// A request to the group. The only response is a new table. Repeating it is harmless.
   struct SlotRequest {
@@ -130,6 +156,7 @@ struct Counters {
   uint64_t expiries = 0;         ///< tombstones proposed for expired keys
   uint64_t lazy_installs = 0;    ///< lagging fences raised after a takeover
   uint64_t unknown_outcomes = 0;
+  uint64_t settled_writes = 0;  ///< writes in doubt whose outcome was found
   uint64_t failed_outcomes = 0;
   uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
   uint64_t attempts_given_up = 0;       ///< attempts of such commands that had to begin again

@@ -57,7 +57,7 @@ void ProposalSender::send(Operation& operation, uint8_t replica) {
   delta.arguments = plan.arguments;
   delta.argument_count = plan.argument_count;
   delta.shown_keys = plan.shown_keys;
-  delta.mark = plan.mark;
+  delta.mark = plan.mark.empty() ? operation.record : plan.mark;
   const auto commit_us = static_cast<int64_t>(operation.command.step().time_us);
   delta.now_us = commit_us != 0 ? commit_us : context_.wall_us();
   if (plan.kind == redis::Plan::Kind::kState) delta.largest_whole = largest_whole();
@@ -159,7 +159,8 @@ void ProposalSender::send_effects(Operation& operation, uint8_t replica) {
                                      .expires_at_ms = operation.result.expires_at_ms,
                                      .body = acceptor::Body::kEffects,
                                      .arguments = operation.effects.bulks,
-                                     .argument_count = operation.effects.count});
+                                     .argument_count = operation.effects.count,
+                                     .mark = operation.record});
 }
 
 void ProposalSender::store_state(Operation& operation, uint8_t source,

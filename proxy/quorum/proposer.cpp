@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "backends/redis/quorum/script_effects.h"
-#include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "proxy/quorum/executor.h"
 #include "proxy/quorum/gc/write_tracker.h"
@@ -69,12 +68,6 @@ void expect(Operation& operation, acceptor::Type type, int64_t expires_at_ms,
 void expect_state(Operation& operation) {
   const StateCopy& state = operation.state;
   expect(operation, state.type, state.expires_at_ms, state.recorded);
-}
-
-/// Returns true for exactly one RESP value. Any other count would shift the client's later replies.
-bool is_one_reply(std::string_view bytes) {
-  wire::RespCursor cursor(bytes);
-  return !cursor.skip().empty() && cursor.at_end();
 }
 
 /// Replaces the line breaks in a script's error, which would end the reply early.

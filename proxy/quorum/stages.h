@@ -3,7 +3,7 @@
 //   Queued ─► Reading ─► Ready                                 a direct read: a quorum agrees
 //     │          └─► Inconclusive
 //     └─► Routing ◄───────┘
-//            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
+//            ├─► Forwarded ─► Ready, or Routing again if not applied, or to be settled
 //            └─► WaitingForSlot ─► OwnerReading ─► Proposing ─► Repairing ─► Ready
 //                    │                │  └────◄───────┘ after a reconciliation, expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock

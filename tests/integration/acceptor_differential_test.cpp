@@ -664,6 +664,7 @@ class Comparison {
     } else {
       draw_write(asked);
       delta.reply = reply_from_;
+      delta.mark = some_tag();
       const auto found = model_.metas().find(asked.key);
       if (found != model_.metas().end() && !found->second.recorded.starts_with('L') &&
           random_.chance_ppm(800'000)) {
@@ -673,6 +674,7 @@ class Comparison {
     }
     asked.request.what = delta;
   }
+  std::string_view some_tag() { return random_.chance_ppm(500'000) ? "R0?:L[o\\9" : ""; }
   /// Returns the bound for a delta that runs on all, brings its effects, or brings its state.
   uint64_t some_largest_whole() { return std::array<uint64_t, 3>{0, 1, 1 << 30}[random_.below(3)]; }
   /// Draws effects. Their lengths are usually those of a runner with the model's present value.
@@ -680,7 +682,8 @@ class Comparison {
     Delta delta{.version = next_version(asked.request.target.slot),
                 .base = likely_base(asked.key),
                 .expires_at_ms = random_.chance_ppm(300'000) ? 1'900'000'000'123 : 0,
-                .body = Body::kEffects};
+                .body = Body::kEffects,
+                .mark = some_tag()};
     AcceptorModel runner = model_;
     const std::string before = runner.measure(asked.key);
     std::string commands;
@@ -727,7 +730,8 @@ class Comparison {
     Delta delta{.version = next_version(asked.request.target.slot),
                 .base = likely_base(asked.key),
                 .body = Body::kTransaction,
-                .largest_whole = some_largest_whole()};
+                .largest_whole = some_largest_whole(),
+                .mark = some_tag()};
     if (random_.chance_ppm(300'000)) delta.expires_at_ms = 1'900'000'000'123;
     for (uint64_t i = 0, count = 1 + random_.below(4); i < count; ++i) {
       Asked one;

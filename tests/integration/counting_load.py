@@ -52,11 +52,11 @@ class Counter(threading.Thread):
 class CountingLoad:
     """Clients of each of these members: two for the quorum pool "p", and one for each other pool."""
 
-    def __init__(self, test, members):
+    def __init__(self, test, members, has_transactions=True):
         self.test = test
         self.counters = [Counter(member.proxy.address(pool), in_transactions)
                          for member in members for pool in member.pools
-                         for in_transactions in ((False, True) if pool == "p" else (False,))]
+                         for in_transactions in ((False, True) if pool == "p" and has_transactions else (False,))]
         test.addCleanup(self.stop)
         self.goes_on()
 

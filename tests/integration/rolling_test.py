@@ -63,6 +63,17 @@ class Restarts(RollingTest):
             self.wait_for_shares(members)
             load.finish()
 
+    def test_the_writes_that_were_forwarded_to_a_killed_proxy_are_settled(self):
+        victim, *others = self.cluster("abc")
+        load = CountingLoad(self, others, has_transactions=False)
+        victim.proxy.freeze()
+        with Resp(others[0].proxy.address()) as client:  # until the next rounds have been forwarded
+            for _ in range(100):
+                client.ask("GET", "k")
+        victim.kill()
+        load.finish()
+        self.assertGreater(sum(one.proxy.metric("quorate_replication_settled_writes_total") for one in others), 0)
+
     def test_a_member_without_a_majority_stops_all_the_same(self):
         members = self.cluster("abc")
         last = self.leader(members)

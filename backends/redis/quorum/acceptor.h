@@ -69,6 +69,7 @@ struct Meta {
 // ---- Recorded replies. A repeated write gets kDuplicate, and its reply comes from the meta. The
 // meta records a number, nil, or a string of at most kMaxRecordedReply bytes: ":7", "+OK", "$text"
 // or "_". A script may record its effects before the reply (script_effects.h).
+// A forwarded write has a tag before both (request_tag.h).
 
 inline constexpr size_t kMaxRecordedReply = 128;
 /// Appends the RESP3 reply that `recorded` stands for. REQUIRES: `recorded` is not empty.
@@ -164,6 +165,7 @@ struct Delta {
   /// The cluster's time since the epoch. Transactions and scripts see it instead of the server's.
   int64_t now_us = 0;
   /// kNothing: the mark to record (lock_mark.h), or empty. Only a new lock needs memory.
+  /// A forwarded write has its tag here (request_tag.h); the server adds the reply unless kNothing.
   std::string_view mark;
   /// The type of `base`. A lock keeps it, and so its kOk has no meta. For a command it is kNone
   /// unless the key exists and has no lock; the meta of its kOk then has only an integer reply.

@@ -54,7 +54,7 @@ class Encoder : public RequestWriter {
                                                          : "R"));
     } else {
       const char letter = letter_of(it.reply);
-      add(it.mark.empty() ? std::string_view(&letter, 1) : it.mark);
+      add(it.mark.empty() || it.body != Body::kNothing ? std::string_view(&letter, 1) : it.mark);
     }
     out_.append(it.arguments);
     if (runs) add(Digits(it.now_us));
@@ -164,7 +164,7 @@ class Encoder : public RequestWriter {
   void begin_delta(Script script, const Delta& it, size_t more) {
     about_key(script, 5 + more + it.argument_count);
     add_version(it.version);
-    add(VersionText(it.base));
+    add(VersionText(it.base), it.body != Body::kNothing ? it.mark : std::string_view());
     add(Digits(it.expires_at_ms));
     add(Digits(it.largest_whole));
   }

@@ -145,7 +145,7 @@ class BatchEncoder : public RequestWriter {
     } else if (kind == WriteKind::kNothing) {
       add_meta(it.version, "?", it.expires_at_ms, it.mark.empty() ? ":1" : it.mark);
     } else {
-      add_meta(it.version, {keeps_type ? &type : "?", 1}, it.expires_at_ms, {});
+      add_meta(it.version, {keeps_type ? &type : "?", 1}, it.expires_at_ms, it.mark);
     }
     add(target_.key);
     char base[kLongestMetaHead];

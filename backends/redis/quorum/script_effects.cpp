@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "backends/redis/quorum/request_tag.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/text.h"
 
@@ -42,6 +43,7 @@ std::optional<std::string_view> key_of_script(std::string_view body,
 }
 
 ScriptEffects effects_of(std::string_view recorded) {
+  recorded = without_request_tag(recorded);
   if (!recorded.starts_with('!')) return {false, {}, recorded};
   const size_t colon = recorded.find(':', 2);
   if (colon == std::string_view::npos) return {};

@@ -1,6 +1,7 @@
 -- Prelude of delta, single, run and replay. Checks that the key has the expected base version.
--- ARGV: …, base, expiry, Delta::largest_whole.
-if current ~= ARGV[5] then return {'NEED', current} end
+-- ARGV: …, base, expiry, Delta::largest_whole. A tag may follow the base (request_tag.h).
+local base_version, request_tag = string.match(ARGV[5], '^([%d:]*)(.*)')
+if current ~= base_version then return {'NEED', current} end
 local kind = meta and string.sub(meta, #current + 3, #current + 3) or '-'
 if (kind ~= '-') ~= (redis.call('EXISTS', KEYS[3]) == 1) then return {'TORN', current} end
 -- Returns true if the server knows the command ARGV[first..last], and lets the proxy run it.
@@ -11,7 +12,7 @@ end
 local function commit(expiry, record)
   local now = letters[redis.call('TYPE', KEYS[3]).ok] or '-'
   if now == '-' then expiry = '0' end
-  local text = 'a' .. version .. '|' .. now .. '|' .. expiry .. '|' .. record
+  local text = 'a' .. version .. '|' .. now .. '|' .. expiry .. '|' .. request_tag .. record
   write_meta(text)
   return text
 end

@@ -80,6 +80,8 @@ inline constexpr QuorumCounter kQuorumCounters[] = {
      &quorum::Counters::attempts_given_up},
     {"recovered_transactions", "Records of committed transactions that a later term has found.",
      &quorum::Counters::recovered_transactions},
+    {"settled_writes", "Writes whose outcome was found after their owner was lost.",
+     &quorum::Counters::settled_writes},
     {"withdrawals", "Writes that were withdrawn, because a majority of the servers had no room.",
      &quorum::Counters::withdrawals},
     {"lock_waits", "Operations that have met the lock of a transaction.",

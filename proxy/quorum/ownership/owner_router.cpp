@@ -1,10 +1,12 @@
 #include "proxy/quorum/ownership/owner_router.h"
 
+#include "consensus/base/random.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/peers.h"
+#include "proxy/quorum/ownership/settlement.h"
 #include "proxy/quorum/ownership/slot_handover.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/timers.h"
@@ -31,7 +33,8 @@ OwnerRouter::OwnerRouter(const Context& context, Output& output, Counters& count
       slots_(slots),
       handover_(handover),
       listener_(listener),
-      waiting_(cluster::kSlots) {}
+      waiting_(cluster::kSlots),
+      last_request_id_(base::Random(context.options().seed).next() >> 16) {}
 
 void OwnerRouter::route(Operation& operation) {
   operation.enter<Routing>();
@@ -85,6 +88,10 @@ void OwnerRouter::run_here(Operation& operation) {
       const bool is_forwarded = operation.caller.origin == Origin::kForwarded;
       return is_forwarded ? end_as_not_owner(operation) : route_later(operation);
     }
+    if (operation.caller.origin == Origin::kForwarded &&
+        !may_run_after(operation.identity, {state.term, slots_.counter()})) {
+      return operations_.end_with(operation, End::kNotApplied, kNoReply);
+    }
     operations_.set_executing(operation, true);
     return listener_.execute(operation);
   }
@@ -130,12 +137,60 @@ void OwnerRouter::fail_without_quorum(Operation& operation) {
   handover_.offer_if_stuck(operation.key->slot);
 }
 
+void OwnerRouter::on_in_doubt(Operation& operation) {
+  const Proposal& proposal = operation.proposal;
+  if (proposal.is_repeated || !operation.plan.messages.empty() ||
+      !can_be_settled(context_, operation.command)) {
+    operations_.answer_unknown(operation);
+    return operations_.finish(operation);
+  }
+  if (!proposal.has_reply) operation.reply.assign(kNoReply);
+  if (operation.caller.origin == Origin::kClient) {
+    operation.identity = {};  // an earlier forward may have had a tag
+    return settle_by_version(operation, proposal.version, operation.reply);
+  }
+  operations_.answer(operation, End::kInDoubt);
+  operations_.finish(operation);
+}
+
+void OwnerRouter::settle_by_version(Operation& operation, const base::Version& version,
+                                    std::string_view reply) {
+  if (version.counter == 0 || !can_be_settled(context_, operation.command))
+    return end_lost_write(operation);
+  operation.identity = {
+      operation.identity.request_id, {version.term, version.counter - 1}, version, true};
+  operation.reply_if_applied.assign(reply != kNoReply ? reply : std::string_view());
+  route(operation);
+}
+
+void OwnerRouter::on_verdict(Operation& query) {
+  operations_.set_executing(query, false);
+  const std::string_view record = query.record.empty() ? kNoReply : query.record;
+  if (query.caller.origin == Origin::kClient)
+    return end_settlement(query, query.attempt.verdict, record);
+  operations_.end_with(query, query.attempt.verdict, record);
+}
+
+void OwnerRouter::end_settlement(Operation& operation, End verdict, std::string_view record) {
+  operation.identity = {};
+  if (verdict != End::kNotApplied &&
+      (verdict != End::kApplied || !recover_reply(operation, record))) {
+    return end_lost_write(operation);
+  }
+  ++counters_.settled_writes;
+  operation.proposal.has_reply = false;
+  if (verdict == End::kNotApplied) return route(operation);
+  operations_.succeed(operation);
+  operations_.finish(operation);
+}
+
 void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
-                             base::Term seen) {
+                             base::Term seen, const WriteIdentity& identity) {
   const std::string_view refused = "-TRYAGAIN the owner of the slot has too much to do\r\n";
   const uint16_t slot =
       context_.has_table() ? context_.table().slot_of(command.key()) : uint16_t{0};
-  if (!context_.has_table() || !context_.is_for_this_worker(slot) || !context_.has_session()) {
+  if (!context_.has_table() || !context_.is_for_this_worker(slot) || !context_.has_session() ||
+      (identity.is_set() && !can_be_settled(context_, command))) {
     output_.forwarded_commands_ended.push_back({id, End::kNotOwner, "0:0"});
     return;
   }
@@ -152,6 +207,7 @@ void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& 
     slots_.presume_owner(slot, context_.self());
   }
   Operation& operation = operations_.add(Origin::kForwarded, static_cast<uint64_t>(id), command);
+  operation.identity = identity;
   timers_.arm(Timer::kForwardedDeadline, operation, context_.forwarded_timeout());
   const cluster::SessionId owner = slots_.owner_of(slot);
   const bool to_another =
@@ -161,7 +217,8 @@ void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& 
   end_as_not_owner(operation);
 }
 
-void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply) {
+void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply,
+                                   const OwnerVersion& owner) {
   const auto number = static_cast<uint64_t>(id);
   Operation* found = operations_.at(static_cast<uint32_t>(number));
   if (found == nullptr || !found->is<Forwarded>()) return;
@@ -171,7 +228,14 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
   const uint16_t slot = operation.key->slot;
   const bool is_congested = end == End::kNotDelivered && !reply.empty();
   if (is_congested || operation.command.size() > limits::kWarmBytes) peers_.clear_congested(to);
+  if (end != End::kInDoubt && !owner.version.is_zero()) owner_versions_.note(slot, owner);
+  if (operation.identity.is_query && end != End::kNotOwner && end != End::kNotDelivered) {
+    return end_settlement(operation, end, reply);
+  }
   switch (end) {
+    case End::kNotApplied: return route(operation);
+    case End::kInDoubt: return settle_by_version(operation, owner.version, reply);
+    case End::kApplied: return end_lost_write(operation);  // the peer is faulty
     case End::kNotOwner:
       if (const auto seen = base::parse_term(reply)) slots_.note_seen_by_peer(slot, *seen);
       if (slots_[slot].owner == to) slots_.presume_owner(slot, {});
@@ -221,6 +285,11 @@ void OwnerRouter::on_peer_lost(cluster::SessionId session) {
     if (!operation->is<Forwarded>() || operation->as<Forwarded>().to != session) continue;
     if (operation->command.is_read() || mutated(Mutation::kForwardAgain)) {
       route(*operation);
+    } else if (WriteIdentity& identity = operation->identity;
+               identity.is_set() && !mutated(Mutation::kLostForwardIsFailed)) {
+      if (!identity.is_query) operation->reply_if_applied.clear();
+      identity.is_query = !identity.after.is_zero();  // no owner runs a write that names no term
+      route(*operation);
     } else {
       end_lost_write(*operation);
     }
@@ -234,9 +303,17 @@ void OwnerRouter::forward(Operation& operation, cluster::SessionId to) {
   if (++forward_stamp_ == 0) forward_stamp_ = 1;
   operation.enter<Forwarded>() = {to, forward_stamp_};
   ++counters_.forwards;
+  if (!operation.identity.is_query) {
+    // Another worker of this process cannot be lost.
+    const bool is_tagged = to != context_.self() && can_be_settled(context_, operation.command);
+    operation.identity = {};
+    operation.record.clear();
+    if (is_tagged)
+      operation.identity = {++last_request_id_, owner_versions_.of(operation.key->slot, to)};
+  }
   output_.forwarded.push_back({ForwardId{uint64_t{forward_stamp_} << 32 | operation.index}, to,
                                operation.key->slot, slots_[operation.key->slot].seen,
-                               &operation.command});
+                               &operation.command, operation.identity});
   if (operation.key->may_have_steps) operations_.wake(*operation.key);
 }
 

@@ -3,8 +3,9 @@
 // does not know how an owner executes commands.
 //
 // A forward hops once: the receiver executes it or replies "not the owner", which means certainly
-// not applied. A forwarded write whose reply is lost ends as unknown and is never sent again. A
-// read may be sent again. A step on a transaction's record is never forwarded.
+// not applied. A forwarded write whose reply is lost is sent again only if its settlement
+// (settlement.h) shows that it was not applied. A read may be sent again. A step on a transaction's
+// record is never forwarded.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,7 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/ownership/owner_versions.h"
 
 namespace quorate::quorum {
 
@@ -50,8 +52,14 @@ class OwnerRouter {
   /// Replies CLUSTERDOWN, and offers the slot to a proxy that may reach its servers.
   void fail_without_quorum(Operation& operation);
 
-  void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen);
-  void on_forward_reply(ForwardId id, End end, std::string_view reply);
+  /// Takes a write that a replica may have accepted under a term that is now over.
+  void on_in_doubt(Operation& operation);
+  /// Takes a query whose verdict holds now.
+  void on_verdict(Operation& query);
+
+  void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
+                  const WriteIdentity& identity);
+  void on_forward_reply(ForwardId id, End end, std::string_view reply, const OwnerVersion& owner);
   void on_forward_timeout(Operation& operation);
   void on_peer_lost(cluster::SessionId session);
 
@@ -60,6 +68,11 @@ class OwnerRouter {
   void forward(Operation& operation, cluster::SessionId to);
   void end_as_not_owner(Operation& operation);
   void end_lost_write(Operation& operation);
+  /// Starts the query for a write of this version. `reply` is that of End::kInDoubt.
+  void settle_by_version(Operation& operation, const base::Version& version,
+                         std::string_view reply);
+  /// Ends the client's write, or starts it again. `record` is the reply of End::kApplied.
+  void end_settlement(Operation& operation, End verdict, std::string_view record);
 
   const Context& context_;
   Output& output_;
@@ -73,6 +86,8 @@ class OwnerRouter {
 
   std::vector<std::vector<OperationRef>> waiting_;  // by slot
   uint32_t forward_stamp_ = 0;
+  OwnerVersions owner_versions_;
+  uint64_t last_request_id_;  // begins at random, because an observer may have no session
 };
 
 }  // namespace quorate::quorum

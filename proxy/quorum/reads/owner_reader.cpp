@@ -10,6 +10,7 @@
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/settlement.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
@@ -104,7 +105,10 @@ void OwnerReader::on_answer(Operation& operation, uint8_t replica, const accepto
   vote.kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
   if (answer != nullptr) {
     switch (answer->kind) {
-      case acceptor::AnswerKind::kOk: record_read(operation, replica, *answer); break;
+      case acceptor::AnswerKind::kOk:
+        record_read(operation, replica, *answer);
+        if (operation.identity.is_query) look_for_tag(operation, answer->meta);
+        break;
       case acceptor::AnswerKind::kTorn: return on_torn_read(operation, replica);
       case acceptor::AnswerKind::kStale:
       case acceptor::AnswerKind::kOtherConfiguration:
@@ -149,6 +153,10 @@ void OwnerReader::judge(Operation& operation) {
         operation.votes[replica].type == acceptor::Type::kNone || !wants_value(operation)) {
       return conclude(operation, replica, agreeing);
     }
+  }
+  if (mutated(Mutation::kSettleWithoutChoosing) && operation.identity.is_query) {
+    operation.attempt.verdict = verdict_of(operation, newest_of(operation).replica);
+    return executor_.end_query(operation);
   }
   if (reconciler_.awaits_tiebreaker(operation)) {
     if (operation.outstanding() != 0) return;

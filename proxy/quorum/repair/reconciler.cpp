@@ -9,6 +9,7 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/settlement.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
 #include "proxy/quorum/reads/newest.h"
@@ -45,6 +46,7 @@ bool Reconciler::awaits_tiebreaker(const Operation& operation) const {
 }
 
 void Reconciler::reconcile(Operation& operation) {
+  operation.attempt.verdict = End::kUnknown;
   if (operation.attempt.damage.torn != 0 && !pass_over_torn(operation)) return;
   const Newest newest = newest_of(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -54,6 +56,8 @@ void Reconciler::reconcile(Operation& operation) {
                             context_.now());
   }
   ++counters_.reconciliations;
+  if (operation.identity.is_query)
+    operation.attempt.verdict = verdict_of(operation, newest.replica);
   const Vote vote = operation.votes[newest.replica];
   const std::string mark = mark_to_keep(operation, newest.replica);
   if (vote.type == acceptor::Type::kNone) {

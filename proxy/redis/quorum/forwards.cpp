@@ -52,6 +52,8 @@ std::string Forwards::too_long() {
 }
 
 std::string Forwards::without_reply(std::string_view outcome) {
+  if (outcome.starts_with(static_cast<char>(End::kInDoubt)))
+    return encode_outcome(End::kInDoubt, quorum::kNoReply);
   if (!outcome.empty() && static_cast<End>(outcome[0]) == End::kFailed) {
     return encode_outcome(End::kFailed, "-OOM nothing was applied, and the error has no room\r\n");
   }
@@ -68,6 +70,7 @@ void Forwards::send(const QuorumPool& pool, const quorum::Output::Forwarded& for
                     .slot = forwarded.slot,
                     .id = static_cast<uint64_t>(forwarded.id),
                     .seen = forwarded.seen};
+  forward.identity = forwarded.identity;
   forward.bytes.reserve(forwarded.command->size() + kCommandHeadBytes);
   if (const uint64_t epoch = relay_.pools[pool.id].adopted_epoch; epoch != 0) {
     forward.bytes.push_back(kHasAdoptedEpoch);
@@ -86,10 +89,10 @@ void Forwards::on_forward(const relay::Forward& forward) {
   if (forward.is_reply) {
     if (pool == nullptr || forward.bytes.empty()) return;
     const auto end = static_cast<End>(forward.bytes[0]);
-    if (end > End::kNotDelivered) return;
+    if (end > End::kInDoubt) return;
     pools_.coordinator_of(*pool).on_forward_reply(quorum::ForwardId{forward.header.id}, end,
                                                   std::string_view(forward.bytes).substr(1),
-                                                  pools_.now());
+                                                  forward.owner, pools_.now());
     if (forward.room != nullptr) pools_.carry_out(*pool);  // while the copies have their room
     return;
   }
@@ -121,7 +124,7 @@ void Forwards::on_forward(const relay::Forward& forward) {
                             "-NOPERM an observer may not forward this command\r\n");
   }
   pools_.coordinator_of(*pool).on_forward(quorum::ForwardedCommandId{number_of(id)}, command_,
-                                          forward.header.seen, pools_.now());
+                                          forward.header.seen, forward.identity, pools_.now());
   if (command_.size() > quorum::limits::kWarmBytes) base::release(command_);
 }
 
@@ -142,12 +145,14 @@ bool Forwards::has_room_for(const QuorumPool& pool, size_t bytes) const {
   return !relay_.facts.memory.is_full() && relay_.memory.fits(bytes * copies);
 }
 
-void Forwards::answer_forwarded(base::SlabId id, End end, std::string_view reply) {
+void Forwards::answer_forwarded(base::SlabId id, End end, std::string_view reply,
+                                const quorum::OwnerVersion& owner) {
   const ForwardedCommand* forwarded_command = forwarded_commands_.find(id);
   if (forwarded_command == nullptr) return;
   relay::Forward forward;
   forward.header = forwarded_command->header;
   forward.bytes = encode_outcome(end, reply);
+  forward.owner = owner;
   forward.reply_to = forwarded_command->reply_to;
   forward.is_reply = true;
   forward.is_local = forwarded_command->is_local;

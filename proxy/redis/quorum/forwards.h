@@ -22,7 +22,8 @@ class Forwards {
   /// Handles a command from another worker, or the outcome of one that this worker has sent.
   void on_forward(const relay::Forward& forward);
   /// Sends a forwarded command's outcome back to its worker.
-  void answer_forwarded(base::SlabId id, quorum::End end, std::string_view reply);
+  void answer_forwarded(base::SlabId id, quorum::End end, std::string_view reply,
+                        const quorum::OwnerVersion& owner = {});
   /// Returns true while a forwarded command runs whose sender a rollout has fenced since.
   bool has_old_policies();
   /// Notifies all coordinators: see Coordinator::on_peer_lost().

@@ -85,7 +85,8 @@ void QuorumDriver::carry_out(QuorumPool& pool) {
   }
   for (const auto& one : output.forwarded) forwards_.send(pool, one);
   for (const auto& one : output.forwarded_commands_ended) {
-    forwards_.answer_forwarded(slab_id(static_cast<uint64_t>(one.id)), one.end, one.reply);
+    forwards_.answer_forwarded(slab_id(static_cast<uint64_t>(one.id)), one.end, one.reply,
+                               one.owner);
   }
   for (const auto& one : output.slot_requests) {
     relay_.turn.slot_requests.push_back({.pool = pool.table->pool(), .slot_request = one});

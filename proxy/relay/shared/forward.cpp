@@ -8,10 +8,21 @@ namespace quorate::relay {
 
 namespace {
 
+/// Bits in the encoded slot, which say what follows the header.
+constexpr uint16_t kHasIdentity = 1U << 15;
+constexpr uint16_t kHasOwnerVersion = 1U << 14;
+
 struct ForwardFormat {
+  static void fields(auto& io, base::Is<base::Version> auto& m) {
+    io(m.term.number, m.term.session, m.counter);
+  }
+  static void fields(auto& io, base::Is<quorum::WriteIdentity> auto& m) {
+    io(m.request_id, m.after, m.is_query);
+    if (m.is_query) io(m.version);
+  }
+  static void fields(auto& io, base::Is<quorum::OwnerVersion> auto& m) { io(m.version, m.worker); }
   static void fields(auto& io, base::Is<ForwardHeader> auto& m) {
     io.unbounded(m.from, m.worker, m.to, m.pool, m.slot, m.id, m.seen.number, m.seen.session);
-    io.require(m.slot < cluster::kSlots);
   }
 };
 
@@ -36,7 +47,13 @@ void join(Forward& forward) {
 }
 
 void encode(const Forward& forward, std::string& out) {
-  base::FieldWriter<ForwardFormat>{out}(forward.header);
+  base::FieldWriter<ForwardFormat> writer{out};
+  ForwardHeader header = forward.header;
+  if (forward.identity.is_set()) header.slot |= kHasIdentity;
+  if (!forward.owner.version.is_zero()) header.slot |= kHasOwnerVersion;
+  writer(header);
+  if ((header.slot & kHasIdentity) != 0) writer(forward.identity);
+  if ((header.slot & kHasOwnerVersion) != 0) writer(forward.owner);
   out.append(forward.bytes);
 }
 
@@ -44,7 +61,11 @@ std::optional<Forward> decode_forward(std::string_view bytes) {
   base::FieldReader<ForwardFormat> reader(bytes);
   Forward forward;
   reader(forward.header);
-  if (reader.bad()) return std::nullopt;
+  uint16_t& slot = forward.header.slot;
+  if ((slot & kHasIdentity) != 0) reader(forward.identity);
+  if ((slot & kHasOwnerVersion) != 0) reader(forward.owner);
+  slot = static_cast<uint16_t>(slot & ~(kHasIdentity | kHasOwnerVersion));
+  if (reader.bad() || slot >= cluster::kSlots) return std::nullopt;
   forward.bytes = reader.rest();
   return forward;
 }

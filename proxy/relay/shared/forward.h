@@ -21,6 +21,7 @@
 #include "consensus/base/reservation.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/quorum/output.h"
 
 namespace quorate::relay {
 
@@ -44,6 +45,9 @@ struct Forward {
   uint64_t reply_to = 0;  ///< the connection on which a forward from another process arrived
   /// A large reply: the room for the copies that its worker will make.
   std::shared_ptr<const base::Reservation> room{};
+  // For settlements, from cluster version 3 on. They are encoded only if they are set.
+  quorum::WriteIdentity identity{};  ///< of a command
+  quorum::OwnerVersion owner{};      ///< of a reply
   bool is_reply = false;
   bool is_local = false;       ///< addressed to a worker of this process
   bool is_restricted = false;  ///< the sender has only observer_secret
@@ -62,9 +66,9 @@ void cut(Forward& forward, size_t piece);
 /// Moves all pieces back into `bytes`.
 void join(Forward& forward);
 
-/// Appends the header and `bytes`, but not `more`, to `out`.
+/// Appends the header, `identity`, `owner` and `bytes`, but not `more`, to `out`.
 void encode(const Forward& forward, std::string& out);
-/// Returns a forward with only `header` and `bytes` set, or nullopt if the header is invalid.
+/// Returns a forward with the fields of encode(), or nullopt if they are invalid.
 std::optional<Forward> decode_forward(std::string_view bytes);
 
 }  // namespace quorate::relay

@@ -41,6 +41,8 @@ add_test(NAME simulation/quorum/twice
          COMMAND quorum_simulation --seeds ${again} --from 50000 --twice --allow-zero)
 add_test(NAME simulation/quorum/exclusions
          COMMAND quorum_simulation --mix exclusions --seeds ${scripted} --allow-zero)
+add_test(NAME simulation/quorum/forwards
+         COMMAND quorum_simulation --mix forwards --seeds ${again} --scripts --allow-zero)
 add_test(NAME simulation/quorum/scripts
          COMMAND quorum_simulation --seeds ${scripted} --from 70000 --scripts --allow-zero)
 add_test(NAME simulation/quorum/transactions

@@ -334,15 +334,18 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
     case Body::kReader:
     case Body::kEffects: ASSERT(false);
   }
+  const std::string_view tag = it.body != Body::kNothing ? it.mark : std::string_view();
   const Type type = type_of(target.key);
-  commit(target, it.version, type, type == Type::kNone ? 0 : expires_at_ms, recorded);
+  commit(target, it.version, type, type == Type::kNone ? 0 : expires_at_ms,
+         std::string(tag) + recorded);
   Answer answer = of(AnswerKind::kOk);
   if (is_lock) return answer;
   answer.meta = meta_of(target.key);
   if (is_update && recorded.starts_with(':')) {
     constexpr int64_t kExactInLua = int64_t{1} << 53;
     const int64_t number = base::parse_integer<int64_t>(recorded.substr(1)).value();
-    if (number < kExactInLua && number > -kExactInLua) answer.meta = {.reply = answer.meta.reply};
+    if (number < kExactInLua && number > -kExactInLua)
+      answer.meta = {.reply = answer.meta.reply.substr(tag.size())};
   }
   answer.reply = text_;
   if (it.largest_whole != 0) bring_result(target, it, measured_before, effects, answer);
@@ -365,7 +368,7 @@ void AcceptorModel::bring_result(const Target& target, const Delta& it,
     answer.form = Form::kEffects;
     answer.elements = 3 + effects.size();
     state_.clear();
-    wire::append_bulk(state_, answer.meta.reply);
+    wire::append_bulk(state_, answer.meta.reply.substr(it.mark.size()));
     wire::append_bulk(state_, measured_before);
     wire::append_bulk(state_, measure(target.key));
     for (const std::string& word : effects) wire::append_bulk(state_, word);
@@ -400,7 +403,7 @@ Answer AcceptorModel::replay(const Target& target, const Delta& it) {
   if (measure(target.key) != args[2]) return drop_value();
   const Type type = type_of(target.key);
   commit(target, it.version, type, type == Type::kNone ? 0 : it.expires_at_ms,
-         std::string(args[0]));
+         std::string(it.mark).append(args[0]));
   Answer answer = of(AnswerKind::kOk);
   answer.meta = meta_of(target.key);
   return answer;

@@ -17,9 +17,9 @@ bool is_reported(Count count, Mix mix) {
   using enum Count;
   if (has_transactions(mix)) return count >= kCuts && count < kLies;
   if (mix != Mix::kByzantine) return count < kStrikes;
-  // Only whole states are proposed, and none is withdrawn.
-  const bool is_impossible =
-      count == kNeedState || count == kTransfers || count == kWithdrawals || count == kCopies;
+  // Only whole states are proposed, and none is withdrawn or settled.
+  const bool is_impossible = count == kNeedState || count == kTransfers || count == kWithdrawals ||
+                             count == kCopies || count == kSettled;
   return (count < kStrikes && !is_impossible) || count >= kLies;
 }
 

@@ -83,7 +83,7 @@ void World::carry_out(uint32_t index) {
   }
   for (const auto& forwarded : output.forwarded) forward(index, forwarded);
   for (const auto& ended : output.forwarded_commands_ended) {
-    forwarded_command_ended(index, ended.id, ended.end, std::string(ended.reply));
+    forwarded_command_ended(index, ended.id, ended.end, std::string(ended.reply), ended.owner);
   }
   for (const std::string& messages : output.published) note_published(messages);
   for (const auto& one : output.slot_requests) slot_request(index, one);
@@ -265,7 +265,7 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
   }
   if (to == proxies_.size() || to == index || !link(index, to).up) {
     on_proxy_later(index, from.life, now(), [this, id](Proxy& it) {
-      it.coordinator->on_forward_reply(id, quorum::End::kNotDelivered, {}, now_of(it));
+      it.coordinator->on_forward_reply(id, quorum::End::kNotDelivered, {}, {}, now_of(it));
     });
     return;
   }
@@ -276,21 +276,35 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
   last = std::max(last, now() + delay() * (is_slow ? 100 : 1));
   const uint64_t forwarded_command = next_forwarded_++;
   forwarded_commands_[forwarded_command] = {index, from.life, between.epoch, id};
-  at(last, [this, index, to, forwarded_command, epoch = between.epoch, to_life = proxies_[to].life,
-            seen = forwarded.seen, command = *forwarded.command] {
-    PeerLink& now_between = link(index, to);
-    const bool is_late = !now_between.up || now_between.epoch != epoch;
-    if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
-    if (is_late) ++counts_[Count::kLateForwards];
-    on_proxy_later(to, to_life, now(), [this, forwarded_command, seen, command](Proxy& it) {
-      it.coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command}, command, seen,
-                                 now_of(it));
-    });
+  const bool is_struck =
+      profile_.lost_forwards != 0 && !is_calm_ && random_.below(100) < profile_.lost_forwards;
+  at(is_struck ? strike_forward(index, to, last) : last,
+     [this, index, to, forwarded_command, epoch = between.epoch, to_life = proxies_[to].life,
+      seen = forwarded.seen, identity = forwarded.identity, command = *forwarded.command] {
+       PeerLink& now_between = link(index, to);
+       const bool is_late = !now_between.up || now_between.epoch != epoch;
+       if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
+       if (is_late) ++counts_[Count::kLateForwards];
+       on_proxy_later(to, to_life, now(),
+                      [this, forwarded_command, seen, identity, command](Proxy& it) {
+                        it.coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command},
+                                                   command, seen, identity, now_of(it));
+                      });
+     });
+}
+
+Instant World::strike_forward(uint32_t from, uint32_t to, Instant arrives) {
+  const uint64_t kind = random_.below(3);
+  const bool is_late = kind == 0;
+  at(is_late ? now() : arrives + delay(), [this, from, to, kills = kind == 1] {
+    if (kills && !is_calm_) return kill_proxy(to);
+    cut_peers(from, to);
   });
+  return arrives + std::chrono::microseconds(is_late ? random_.between(1, profile_.timeout_us) : 0);
 }
 
 void World::forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId id, quorum::End end,
-                                    std::string reply) {
+                                    std::string reply, quorum::OwnerVersion owner) {
   const auto found = forwarded_commands_.find(static_cast<uint64_t>(id));
   if (found == forwarded_commands_.end()) throw Violation{"a forwarded command ended twice"};
   const ForwardedCommand forwarded_command = found->second;
@@ -299,12 +313,13 @@ void World::forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId i
   if (!between.up || between.epoch != forwarded_command.link_epoch) return;
   Instant& last = between.last[proxy < forwarded_command.from ? 0 : 1];
   last = std::max(last, now() + delay());
-  at(last, [this, proxy, forwarded_command, end, reply] {
+  at(last, [this, proxy, forwarded_command, end, reply, owner] {
     PeerLink& now_between = link(proxy, forwarded_command.from);
     if (!now_between.up || now_between.epoch != forwarded_command.link_epoch) return;
     on_proxy_later(forwarded_command.from, forwarded_command.from_life, now(),
-                   [this, forwarded_command, end, reply](Proxy& it) {
-                     it.coordinator->on_forward_reply(forwarded_command.id, end, reply, now_of(it));
+                   [this, forwarded_command, end, reply, owner](Proxy& it) {
+                     it.coordinator->on_forward_reply(forwarded_command.id, end, reply, owner,
+                                                      now_of(it));
                    });
   });
 }

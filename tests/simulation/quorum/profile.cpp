@@ -117,6 +117,20 @@ Profile duels(base::Random& random) {
   return profile;
 }
 
+Profile forwards(base::Random& random) {
+  Draw draw(random);
+  Profile profile = random.below(4) == 0 ? moves(random) : duels(random);
+  profile.proxies = 3;
+  profile.clients = draw.small(2, 3);
+  profile.operations = static_cast<uint32_t>(random.between(20, 30));
+  profile.think_us = draw.one_of(20'000, 100'000);
+  profile.timeout_us = 1'500'000;
+  profile.fault_us = draw.one_of(3000, 30'000, 300'000);
+  profile.sweep_pause_us = draw.one_of(60'000, 1'000'000);
+  profile.lost_forwards = draw.small(10, 30);
+  return profile;
+}
+
 Profile expiry(base::Random& random) {
   Draw draw(random);
   Profile profile = one_key_on_three(random);
@@ -206,6 +220,7 @@ Profile draw_by(base::Random& random, Mix mix) {
     case Mix::kMoves: return moves(random);
     case Mix::kDuels:
     case Mix::kExclusions: return duels(random);
+    case Mix::kForwards: return forwards(random);
     case Mix::kExpiry: return expiry(random);
     case Mix::kStranded: return stranded(random);
     case Mix::kRestarts: return restarts(random);

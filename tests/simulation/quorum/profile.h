@@ -24,6 +24,7 @@ enum class Mix : uint8_t {
   kStranded,    ///< connections are lost while lists are being transferred
   kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
   kExclusions,  ///< as kDuels, and the group takes all slots from living proxies
+  kForwards,    ///< owners die or are cut off just when a write is forwarded; kAny does not draw it
   kByzantine,   ///< four replicas, and one backend lies (liar.h); kAny does not draw it
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
@@ -37,9 +38,9 @@ enum class Mix : uint8_t {
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any",      "swarm",    "forgetting", "moves",     "duels",        "expiry",
-    "stranded", "restarts", "exclusions", "byzantine", "transactions", "turmoil",
-    "flawless", "commits",  "locks",      "snapshots", "watches",      "absences"};
+    "any",      "swarm",      "forgetting", "moves",     "duels",        "expiry",  "stranded",
+    "restarts", "exclusions", "forwards",   "byzantine", "transactions", "turmoil", "flawless",
+    "commits",  "locks",      "snapshots",  "watches",   "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
 inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
@@ -67,12 +68,13 @@ struct Profile {
   int64_t think_us = 5000;       ///< the longest pause between two commands
   int64_t timeout_us = 400'000;  ///< of a command
   uint32_t faults = 4;
-  uint32_t cuts = 0;        ///< extra percent of faults that cut connections to backends
-  uint32_t moves = 0;       ///< extra percent of faults that move slots or lose data
-  uint32_t duels = 0;       ///< extra percent of faults that change the owners of slots
-  uint32_t restarts = 0;    ///< extra percent of faults that lose a server's data
-  uint32_t late_news = 12;  ///< percent of new tables that reach a proxy late
-  uint32_t slow_ppm = 0;    ///< slow messages per million
+  uint32_t cuts = 0;           ///< extra percent of faults that cut connections to backends
+  uint32_t moves = 0;          ///< extra percent of faults that move slots or lose data
+  uint32_t duels = 0;          ///< extra percent of faults that change the owners of slots
+  uint32_t restarts = 0;       ///< extra percent of faults that lose a server's data
+  uint32_t lost_forwards = 0;  ///< percent of forwards that bring the loss of their owner
+  uint32_t late_news = 12;     ///< percent of new tables that reach a proxy late
+  uint32_t slow_ppm = 0;       ///< slow messages per million
   bool group_may_fail = false;
   bool loses_memory = false;
   bool same_slot = false;  ///< all keys are in one slot

@@ -345,6 +345,7 @@ void World::add_counters() {
                                               {Count::kOldSequence, c.old_sequence},
                                               {Count::kTransfers, c.transfers},
                                               {Count::kWithdrawals, c.withdrawals},
+                                              {Count::kSettled, c.settled_writes},
                                               {Count::kCopies, c.copies},
                                               {Count::kExpiries, c.expiries},
                                               {Count::kLazyInstalls, c.lazy_installs},

@@ -202,8 +202,10 @@ class World : private kit::EventQueue {
   void cut(uint32_t proxy, uint32_t backend);
   PeerLink& link(uint32_t a, uint32_t b) { return links_[{std::min(a, b), std::max(a, b)}]; }
   void forward(uint32_t proxy, const quorum::Output::Forwarded& forwarded);
+  /// Returns the time at which the forward arrives. Its sender loses the owner, before or after.
+  Instant strike_forward(uint32_t from, uint32_t to, Instant arrives);
   void forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId id, quorum::End end,
-                               std::string reply);
+                               std::string reply, quorum::OwnerVersion owner);
   void cut_peers(uint32_t a, uint32_t b);
   void check_version(uint32_t backend, std::string_view key);
   /// Checks that the backend has every chosen value up to its GC watermark.

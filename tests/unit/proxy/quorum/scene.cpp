@@ -225,20 +225,33 @@ bool Scene::deliver_one(uint32_t proxy, uint32_t backend) {
   return true;
 }
 
+uint64_t Scene::submit_late(uint32_t proxy, const std::vector<std::string>& words) {
+  delays_forwards_ = true;
+  const uint64_t id = submit(proxy, words);
+  delays_forwards_ = false;
+  return id;
+}
+
+void Scene::deliver_late_forwards() {
+  forwards_ = std::exchange(late_forwards_, {});
+  deliver_all();
+}
+
 bool Scene::forward_one() {
   if (forwards_.empty()) return false;
   const Forward forward = std::move(forwards_.front());
   forwards_.pop_front();
   if (!proxies_[forward.from].has_room) {
     proxies_[forward.from].coordinator->on_forward_reply(forward.id, End::kNotDelivered, "no room",
-                                                         now());
+                                                         {}, now());
     carry_out(forward.from);
     return true;
   }
   const uint64_t forwarded_command = next_forwarded_++;
   forwarded_commands_[forwarded_command] = {forward.from, forward.id};
   proxies_[forward.to].coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command},
-                                               forward.command, forward.seen, now());
+                                               forward.command, forward.seen, forward.identity,
+                                               now());
   carry_out(forward.to);
   return true;
 }
@@ -273,12 +286,15 @@ void Scene::carry_out(uint32_t index) {
   for (const auto& forwarded : output.forwarded) {
     uint32_t to = 0;
     while (proxies_[to].session != forwarded.to) ++to;
-    forwards_.push_back({index, to, forwarded.id, *forwarded.command, forwarded.seen});
+    (delays_forwards_ ? late_forwards_ : forwards_)
+        .push_back(
+            {index, to, forwarded.id, *forwarded.command, forwarded.seen, forwarded.identity});
   }
   struct Told {
     ForwardedCommand forwarded_command;
     End end;
     std::string reply;
+    quorum::OwnerVersion owner{};
   };
   std::vector<Told> told;
   for (const auto& ended : output.forwarded_commands_ended) {
@@ -286,7 +302,7 @@ void Scene::carry_out(uint32_t index) {
     ASSERT(found != forwarded_commands_.end());
     told.push_back(proxies_[found->second.from].drops_replies
                        ? Told{found->second, End::kUnknown, "-INDETERMINATE no room\r\n"}
-                       : Told{found->second, ended.end, std::string(ended.reply)});
+                       : Told{found->second, ended.end, std::string(ended.reply), ended.owner});
     forwarded_commands_.erase(found);
   }
   publications_ += output.published.size();
@@ -294,8 +310,8 @@ void Scene::carry_out(uint32_t index) {
                         output.slot_requests.end());
   proxy.coordinator->carried_out();
   for (const Told& one : told) {
-    proxies_[one.forwarded_command.from].coordinator->on_forward_reply(one.forwarded_command.id,
-                                                                       one.end, one.reply, now());
+    proxies_[one.forwarded_command.from].coordinator->on_forward_reply(
+        one.forwarded_command.id, one.end, one.reply, one.owner, now());
     carry_out(one.forwarded_command.from);
   }
 }
@@ -371,6 +387,7 @@ void Scene::publish() {
 void Scene::lose_peer(uint32_t proxy, uint32_t other) {
   proxies_[proxy].coordinator->on_peer_lost(proxies_[other].session, now());
   carry_out(proxy);
+  deliver_all();
 }
 
 void Scene::give_to(uint32_t proxy) {
@@ -411,6 +428,11 @@ void Scene::exclude(uint32_t proxy) {
 void Scene::raise_configuration() {
   ++run().configuration;
   publish();
+}
+
+void Scene::raise_cluster_version() {
+  map_.cluster_version = cluster::kNewestClusterVersion;
+  raise_configuration();
 }
 
 void Scene::raise_watermark(const base::Version& watermark) {

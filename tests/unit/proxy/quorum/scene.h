@@ -86,6 +86,10 @@ class Scene {
   /// Drops the connection from `proxy` to `other`, which then receives no forwards for a second.
   void lose_peer(uint32_t proxy, uint32_t other);
 
+  /// Like submit(), but the command's forward arrives only in deliver_late_forwards().
+  uint64_t submit_late(uint32_t proxy, const std::vector<std::string>& words);
+  void deliver_late_forwards();
+
   /// Sets whether this proxy's connections to other proxies have room for forwards.
   void give_room(uint32_t proxy, bool room) { proxies_[proxy].has_room = room; }
   /// Replaces the replies to this proxy's forwards by an error, as at a full max_memory.
@@ -107,6 +111,8 @@ class Scene {
   /// Records that the proxy has broken links, and may own no slots.
   void exclude(uint32_t proxy);
   void raise_configuration();
+  /// A scene begins with the first cluster version.
+  void raise_cluster_version();
   /// Raises the configuration, too.
   void raise_watermark(const base::Version& watermark);
   /// Starts moving the slot to these backends.
@@ -185,6 +191,7 @@ class Scene {
     quorum::ForwardId id{};
     redis::QuorumCommand command;
     base::Term seen;
+    quorum::WriteIdentity identity;
   };
   struct ForwardedCommand {
     uint32_t from = 0;
@@ -211,8 +218,10 @@ class Scene {
   std::deque<SlowAnswer> slow_;
   Duration value_delay_{};
   std::deque<Forward> forwards_;
+  std::deque<Forward> late_forwards_;
   std::map<uint64_t, ForwardedCommand> forwarded_commands_;
   std::vector<quorum::Output::SlotRequest> slot_requests_;
+  bool delays_forwards_ = false;
   uint64_t next_operation_ = 1;
   size_t publications_ = 0;
   uint64_t next_forwarded_ = 1;

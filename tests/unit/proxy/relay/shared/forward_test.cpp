@@ -31,6 +31,22 @@ TEST_CASE("a forward is read as it was written, and nothing shorter or wrong is 
   CHECK_FALSE(decode_forward(bytes));
 }
 
+TEST_CASE("a forward carries what a settlement needs") {
+  Forward forward;
+  forward.header.slot = 4095;
+  forward.identity = {1, {{2, 3}, 4}, {{5, 6}, 7}, true};
+  forward.owner = {{{8, 9}, 10}, 11};
+  std::string bytes;
+  encode(forward, bytes);
+  const auto read = decode_forward(bytes);
+  REQUIRE(read);
+  CHECK(read->header == forward.header);
+  CHECK(read->identity.after == forward.identity.after);
+  CHECK(read->identity.version == forward.identity.version);
+  CHECK(read->owner.worker == 11);
+  CHECK_FALSE(decode_forward(bytes.substr(0, bytes.size() - 1)));
+}
+
 TEST_CASE("a forward that was cut is joined again, and a short one is left as it is") {
   for (const size_t size : {0, 1, 9, 10, 11, 20, 21, 95}) {
     Forward forward;
