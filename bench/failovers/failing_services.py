@@ -62,6 +62,8 @@ class Cluster(Failing, services.Cluster):
 
 
 class All(Failing, services.All):
+    reads_failures = False
+
     discovery = "direct"
     TIMES, workers = {}, 0  # the defaults
 

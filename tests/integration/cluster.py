@@ -25,6 +25,9 @@ class Member:
         self.cluster = cluster
         self.pools = {pool: {"protocol": "redis", "listen": f"{HOST}:{free_port()}", **settings}
                       for pool, settings in pools.items()}
+        for settings in self.pools.values():
+            if test.reads_failures and settings["protocol"] == "redis":
+                settings.setdefault("close_on_failure", False)
         self.program = test.program
         self.tls = test.profiles_of(name)
         self.proxy = None
@@ -140,6 +143,9 @@ class ClusterTest(Test):
     workers = 1       # workers per member
     program = QUORATE  # the program that a new member runs
     top = {}          # other keys at the top of each member's file
+    # Most tests must tell a failed command from an unknown one, so their pools have
+    # close_on_failure = false. Without this, the pools have their default.
+    reads_failures = True
 
     def profiles_of(self, _member_name):
         """Returns the [tls.NAME] tables of a new member, as {name: {key: value}}."""

@@ -63,6 +63,7 @@ class CountingClientsTest(ShardsTest, QuorumTest):
     # No session may end only because the machine is busy.
     TIMES = {**ShardsTest.TIMES, "election_timeout": f"{max(1000, int(400 * TIME_FACTOR))}ms"}
     top = {"drain_timeout": "1s"}
+    reads_failures = False
 
     def start(self, mode="none", **pool):
         """Returns three members; the first one is the primary."""

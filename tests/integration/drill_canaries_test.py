@@ -118,6 +118,8 @@ class Stopped(CanaryTest):
 
 @slow
 class RealKills(CanaryTest, ShardsTest):
+    reads_failures = False
+
     def test_a_quorum_pool_loses_a_server_and_a_proxy_but_no_write(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"consistency": "quorum", "password": "of clients",

@@ -27,12 +27,16 @@ class Clients(MigrationTest):
         wait_until(lambda: self.migration(member).get("state") not in ("copying", "paused"), "the cutover", 40)
 
     def blocked(self, member, server, commands):
-        """Returns a client for each command, when `server` has blocked them all."""
+        """Returns a client for each command, when all of them are blocked."""
         clients = [self.client(member) for _ in commands]
         for client, words in zip(clients, commands):
             client.send(*words)
+        # In an `all` pool, a client that would take an element waits in the proxy.
+        is_all = member.pools["p"].get("consistency") == "all"
+        at_server = sum(not is_all or words[0] == "XREAD" for words in commands)
+        wait_until(lambda: member.proxy.metric("quorate_blocked_clients") == len(clients), "the clients to wait")
         with Resp(server.address) as direct:
-            wait_until(lambda: b"blocked_clients:%d\r" % len(clients) in direct.ask("INFO", "clients"), "the clients to block")
+            wait_until(lambda: b"blocked_clients:%d\r" % at_server in direct.ask("INFO", "clients"), "the clients to block")
         return clients
 
     def check_blocked_clients(self, consistency):

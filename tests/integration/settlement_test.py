@@ -12,6 +12,7 @@ LARGE = b"x" * 300_000
 
 
 class SettlementTest(FaultsTest):
+    reads_failures = False
     workers = 2
 
     def start(self, shards=1, options=(), **pool):

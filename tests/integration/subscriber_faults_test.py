@@ -78,6 +78,8 @@ class Subscriber(threading.Thread):
 
 
 class Case(NetworkTest, FaultsTest):
+    reads_failures = False
+
     def client(self, member):
         client = Resp(member.proxy.address())
         self.addCleanup(client.close)

@@ -88,6 +88,8 @@ TRIALS = [
 
 
 class Stage(QuorumTest, ShardsTest):
+    reads_failures = False
+
     def runTest(self):
         pass
 

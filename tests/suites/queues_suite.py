@@ -44,6 +44,8 @@ QUEUES = [
 
 
 class Trial(ShardsTest):
+    reads_failures = False
+
     def runTest(self):
         pass
 
