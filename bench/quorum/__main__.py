@@ -26,6 +26,7 @@ def main():
     import cost
     import counted
     import garbage
+    import in_doubt
     import memory
     import msets
     import owners
@@ -34,7 +35,6 @@ def main():
     import report
     import restarts
     import resync
-    import settlements
     import transactions
     import transfers
 
@@ -51,7 +51,7 @@ def main():
         "memory": lambda: memory.measure(100_000 if full else 10_000),
         "coordinators": lambda: pauses.coordinators(24 if full else 2),
         "restarts": lambda: restarts.measure(8 if full else 2),
-        "settlements": lambda: settlements.measure(9 if full else 3),
+        "in_doubt": lambda: in_doubt.measure(9 if full else 3),
         "backends": lambda: pauses.backends(10 if full else 1),
         "cluster": lambda: beside_cluster.measure(300 if full else 20),
         "repair": lambda: repair.measure(1_000_000 if full else 20_000),

@@ -220,7 +220,7 @@ def _restarts(_folder, it):
     return [*lines, ""]
 
 
-def _settlements(_folder, it):
+def _in_doubt(_folder, it):
     ends = ("succeeded", "unknown", "failed", "wrong")
     return ["Four clients of each proxy count up keys of their own, in pipelines of 16: INCR, HINCRBY, RPUSH "
             "and a script. A proxy that is killed or frozen has no clients. A wrong reply would show a write "
@@ -228,7 +228,7 @@ def _settlements(_folder, it):
             "| program | one of three proxies is | times | writes that succeeded | `-INDETERMINATE` | other errors | wrong replies |",
             "|---|---|---|---|---|---|---|",
             *(f"| {row['program']} | {row['fault']} | {row['rounds']} | "
-              + " | ".join(f"{row.get(end, 0):,}" for end in ends) + " |" for row in it.settlements), ""]
+              + " | ".join(f"{row.get(end, 0):,}" for end in ends) + " |" for row in it.in_doubt), ""]
 
 
 def _backends(folder, it):
@@ -362,7 +362,7 @@ SECTIONS = {
     "memory": ("Memory of a server for a key of 16 bytes with a value of 100", _memory),
     "coordinators": ("After kill -9 of a proxy that owns slots, until writes resume", _coordinators),
     "restarts": ("A restart of one of three proxies: the longest pause of a client", _restarts),
-    "settlements": ("Writes in flight when their owner is lost", _settlements),
+    "in_doubt": ("Writes in flight when their owner is lost", _in_doubt),
     "backends": ("After kill -9 of one of three servers: the longest pause of a client", _backends),
     "cluster": ("The load under which Redis Cluster loses writes", _cluster),
     "repair": ("Repair of a replica with stale keys", _repair),

@@ -92,7 +92,7 @@ class ReplicaTable {
   /// it installs a term. That came with the same cluster version.
   bool has_generations() const { return has_transactions_; }
   /// Returns true if every proxy can settle a write that is in doubt.
-  bool has_settlements() const { return has_transactions_; }
+  bool settles_writes() const { return has_transactions_; }
 
   /// Returns the upper 12 bits of the hash of the key or of its hash tag; see also record_keys.h.
   uint16_t slot_of(std::string_view key) const;

@@ -36,6 +36,9 @@ class OneProxy(harness.Test):
         with Resp(proxy.address()) as user:
             self.assertEqual(user.ask_all([("AUTH", PASSWORD), ("PUBLISH", "news", "x"), ("ROLE",)]),
                              [b"OK", 0, [b"master", 0, []]])
+            user.ask("PSUBSCRIBE", "*-failover-*")  # a pattern of the application
+            with Resp(proxy.address()) as other:
+                self.assertEqual(other.ask_all([("AUTH", PASSWORD), ("PUBLISH", "a-failover-b", "x")]), [b"OK", 1])
         self.assertEqual(client.ask("PING"), [b"pong", b""])
         self.assertEqual(client.ask("PUNSUBSCRIBE"), [b"punsubscribe", b"*", 0])
         self.assertEqual(client.ask("PING"), b"PONG")

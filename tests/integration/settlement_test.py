@@ -1,5 +1,6 @@
 """Under consistency "all", a failover gives the commands in flight a pause and nothing else."""
 
+import contextlib
 import threading
 
 import harness
@@ -93,6 +94,18 @@ class CommandsInFlight(SettlementTest):
             client.send("INCR", "a")
             self.assertTrue(client.at_end() if is_closed else client.read().startswith(b"INDETERMINATE"))
 
+    def test_a_shard_that_is_down_leaves_the_connection_open_for_the_other_shard(self):
+        self.start(shards=2, busy_timeout="1s")
+        for server in self.groups[0]:
+            server.kill()
+        keys = [f"{number}k" for number in range(40)]
+
+        def replies():
+            with contextlib.suppress(EOFError, OSError), Resp(self.proxy.address()) as client:
+                found = client.ask_all([("MGET", *keys), *(("GET", key) for key in keys)])
+                return None in found and found
+        self.assertIn(b"unavailable", wait_until(replies, "errors beside replies")[0])
+
     @slow
     def test_under_load_no_write_runs_twice_and_no_reply_is_an_error(self):
         self.start(shards=2)
@@ -162,6 +175,11 @@ class BlockedClients(SettlementTest):
         for client, model, write in waiting:
             self.assertEqual(writer.ask(*write), ask(plain, *write))
             self.assertEqual(client.read_raw(), model.read_raw())
+
+    def test_a_read_that_blocks_stops_nobody_at_a_replica(self):
+        self.start(reads="replica")
+        self.blocked("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        self.assertEqual([self.client().ask("GET", "k") for _ in range(4)], [None] * 4)
 
     def test_the_clients_of_all_workers_are_served_in_the_order_of_their_arrival(self):
         self.start()

@@ -191,6 +191,8 @@ class All(Case):
             monitor.ask("MONITOR")
             listener.ask("PSUBSCRIBE", "*")
             self.assertEqual(client.ask_all([["SET", "k", 1], ["PUBSUB", "CHANNELS"]]), [b"OK", []])
+            if consistency == "all":  # these commands wait in the proxy
+                self.assertEqual([client.ask(pop, "empty", 0.01) for pop in ("BLPOP", "BZPOPMIN")], [None, None])
             with Resp(servers[0][0].address) as direct:
                 direct.ask("MONITOR")
                 for _ in range(3):  # rounds of polls

@@ -148,10 +148,10 @@ uint64_t Mirror::survey() {
       used_.insert(database);
       sum += keys;
     } else if (!only_database_) {
-      throw Error(fmt::format(
-          "{} has keys in database {}, which {} lacks; --database N copies one database into "
-          "database 0",
-          source_.name(), database, pool_.name()));
+      throw Error(
+          fmt::format("{} has keys in database {}, but {} has fewer databases; --database N copies "
+                      "one database into the first one",
+                      source_.name(), database, pool_.name()));
     }
   }
   return sum;

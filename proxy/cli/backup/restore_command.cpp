@@ -159,10 +159,10 @@ class Restore {
       throw Error(fmt::format("{} has no keys in database {}", options_.file, *options_.database));
     }
     if (highest < keyspace_.count_databases() || options_.database) return;
-    throw Error(fmt::format(
-        "{} has keys in database {}, which pool {} lacks; --database N restores one database into "
-        "database 0",
-        options_.file, highest, pool_.name));
+    throw Error(
+        fmt::format("{} has keys in database {}, but pool {} has fewer databases; --database N "
+                    "restores one database into the first one",
+                    options_.file, highest, pool_.name));
   }
 
   void restore_records(Input& input) {

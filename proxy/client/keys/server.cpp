@@ -150,7 +150,10 @@ void Server::lose() {
   const std::string advised = endpoint_.with_tls_advice(problem);
   // Waiting does not repair a certificate.
   if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
-  throw TransientError(name() + ": " + problem, kExitUnreachable);
+  // With close_on_failure, a pool does not say that its backend has failed.
+  const bool is_closed_by_pool = name().starts_with("pool ") && problem.ends_with("was closed");
+  const char* hint = is_closed_by_pool ? " (a server may be down: see `quorate status`)" : "";
+  throw TransientError(name() + ": " + problem + hint, kExitUnreachable);
 }
 
 void Server::log_in() {

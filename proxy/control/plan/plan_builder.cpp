@@ -173,6 +173,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.consistency = agreed.spec.consistency;
   pool.closes_on_failure = from.close_on_failure.value_or(
       pool.protocol == cluster::Protocol::kRedis && cluster::has_shard_replicas(pool.consistency));
+  pool.closes_by_default = !from.close_on_failure.has_value();
   if (trusts_servers(pool.consistency) || from.mac_key_id() != agreed.spec.mac_key_id)
     pool.mac_key.reset();
   pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||

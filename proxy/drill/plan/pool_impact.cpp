@@ -272,11 +272,11 @@ class ServerHit {
                     keeps_writes      ? "no acknowledged write is lost"
                     : pool_.memcached ? "items that it lacks are misses"
                                       : "the primary's last writes may really be lost");
-    impact_.notes.push_back(
-        fmt::format("the failover is real: writes in flight get an unknown outcome, the primary "
-                    "role does not move "
-                    "back, and the old primary is {}",
-                    pool_.memcached ? "emptied" : "resynced, perhaps in full"));
+    impact_.notes.push_back(fmt::format(
+        "the failover is real: {}, the primary role does not move back, and the old primary is {}",
+        keeps_writes ? "a few writes in flight may get an unknown outcome"
+                     : "writes in flight get an unknown outcome",
+        pool_.memcached ? "emptied" : "resynced, perhaps in full"));
     for (const FleetPrefix& rule : pool_.prefixes) {
       if (rule.consistency.empty() || rule.consistency == pool_.consistency) continue;
       impact_.notes.push_back(fmt::format(

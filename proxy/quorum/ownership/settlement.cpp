@@ -26,7 +26,7 @@ bool has_queued_publish(const redis::QuorumCommand& command) {
 }  // namespace
 
 bool can_be_settled(const Context& context, const redis::QuorumCommand& command) {
-  return context.table().has_settlements() && context.faults().trusts_values() &&
+  return context.table().settles_writes() && context.faults().trusts_values() &&
          !command.is_read() && !command.is_coordinated() && !has_queued_publish(command);
 }
 

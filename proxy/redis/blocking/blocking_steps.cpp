@@ -157,13 +157,13 @@ void BlockingSteps::send_poll(Session& session) {
   blocked.polled_end =
       redirect != nullptr ? blocked.next + 1 : search_.end_of_run(session, blocked.next);
   if (redirect != nullptr && redirect->is_asking) forwarder_.send_quietly(session, "ASKING");
-  forwarder_.send_quietly(session, "MULTI");
+  forwarder_.send_quietly(session, "mULTI");  // MONITOR hides this spelling
   text_.clear();
   append_part(blocked, text_);
   rounds_.send(session, text_, {.is_write = true, .opcode = kQueued, .detail = session.database});
   trim_scratch(text_);
   text_.clear();
-  wire::append_command(text_, {"EXEC"});
+  wire::append_command(text_, {"eXEC"});
   rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});
 }
 

@@ -85,7 +85,7 @@ bool KeyChecks::send_to_backend(const Check& check) {
       !link->is_within(0.5)) {
     return false;
   }
-  std::vector<std::string_view> words = {"EXISTS"};
+  std::vector<std::string_view> words = {"eXISTS"};  // MONITOR hides this spelling
   for (const Key& key : check.keys) words.push_back(key.name);
   text_.clear();
   wire::append_command(text_, words);

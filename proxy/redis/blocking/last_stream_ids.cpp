@@ -29,7 +29,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     link::Link* link = relay_.links.for_question(backend);
     if (link == nullptr) break;
     std::string question;
-    wire::append_command(question, {"XINFO", "STREAM", arguments[key.index]});
+    wire::append_command(question, {"xINFO", "STREAM", arguments[key.index]});
     relay_.requests.select_database(*link, session.database);
     relay_.requests.send(*link, question, *this,
                          {.owner = session.id,

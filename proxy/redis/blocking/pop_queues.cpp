@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <span>
 
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -79,9 +80,12 @@ void PopQueues::remove(const Session& session) {
 }
 
 bool PopQueues::is_worth_a_try(const Session& session, size_t key) const {
-  const Queue& queue = *waiters_.at(session.id.place).queues[key];
+  const std::span queues = waiters_.at(session.id.place).queues;
+  const Queue& queue = *queues[key];
   const uint64_t length = std::max<uint64_t>(queue.length, queue.is_tracked ? 0 : 1);
   if (length == 0 || queue.has_wrong_type) return queue.has_wrong_type;
+  // A sleeper counts until its reply arrives. That must not let a later key win.
+  if (std::ranges::any_of(queues.subspan(key + 1), &Queue::length)) return true;
   return length >
          queue.sleepers.size() + relay_.facts.pop_order.of_others(queue.hash, relay_.worker).count;
 }
@@ -113,16 +117,18 @@ void PopQueues::sleep(const Session& session) {
 }
 
 // --- checks ---
+// MONITOR hides these commands by their spelling (pushes/monitors.cpp).
 
 link::Link* PopQueues::link_to(link::Backend& backend) {
   if (!backend.available()) return nullptr;
   link::Link& link = backend.waits_link();
   if (link.state() == link::LinkState::kClosed && relay_.backends.ensure_open(link)) {
     text_.clear();
-    wire::append_command(text_, {"CLIENT", "TRACKING", "ON"});
+    wire::append_command(text_, {"cLIENT", "TRACKING", "ON"});
     relay_.requests.send(link, text_, *this, {.arrival = relay_.turn.now()});
   }
-  return link.takes_requests() && link.takes_commands() ? &link : nullptr;
+  return link.takes_requests() && link.takes_commands() ? &link
+                                                        : relay_.links.for_question(backend);
 }
 
 PopQueues::Check* PopQueues::check(Queue& queue) {
@@ -131,15 +137,15 @@ PopQueues::Check* PopQueues::check(Queue& queue) {
   queue.backend = backend.number();
   link::Link* link = link_to(backend);
   if (link == nullptr) {
-    note_answer(queue, {});
+    note_answer(queue, {}, false);
     return nullptr;
   }
   relay_.requests.select_database(*link, name.database);
   text_.clear();
   if (name.type == Type::kStream) {
-    wire::append_command(text_, {"XINFO", "GROUPS", name.key});
+    wire::append_command(text_, {"xINFO", "GROUPS", name.key});
   } else {
-    wire::append_command(text_, {name.type == Type::kList ? "LLEN" : "ZCARD", name.key});
+    wire::append_command(text_, {name.type == Type::kList ? "lLEN" : "zCARD", name.key});
   }
   Check& sent = checks_.emplace();
   sent.queue = &queue;
@@ -161,31 +167,33 @@ void PopQueues::on_reply(link::Link& link, link::Pending& pending, const link::R
       queue.users != 0 &&
       relay_.backends.for_key(relay_.pools[queue.name->pool], queue.name->key).number() ==
           link.backend();
-  on_checked(pending.owner, piece.whole() && is_owner ? piece.view() : std::string_view());
+  note_answer(queue, piece.whole() && is_owner ? piece.view() : std::string_view(),
+              link.kind() == link::LinkKind::kWaits && tracking_.contains(link.backend()));
+  end_check(pending.owner, true);
   advance(queue);
 }
 
 void PopQueues::on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd) {
   if (const Check* sent = checks_.find(pending.owner)) {
     set_timer(*sent->queue, relay_.turn.now() + kUntrackedKeyInterval);
-    on_checked(pending.owner, {});
+    invalidate(*sent->queue, kUntrackedKeyInterval);
+    end_check(pending.owner, false);
   }
 }
 
-void PopQueues::on_checked(base::SlabId id, std::string_view reply) {
+void PopQueues::end_check(base::SlabId id, bool is_answered) {
   const Check& sent = *checks_.find(id);
   --sent.queue->open_checks;
-  note_answer(*sent.queue, reply);
   Session* asker = relay_.clients.find_live(sent.asker);
   const auto waiter = asker != nullptr ? waiters_.find(sent.asker.place) : waiters_.end();
-  if (waiter != waiters_.end() && waiter->second.ticket == sent.ticket &&
-      --waiter->second.open_checks == 0) {
-    relay_.clients.schedule(*asker);
+  if (waiter != waiters_.end() && waiter->second.ticket == sent.ticket) {
+    if (!is_answered) waiter->second.lacks_answer = true;
+    if (--waiter->second.open_checks == 0) relay_.clients.schedule(*asker);
   }
   checks_.erase(id);
 }
 
-void PopQueues::note_answer(Queue& queue, std::string_view reply) {
+void PopQueues::note_answer(Queue& queue, std::string_view reply, bool is_tracked) {
   const bool is_stream = queue.name->type == Type::kStream;
   queue.has_wrong_type = !is_stream && reply.starts_with("-WRONGTYPE");
   const bool has_failed = reply.empty() || (reply.starts_with('-') && !queue.has_wrong_type);
@@ -197,7 +205,7 @@ void PopQueues::note_answer(Queue& queue, std::string_view reply) {
     queue.length = 1;
     queue.answer = ++answers_;
   }
-  queue.is_tracked = !has_failed && tracking_.contains(queue.backend);
+  queue.is_tracked = !has_failed && is_tracked;
   queue.next_check = relay_.turn.now() +
                      (queue.is_tracked ? kTrackedKeyInterval : kUntrackedKeyInterval) +
                      kIntervalPerKey * static_cast<int64_t>(queues_.size());

@@ -8,6 +8,8 @@
 // A length is only a hint, because the pop decides. A key that cannot be checked may have an
 // element. So may a stream after each change. Keys are also checked at intervals, because some
 // changes cause no invalidation (SWAPDB, XGROUP), and a server may refuse CLIENT TRACKING.
+//
+// A check without a reply is repeated. A pop would time out too, and take its element later.
 #pragma once
 
 #include <compare>
@@ -46,6 +48,10 @@ class PopQueues final : public Receiver {
   // These functions require contains(session).
   bool is_checked(const Session& session) const {
     return waiters_.at(session.id.place).open_checks == 0;
+  }
+  /// Returns true if a check of add() has got no reply.
+  bool lacks_answer(const Session& session) const {
+    return waiters_.at(session.id.place).lacks_answer;
   }
   /// Returns true if the key may have more elements than sleepers, or an error for the client.
   bool is_worth_a_try(const Session& session, size_t key) const;
@@ -99,6 +105,7 @@ class PopQueues final : public Receiver {
     uint64_t ticket = 0;
     std::vector<Queue*> queues;  ///< one per key
     size_t open_checks = 0;
+    bool lacks_answer = false;
     uint64_t answers_at_try = 0;
   };
   struct Check {
@@ -111,13 +118,13 @@ class PopQueues final : public Receiver {
   };
 
   Queue& queue_of(Name name);
-  /// Returns nullptr if the backend's link takes no check now.
+  /// Returns the link with CLIENT TRACKING, or else a main link, or nullptr.
   link::Link* link_to(link::Backend& backend);
   /// Returns nullptr if the check cannot be sent.
   Check* check(Queue& queue);
-  /// `reply` is empty if the check has failed.
-  void on_checked(base::SlabId id, std::string_view reply);
-  void note_answer(Queue& queue, std::string_view reply);
+  void end_check(base::SlabId id, bool is_answered);
+  /// `reply` is empty if the key cannot be checked.
+  void note_answer(Queue& queue, std::string_view reply, bool is_tracked);
   /// Has the key checked again after `delay`.
   void invalidate(Queue& queue, base::Duration delay);
   /// Sends the check that is due, wakes sleepers, and sets the timer.

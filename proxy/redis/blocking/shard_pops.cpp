@@ -103,6 +103,10 @@ void ShardPops::next(Session& session) {
   }
   if (!queues_.contains(session)) add_to_queues(session);
   if (!queues_.is_checked(session)) return;
+  if (queues_.lacks_answer(session)) {
+    queues_.remove(session);
+    return relay_.primaries.schedule_soon(session);
+  }
   for (; blocked.rounds == 0 && blocked.next < blocked.keys.size(); ++blocked.next) {
     // XREADGROUP creates its consumer, and may read old entries. So it always has a first try.
     if (blocked.reads_streams ? blocked.next != 0 : !queues_.is_worth_a_try(session, blocked.next))

@@ -78,7 +78,8 @@ DispatchResult OwnReplies::refuse_unavailable(Session& session, const link::Back
     return Wait::kPrimary;
   }
   auto failure = failed_.take(session);
-  if ((!failure || failure->is_lost) && (blocks || relay_.clients.hang_up(session, true))) {
+  if ((!failure || failure->is_lost) &&
+      (blocks || relay_.pools[session.listener_pool].plan->closes_if_unavailable())) {
     session.closing = true;
     relay_.meter.on_refused_silently(session);
     return kDone;

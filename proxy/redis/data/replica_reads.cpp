@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/route_class.h"
 #include "proxy/redis/common/errors.h"
@@ -60,6 +61,8 @@ bool ReplicaReads::reads_only(const Command& command) const {
     return false;
   }
   if (spec.categories.has(wire::AclCategory::kScripting)) return false;
+  // XREAD BLOCK would stop all clients of the replica's link.
+  if (spec.flags.has(CommandFlag::kBlocking) && waits(spec.id, command.arguments)) return false;
   switch (wire::route_of(spec).to) {
     case RouteClass::kByKey: return true;
     case RouteClass::kSplitGet:

@@ -6,6 +6,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
@@ -151,7 +152,9 @@ void Scripts::update_cache(const Command& command) {
   switch (command.spec.id) {
     case RedisCommand::kEval:
     case RedisCommand::kEvalRo:
-      if (has_valid_key_count(arguments)) add_to_cache(session, arguments[1]);
+      // A script with a guard has the name of its original, which is in the cache.
+      if (has_valid_key_count(arguments) && !claims_name(command))
+        add_to_cache(session, arguments[1]);
       return;
     case RedisCommand::kScriptLoad: return add_to_cache(session, arguments[2]);
     case RedisCommand::kScriptFlush:

@@ -139,7 +139,8 @@ std::optional<std::string_view> ScriptKeyFilter::implied_key(const Command& comm
     if (!key.is_pattern && key.spell({}, argv, key_) && fits(key_, key.is_whole)) return key_;
   }
   for (const std::string_view word : argv) {
-    if (fits(word, false)) return word;
+    const bool is_json = word.starts_with("{\"") || word.starts_with("[{");
+    if (!is_json && fits(word, false)) return word;
   }
   return std::nullopt;
 }

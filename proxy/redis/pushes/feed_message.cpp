@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/glob.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -57,6 +58,7 @@ bool is_keyspace_topic(session::TopicKind kind, std::string_view name) {
   if (kind == session::TopicKind::kShard) return false;
   if (is_keyspace_channel(name)) return true;
   if (kind == session::TopicKind::kChannel) return false;
+  if (name.starts_with("__") && wire::matches_glob(name, "__keyevent@0__:expired")) return true;
   // These are patterns such as "__key*__:*" and "*keyevent*:expired".
   const size_t begin = name.find_first_not_of("_*?");
   if (begin == 0 || begin == std::string_view::npos) return false;

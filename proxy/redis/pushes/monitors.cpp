@@ -16,8 +16,8 @@ namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
 /// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), and the polls and sweeps of the
-/// control thread (shard_poll.h).
+/// (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), checks (PopQueues, KeyChecks),
+/// and the polls and sweeps of the control thread (shard_poll.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -40,7 +40,11 @@ constexpr std::string_view kOwnWords[] = {
     "\"iNFO\"",
     "\"sCAN\"",
     "\"pUBSUB\"",
-    "\"cLIENT\" \"SETNAME\"",
+    "\"cLIENT\"",
+    "\"eXISTS\"",
+    "\"lLEN\"",
+    "\"zCARD\"",
+    "\"xINFO\"",
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",

@@ -23,8 +23,8 @@ bool names_event(std::string_view name) {
   constexpr auto kBeginnings = std::to_array<std::string_view>(
       {"switch-master", "sdown", "odown", "slave", "replica", "sentinel", "reboot", "failover-",
        "convert-to-slave", "promoted-slave", "reset-master", "try-failover"});
-  const size_t sign = name.find_first_not_of("+-[]*");
-  if (sign == std::string_view::npos || name.size() > kMaxSentinelTopicBytes) return false;
+  const size_t sign = name.find_first_not_of("+-[]");
+  if (sign == std::string_view::npos) return false;
   if (name.substr(0, sign).find_first_of("+-") == std::string_view::npos) {
     return name.substr(sign) == "switch-master";  // node-redis leaves out the sign
   }
@@ -53,10 +53,11 @@ bool has_address_of(const std::vector<relay::ClusterNode>& proxies,
 }  // namespace
 
 Stop SentinelEvents::subscribe(Session& session, TopicKind kind, Arguments names) {
-  // To a client with access to data, the pattern "*" means the pool's channels.
+  // To a client with access to data, a pattern that begins with "*" means the pool's channels.
   const bool has_only_events = session.has_sentinel_topics() || !session.authenticated;
   const bool are_events = std::ranges::all_of(names, [&](std::string_view name) {
-    return names_event(name) || (name == "*" && has_only_events);
+    return name.size() <= kMaxSentinelTopicBytes &&
+           (name.starts_with('*') ? has_only_events : names_event(name));
   });
   if (!session.has_sentinel_topics() && (!are_events || session.is_subscribed()))
     return std::nullopt;

@@ -234,10 +234,10 @@ void Clients::break_off(Session& session) {
   end_unanswered(session);
 }
 
-bool Clients::hang_up(Session& session, bool is_last) {
+bool Clients::hang_up(Session& session) {
   if (!pools_[session.listener_pool].plan->closes_on_failure) return false;
   session.closing = true;
-  if (!is_last && !session.dead) end_unanswered(session);
+  if (!session.dead) end_unanswered(session);
   return true;
 }
 

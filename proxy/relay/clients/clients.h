@@ -93,9 +93,8 @@ class Clients {
   /// Closes the client after the bytes that are already in its output. Open slots are dropped.
   void end_unanswered(Session& session);
   /// Returns true if the pool has close_on_failure: the client is then closed instead of getting an
-  /// error for a failed backend. With `is_last`, the failed command is the client's last one, and
-  /// the earlier commands are answered first.
-  bool hang_up(Session& session, bool is_last = false);
+  /// error for a failed backend.
+  bool hang_up(Session& session);
 
   /// Copies bytes that are borrowed for `session` to its output, so that more bytes can follow.
   [[gnu::always_inline]] void copy_borrowed(const Session& session) {

@@ -198,7 +198,9 @@ void Joins::finish(Join& join) {
   const bool may_hang_up =
       session != nullptr && pools_[session->listener_pool].plan->closes_on_failure &&
       (!join.is_silent || join.kind == JoinKind::kExec) && join.kind != JoinKind::kInfo;
-  if (may_hang_up && join.first_without_reply() != nullptr) {
+  const Fragment* lost = may_hang_up ? join.first_without_reply() : nullptr;
+  if (lost != nullptr && (lost->end != FragmentEnd::kNotExecuted ||
+                          pools_[session->listener_pool].plan->closes_if_unavailable())) {
     clients_.hang_up(*session);
   } else if (session != nullptr) {
     base::ByteChain rendered;

@@ -45,7 +45,7 @@ struct Forward {
   uint64_t reply_to = 0;  ///< the connection on which a forward from another process arrived
   /// A large reply: the room for the copies that its worker will make.
   std::shared_ptr<const base::Reservation> room{};
-  // For settlements, from cluster version 3 on. They are encoded only if they are set.
+  // For the settlement, from cluster version 3 on. They are encoded only if they are set.
   quorum::WriteIdentity identity{};  ///< of a command
   quorum::OwnerVersion owner{};      ///< of a reply
   bool is_reply = false;

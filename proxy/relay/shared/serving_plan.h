@@ -177,6 +177,7 @@ struct PoolPlan {
   /// Set if the pool emulates a cluster or a Sentinel.
   std::optional<ClusterNodes> cluster_nodes;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
+  bool closes_by_default = false;  ///< the file does not set close_on_failure
   /// The replicas of each of `nodes` that may serve reads: those that discovery has found, or the
   /// replicas that are in sync.
   std::vector<std::vector<cluster::BackendId>> replicas;
@@ -267,6 +268,11 @@ struct PoolPlan {
   /// Returns true if one backend has all keys. A migration may have a second node.
   bool has_one_backend() const {
     return nodes.size() == 1 || (migration.state && holders.size() == 1);
+  }
+  /// Returns true if a command whose backend is down closes its client. A library that resends the
+  /// command on each new connection would never reach the other backends.
+  bool closes_if_unavailable() const {
+    return closes_on_failure && (!closes_by_default || (has_one_backend() && !routes_keys));
   }
   /// Returns true for a new node before the cutover of a migration, and a leaving node after it.
   bool is_off_ring(cluster::BackendId node) const {
