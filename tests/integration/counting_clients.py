@@ -112,3 +112,4 @@ class CountingClientsTest(ShardsTest, QuorumTest):
         self.are_served(clients)
         primary.start()
         self.assertIs(named(members), successor)
+        self.are_served(clients)

@@ -191,16 +191,17 @@ class All(Case):
             monitor.ask("MONITOR")
             listener.ask("PSUBSCRIBE", "*")
             self.assertEqual(client.ask_all([["SET", "k", 1], ["PUBSUB", "CHANNELS"]]), [b"OK", []])
-            if consistency == "all":  # these commands wait in the proxy
-                self.assertEqual([client.ask(pop, "empty", 0.01) for pop in ("BLPOP", "BZPOPMIN")], [None, None])
             with Resp(servers[0][0].address) as direct:
                 direct.ask("MONITOR")
                 for _ in range(3):  # rounds of polls
                     wait_until(lambda: b"commandstats" in direct.read(), "a poll")
             listener.send("PUNSUBSCRIBE")
             self.assertEqual([listener.read()[-1] for _ in range(3)], [b"set", b"k", 0])
-            self.assertEqual([monitor.read().split(b'"')[1] for _ in range(3)],
-                             [b"PSUBSCRIBE", b"SET", b"PUNSUBSCRIBE"])
+            if consistency == "all":  # these commands wait in the proxy
+                self.assertEqual([client.ask(pop, "empty", 0.01) for pop in ("BLPOP", "BZPOPMIN")], [None, None])
+            client.ask("GET", "k")
+            self.assertEqual([monitor.read().split(b'"')[1] for _ in range(4)],
+                             [b"PSUBSCRIBE", b"SET", b"PUNSUBSCRIBE", b"GET"])
 
 
 class Quorum(Case):

@@ -45,7 +45,7 @@ ProxyList ReadyProxies::update(const Facts& facts, base::Instant now) {
 
 void ReadyProxies::on_member_lost(cluster::MemberId member) {
   const auto peer = peers_.find(member);
-  if (peer != peers_.end() && !peer->second.readiness.is_upgrading) peer->second.is_lost = true;
+  if (peer != peers_.end()) peer->second.is_lost = true;
 }
 
 void ReadyProxies::update_own(const Facts& facts, bool is_ready) {
@@ -77,7 +77,7 @@ bool ReadyProxies::update_peer(const Facts& facts, const cluster::Member& member
   const bool is_only_link_cut = state != nullptr && self != nullptr && !state->reaches(self->id);
   const auto problem = facts.unreached.find(member.name);
   const bool is_unreached = problem != facts.unreached.end() && !is_only_link_cut;
-  peer.is_lost = peer.is_lost && is_unreached;
+  peer.is_lost = peer.is_lost && is_unreached && !peer.readiness.is_upgrading;
   if (!is_unreached && peer.readiness.since_ms != 0)
     peer.connected_since_ms = peer.readiness.since_ms;
   // The peer port stays open in an upgrade, so a refusal counts even then.

@@ -111,6 +111,12 @@ TEST_CASE_FIXTURE(TwoMembers, "a ready proxy keeps its place when it gets its fi
   CHECK(list() == "ba");
 }
 
+TEST_CASE_FIXTURE(TwoMembers, "a member stays listed if its upgrade begins between two updates") {
+  told().is_upgrading = true;
+  lose("closed by the peer");
+  CHECK(list() == "ab");
+}
+
 TEST_CASE_FIXTURE(TwoMembers, "a member that restarts quickly becomes the last ready proxy") {
   lose("connection refused");
   CHECK(list() == "b");
