@@ -19,7 +19,8 @@ function nodeRedis() {
     name,
     sentinelRootNodes: nodes,
     nodeClientOptions: { password },
-    sentinelClientOptions: { password: sentinelPassword },
+    // node-redis 5.8 hangs if any server resets the connection during CLIENT SETINFO.
+    sentinelClientOptions: { password: sentinelPassword, disableClientInfo: moduleName === 'redis5' },
     replicaPoolSize: role === 'replica' ? 1 : 0,
   });
 }
