@@ -35,6 +35,10 @@ def mutated(data, chance):
 class RedisAttacks(abuse_test.Redis):
     LARGE = encode("SET", "f", MB * 2) + encode("GET", "f") * 8 + encode("SET", "f", MB)
 
+    def next(self):
+        """A quorum pool runs FLUSHALL itself, and would delete the victims' keys."""
+        return super().next().replace(b"FLUSHALL", b"FLUSHNOT")
+
     def trick(self):
         chance = self.chance
         return chance.choice([

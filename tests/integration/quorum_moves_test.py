@@ -46,6 +46,13 @@ class MovesTest(QuorumTest):
         wait_until(lambda: any(one.state(server.address) == "joining" for one in members
                                if one.runs()), "the group to notice", 30)
 
+    def recover(self, member):
+        """The leadership may just move to the voter that first reaches the restarted servers."""
+        def tried():
+            done = member.cli("pool", "recover", "--yes")
+            return "the leader has changed" not in done.stderr and done
+        self.ok(wait_until(tried, "a leader that stays"))
+
     def contents(self, server):
         """Returns the raw contents of a backend as {key: (meta, value)}."""
         found = {}
@@ -220,7 +227,7 @@ class Moves(MovesTest):
             # Recovery has to wait until the cluster knows that these servers are empty.
             wait_until(lambda: "4096 of 4096 slots: acknowledged writes that no remaining copy" in
                        members[1].cli("pool", "recover", "--dry-run").stdout, "the plan")
-            self.ok(members[1].cli("pool", "recover", "--yes"))
+            self.recover(members[1])
             wait_until(serves, "the pool to serve")
             self.assertEqual([client.ask("GET", key) for key in keys], [b"old"] * len(keys))
             self.wait_until_settled(members)
@@ -278,7 +285,7 @@ class Moves(MovesTest):
                     direct.ask("CONFIG", "RESETSTAT")
             wait_until(lambda: all("only copy" in self.replication(members[0])[1][one.address]
                                    .get("refusal", "") for one in servers), "them to be spared", 30)
-            self.ok(members[0].cli("pool", "recover", "--yes"))
+            self.recover(members[0])
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
             self.wait_until_settled(members)
             for key in keys:
@@ -315,7 +322,7 @@ class Moves(MovesTest):
             self.assertTrue(client.ask("GET", keys[1]).startswith(b"CLUSTERDOWN"))
             self.assertIn("4096 of 4096 slots have a majority again",
                           self.ok(members[1].cli("pool", "recover", "--dry-run")))
-            self.ok(members[1].cli("pool", "recover", "--yes"))
+            self.recover(members[1])
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
             self.assertEqual([client.ask("GET", key) for key in keys],
                              [None, *[b"%d" % i for i in range(1, 200)]])
