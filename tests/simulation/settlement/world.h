@@ -1,7 +1,7 @@
-// A world of the settlement simulation: two workers of one proxy, their clients, and one shard of an "all" pool
-// that fails over several times. The seed chooses the order of all sends, reads and executions.
-// The simulation of shards has the real failover around a model of the relay; this one is the
-// reverse. history.h has the checks.
+// A world of the settlement simulation: two workers of one proxy, their clients, and one shard of
+// an "all" pool that fails over several times. The seed chooses the order of all sends, reads and
+// executions. The simulation of shards has the real failover around a model of the relay; this one
+// is the reverse. history.h has the checks.
 //
 // In a *clean* world, the replication stream never ends within a round, and no reply is lost.
 // There, no command may fail.
