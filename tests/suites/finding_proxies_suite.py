@@ -6,6 +6,7 @@ primary is upgraded and killed, three times each. Prints the exceptions of each 
 
 import os
 import sys
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
@@ -24,6 +25,7 @@ class Clients(CountingClientsTest):
             self.upgrade_primary(members, clients)
         self.assertEqual([(name, line) for name, one in clients.items() for line in lines(one, "error")], [])
         for _ in range(3):
+            time.sleep(2)  # node-redis 5 waits for ever for a node that dies while it connects
             self.kill_primary(members, clients)
         for (name, role), client in clients.items():
             errors = lines(client, "error")
