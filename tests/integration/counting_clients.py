@@ -1,5 +1,6 @@
 """Real clients that find the proxies by emulate_sentinel or emulate_cluster. Each program gets a
-role and addresses, and its passwords in the environment; all else is the library's default. It
+role and addresses, and its passwords in the environment; all else is the library's default, except
+for one setting of node-redis 5 (clients/counting.js). Each program
 repeats INCR, or GET as a "replica", and prints "ok REPLY" or "error TEXT" for each."""
 
 import os

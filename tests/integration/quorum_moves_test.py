@@ -47,7 +47,7 @@ class MovesTest(QuorumTest):
                                if one.runs()), "the group to notice", 30)
 
     def recover(self, member):
-        """The leadership may just move to the voter that first reaches the restarted servers."""
+        """Repeats the command if a change of the leader has refused it."""
         def tried():
             done = member.cli("pool", "recover", "--yes")
             return "the leader has changed" not in done.stderr and done

@@ -54,6 +54,7 @@ class PopQueues final : public Receiver {
     return waiters_.at(session.id.place).lacks_answer;
   }
   /// Returns true if the key may have more elements than sleepers, or an error for the client.
+  /// The sleepers do not count if a later key of the command has an element.
   bool is_worth_a_try(const Session& session, size_t key) const;
   void on_try_sent(const Session& session, size_t key);
   void on_try_answered(const Session& session, size_t key, bool has_popped);

@@ -33,8 +33,8 @@ class OwnReplies {
   DispatchResult refuse_form(const Command& command, std::string_view container);
   DispatchResult refuse_subcommand(Session& session, Arguments arguments);
   /// Refuses a command that got no link to `backend`, with the most specific reason. In a pool with
-  /// close_on_failure, a lost backend closes the client instead. So it does if the command
-  /// `blocks`.
+  /// PoolPlan::closes_if_unavailable(), a lost backend closes the client instead. So it does if the
+  /// command `blocks`.
   DispatchResult refuse_unavailable(Session& session, const link::Backend& backend,
                                     bool blocks = false);
 
