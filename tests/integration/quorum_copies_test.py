@@ -76,6 +76,20 @@ class Copies(QuorumTest):
         Resp(servers[1].address).ask("ACL", "SETUSER", "default", "+getrange")
         self.wait_for_resync(member, servers[0])
 
+    def test_a_right_that_is_taken_away_leaves_no_write_without_its_version(self):
+        (member,), servers = self.quorum(proxies="a", busy_timeout="200ms", request_timeout="300ms")
+        client = Resp(member.proxy.address())
+        script = "redis.call('PEXPIRE', KEYS[1], 600000) return redis.call('LPUSH', KEYS[1], 'x')"
+        for right in "pexpiretime", "persist", "type", "set":
+            wait_until(lambda: isinstance(client.ask("RPUSH", right, "first"), int), "the list")
+            for server in servers:
+                Resp(server.address).ask("ACL", "SETUSER", "default", "-" + right)
+            client.ask("EVAL", script, 1, right)
+            for server in servers:
+                self.assertNotIn(b"x", Resp(server.address).ask("LRANGE", right, 0, -1), right)
+            for server in servers:
+                Resp(server.address).ask("ACL", "SETUSER", "default", "+" + right)
+
     def test_every_member_tells_of_a_key_that_a_committed_transaction_cannot_write(self):
         members, servers = self.quorum(proxies="ab", busy_timeout="1s")
         self.wait_for_transactions(members)

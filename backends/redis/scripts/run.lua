@@ -17,6 +17,9 @@ if is_transaction and not is_runner then
     i = last + 1
   end
 end
+require_right('PEXPIRETIME', key)
+require_right('PERSIST', key)
+require_right('EXISTS', key)
 local native
 if ARGV[6] ~= '0' and kind ~= '-' then
   -- The first write, so that it is refused if there is no memory: what follows would not be.
