@@ -104,6 +104,12 @@ bool has_apply_errors(const cluster::ManagedServer* known, const ServerState& se
   return server.is_replica && server.apply_errors != 0;
 }
 
+bool may_be_overwritten(const cluster::Shard& shard, const ServerState& primary,
+                        cluster::BackendSerial backend, const ServerState& server) {
+  return !server.is_foreign && server.first_error.empty() && refusal_for_role(server).empty() &&
+         refusal_for_data(shard, primary, backend, server).empty();
+}
+
 std::string refusal_for_software(const ServerState& primary, const ServerState& server) {
   constexpr const char* kEffect = ", so it could not apply all that the primary sends";
   const Software& needed = primary.software;

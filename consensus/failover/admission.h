@@ -37,6 +37,10 @@ bool has_data_of_shard(const cluster::ManagedServer& known, const ServerState& s
 /// advances the offset all the same. `known` may be nullptr.
 bool has_apply_errors(const cluster::ManagedServer* known, const ServerState& server);
 
+/// Returns true if the cluster may take the server over, and replace its data with `primary`'s.
+bool may_be_overwritten(const cluster::Shard& shard, const ServerState& primary,
+                        cluster::BackendSerial backend, const ServerState& server);
+
 /// Refuses if the server could not apply every command that `primary` may send.
 std::string refusal_for_software(const ServerState& primary, const ServerState& server);
 

@@ -426,6 +426,13 @@ void Promotion::open_shard(ShardServers& servers) {
   }
   if (!has_seen_all(servers) || waits_for_adopted_copy(servers)) return;
   if (named == nullptr || named->is_foreign) return;
+  if (!shard.is_new && named->is_replica && !named->settings.is_ours &&
+      !named->settings.limits.is_read_only) {
+    return set_blocker(
+        first,
+        "is a writable replica of " + named->source +
+            ", so it may have writes of clients that its primary lacks: send it REPLICAOF NO ONE");
+  }
   // The servers may have been a shard of another group, or a primary and its replica.
   cluster::BackendSerial backend = first;
   const ServerState* best = named;

@@ -79,6 +79,22 @@ bool are_writes_known(ShardServers& servers, cluster::BackendSerial backend,
   return false;
 }
 
+/// Records that an operator's own replica has skipped commands. The restart or CONFIG RESETSTAT
+/// that lets it join also removes the evidence. REQUIRES: the primary is sound.
+bool note_diverged_newcomer(ShardServers& servers, cluster::BackendSerial backend,
+                            const ServerState& seen) {
+  if (servers.shard().find_managed(backend) != nullptr || !has_apply_errors(nullptr, seen) ||
+      !may_be_overwritten(servers.shard(), *servers.sound_primary(), backend, seen) ||
+      !refusal_for_twin(servers.map(), backend, seen).empty()) {
+    return false;
+  }
+  cluster::Shard next = servers.shard();
+  begin_managing(servers, next, backend, seen);
+  next.find_managed(backend)->has_diverged = true;
+  servers.propose(std::move(next));
+  return true;
+}
+
 }  // namespace
 
 void ReplicaSync::step(ShardServers& servers) {
@@ -128,6 +144,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     const ServerState* seen = servers.seen(backend);
     if (seen == nullptr || seen->is_loading || seen->is_switching_over) continue;
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
+    if (note_diverged_newcomer(servers, backend, *seen)) return;
     record.refusal = refusal_of(servers, backend, *seen);
     if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
     // A dropped replica's last poll may be the one before it fell silent.
@@ -209,9 +226,14 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
   const cluster::ManagedServer* known = servers.shard().find_managed(backend);
   if (known != nullptr && known->has_diverged && !servers.is_done(backend, attempt.detached) &&
       !mutated(cluster::ShardMutation::kPartialResyncAfterErrors)) {
-    // A server takes a new replication id when it is detached, and then gets a full resync.
-    if (refuses_writes(seen) && servers.clear(backend))
+    if (!refuses_writes(seen) || !servers.clear(backend)) return;
+    // A replica takes a new replication id when it is detached, and then gets a full resync. A
+    // server that the primary has replicated from first becomes a replica, with a wrong password.
+    if (!seen.is_replica && seen.replid == servers.sound_primary()->former_replid) {
+      servers.command(backend, ReplicaOf{primary, servers.draw_password()});
+    } else {
       attempt.detached = servers.command(backend, Detach{});
+    }
     return;
   }
   if (attempt.replica_of_sent == 0 && needs_its_link(servers, backend, seen, attempt.began_at)) {

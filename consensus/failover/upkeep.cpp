@@ -143,9 +143,11 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
     return pass_on_address(servers, one, *successor);
   }
   const ServerState* seen = servers.seen(backend);
-  // A server that has refused a write, as with a full disk, may still accept its settings.
+  // A server that has refused a write, as with a full disk, may still accept its settings. So
+  // does one that was loading its data.
   const PollStatus& poll_status = servers.poll_status(backend);
   const bool refuses = !poll_status.refusal.empty() &&
+                       poll_status.refusal.find("LOADING") == std::string::npos &&
                        poll_status.refused_action != ServerAction{WriteView{}}.index();
   if (seen == nullptr || seen->is_foreign || !seen->first_error.empty() || refuses) {
     const bool is_hopeless =

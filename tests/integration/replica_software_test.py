@@ -82,6 +82,19 @@ class ReplicaSoftware(FaultsTest):
         self.wait_until_replicates(member, replica, primary)
         self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
 
+    def test_so_does_one_that_skipped_it_before_the_cluster_knew_the_server(self):
+        primary = self.shard_server("--repl-diskless-sync-delay", "0")
+        replica = self.shard_server("--replicaof", harness.HOST, str(primary.port), "--replica-read-only", "no")
+        wait_until(lambda: info(replica)["master_link_status"] == "up", "the link")
+        ask(replica, "SET", "acct", "a string")
+        ask(primary, "HSET", "acct", "balance", 150)
+        wait_until(lambda: info(replica)["unexpected_error_replies"] == "1", "the skipped command")
+        member, = self.found_with_shards([[primary, replica]], wait=False)
+        self.wait_for_refusal(member, replica, "unexpected_error_replies")
+        ask(replica, "CONFIG", "RESETSTAT")
+        self.wait_until_replicates(member, replica, primary)
+        self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
+
     def test_a_command_that_was_skipped_just_before_the_failover_is_not_told_as_nothing_lost(self):
         member, primary, replica = self.found_with_a_trap()
         member.proxy.freeze()

@@ -400,7 +400,9 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   if (created && change.spec.is_quorum()) lay_out_slots(map, pool);
   for (Shard& shard : pool.shards) {
     // Without replicas a shard is never opened, and serves at once.
-    shard.is_new = (created || shard.is_new) && has_shard_replicas(change.spec.consistency);
+    const bool is_new = (created || shard.is_new) && has_shard_replicas(change.spec.consistency);
+    // A SetShard that is on its way must not make the shard new again.
+    if (std::exchange(shard.is_new, is_new) && !is_new) ++shard.index;
   }
   if (is_stronger) raise_fences(pool);
   return {number(serial), epoch};

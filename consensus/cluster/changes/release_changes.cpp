@@ -75,6 +75,7 @@ Applied carry_out(ClusterMap& map, const ReleasePool& change) {
     pool.spec.bounded_loss = false;
     std::erase_if(pool.spec.prefixes, [](const PrefixRule& rule) { return rule.pool.empty(); });
     for (Shard& shard : pool.shards) {
+      ++shard.index;
       shard.failover_target = {};
       shard.is_fencing = shard.is_new = false;
       if (change.stage != ReleaseStage::kReleased) continue;

@@ -94,6 +94,7 @@ bool Proxy::dial() {
                                 Pipe(scheduler_, [this, &server, place = links_.size()] {
                                   return std::max(server.writes_at(), links_[place].delayed_until);
                                 })});
+  link_->began_without_copies = !check_.has_copies;
   return true;
 }
 
@@ -302,7 +303,9 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
     if (reply && command->element) {
       last_written_ = command->began;
       site_.oracle.note_acknowledged(*command->element);
-      if (!check_.has_copies) site_.oracle.note_without_copies(*command->element);
+      // Until the fence is complete, only the former consistency holds.
+      if (!check_.has_copies || (link_->began_without_copies && shard_in(plan_).is_fencing))
+        site_.oracle.note_without_copies(*command->element);
     }
     commands_.erase(command);
     return;

@@ -60,6 +60,7 @@ class Proxy {
     Pipe out;
     uint64_t requests = 0;
     Instant delayed_until{};
+    bool began_without_copies = false;
 
     bool is_open() const { return server.is_connected(connection); }
   };

@@ -113,7 +113,8 @@ void World::on_emptying(const Server& server, const Server& source) {
   const cluster::Backend* backend = site_.backend_of(server);
   const cluster::ShardReplica* replica =
       backend == nullptr ? nullptr : shard_in(site_.map).find_replica(backend->serial);
-  const bool counts = replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync;
+  const bool counts = replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync &&
+                      replica->server.run_id == server.run_id();
   if (source.has_password_from_file() && !counts) site_.oracle.forget_original();
   // The group cannot guard a server that an operator has made a replica.
   const bool is_guarded = server.poll().settings.is_ours && &source != site_.servers.back();
@@ -223,6 +224,7 @@ void World::act_on_join_refusals() {
     if (says("pool adopt")) return adopt_servers();
     if (says("replica-priority")) server.set_priority(100);
     if (says("CONFIG RESETSTAT")) server.reset_statistics();
+    if (says("writable replica")) server.replicate(nullptr);
     if (&server == &site_.primary() || shard_in(site_.map).find_replica(backend->serial)) continue;
     if (says("the primary's release") && server.release() < site_.primary().release()) {
       server.install(site_.primary().release());
