@@ -7,13 +7,13 @@ import subprocess
 import sys
 import time
 import traceback
+from pathlib import Path
 
 BENCH = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 
-def reference():
-    """Returns the version of the program that QUORATE_REFERENCE names, or None."""
-    program = os.environ.get("QUORATE_REFERENCE")
+def version_of(program):
+    """Returns a line such as "quorate 0.3.0 (commit 0123456789ab)", or None without a program."""
     return program and subprocess.check_output([program, "--version"], text=True).splitlines()[0]
 
 
@@ -56,8 +56,25 @@ class Run:
                 continue
             load = max(before, os.getloadavg()[0])  # includes this benchmark
             with open(os.path.join(self.kept, name + ".json"), "w", encoding="utf-8") as file:
-                json.dump({"load": load, "values": values, "reference": reference()}, file)
+                json.dump({"load": load, "values": values, "program": version_of(os.environ["QUORATE"]),
+                           "reference": version_of(os.environ.get("QUORATE_REFERENCE"))}, file)
             print(f"the part {name} took {time.monotonic() - began:.0f} s", flush=True)
+        written = {page: page.stat().st_mtime_ns for page in Path(self.results).glob("*.md")}
         write(self.results, self.kept)
+        for page in Path(self.results).glob("*.md"):
+            if written.get(page) != page.stat().st_mtime_ns:
+                title, rest = page.read_text(encoding="utf-8").split("\n", 1)
+                page.write_text(f"{title}\n\n{self._provenance(parts)}\n{rest}", encoding="utf-8")
         if failed:
             sys.exit(f"these parts failed, and keep their earlier results: {' '.join(failed)}")
+
+    def _provenance(self, parts):
+        """Returns the sentence that names the program and the commit of each part's figures."""
+        programs = {}
+        for name in parts:
+            saved = Path(self.kept, name + ".json")
+            program = saved.exists() and json.loads(saved.read_text(encoding="utf-8")).get("program")
+            programs.setdefault(program or "an earlier program", []).append(f"`{name}`")
+        if len(programs) == 1:
+            return f"Measured with {next(iter(programs))}."
+        return " ".join(f"Measured with {program}: {', '.join(names)}." for program, names in programs.items())

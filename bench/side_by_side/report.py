@@ -57,7 +57,7 @@ def _version(command, pattern):
 
 def versions_line(program):
     return ", ".join((
-        "quorate " + _version([program, "--version"], r"([\d.]+)"),
+        "quorate " + _version([program, "--version"], r"quorate (.+)"),
         "nutcracker " + _version(["nutcracker", "-V"], r"nutcracker-([\d.]+)"),
         "haproxy " + _version(["haproxy", "-v"], r"version ([\d.]+)"),
         "redis " + _version(["redis-server", "--version"], r"v=([\d.]+)"),
