@@ -35,7 +35,12 @@ void fence_former_primary(const Shard& before, Shard& next) {
   next.fence = std::max(next.fence, next.since);
   ManagedServer* former = next.find_managed(before.primary.backend);
   if (former != nullptr && former->server == before.primary) former->fence = next.fence;
-  if (ManagedServer* primary = next.find_managed(next.primary.backend)) primary->fence = 0;
+  ManagedServer* primary = next.find_managed(next.primary.backend);
+  if (primary == nullptr || std::exchange(primary->fence, 0) == 0 || primary == former) return;
+  // The server is the primary again before it was fenced, so proxies with an older consistency may
+  // still be connected. A replica is in sync with an open fence only if it cannot be fenced at all.
+  const ShardReplica* replica = before.find_replica(next.primary.backend);
+  if (replica == nullptr || replica->stage != ReplicaStage::kInSync) next.is_fencing = true;
 }
 
 }  // namespace

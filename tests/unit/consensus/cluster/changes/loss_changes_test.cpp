@@ -74,6 +74,18 @@ TEST_CASE("a server that is primary again after it was a replica leaves a record
   CHECK_FALSE(pair.losses().records[0].findings.has_size);
 }
 
+TEST_CASE("all can lose writes at a server that is the primary again before it was fenced") {
+  Pair pair(Consistency::kAll);
+  Shard next = pair.pool().shards.front();
+  next.managed = {{pair.server("a"), "a:1", {}}, {pair.server("b"), "b:1", {}}};
+  done(pair.map, SetShard{pair.pool().serial, next});
+  pair.lead(pair.server("b"));
+  CHECK_FALSE(pair.pool().shards.front().is_fencing);
+  pair.lead(pair.server("a"), "b");
+  pair.lead(pair.server("b"));
+  CHECK(pair.losses().records.back().findings.stage != LossStage::kHarmless);
+}
+
 TEST_CASE("a planned handover leaves no record") {
   Pair pair(Consistency::kAsync);
   pair.lead(pair.server("a"), "b", true);
