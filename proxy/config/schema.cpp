@@ -123,9 +123,10 @@ constexpr std::string_view kJoinedWith = "this proxy has entered its cluster wit
 constexpr std::string_view kRaftTimes = "Raft's timers run with it";
 
 using S = Settings;
-constexpr std::array<Key<S>, 5> kTopKeys{{
+constexpr std::array<Key<S>, 6> kTopKeys{{
     {"workers", &S::workers, restarted(kWorkersOwn, live({0, limits::kWorkers}))},
     {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
+    {"shutdown_delay", &S::shutdown_delay, live(between(0s, 1h))},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
     {"max_handshakes", &S::max_handshakes, live({1, 1'000'000})},
     {"handshake_timeout", &S::handshake_timeout, live(between(100ms, 1h))},

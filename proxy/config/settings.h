@@ -296,6 +296,7 @@ struct TlsSettings {
 struct Settings {
   uint32_t workers = 0;     ///< zero starts one worker for each usable core
   uint64_t max_memory = 0;  ///< bytes; zero takes a part of the machine (control/machine.h)
+  Duration shutdown_delay{};
   Duration drain_timeout = 30s;
   uint32_t max_handshakes = 10'000;  ///< clients of all pools whose TLS handshake has not ended
   Duration handshake_timeout = 10s;

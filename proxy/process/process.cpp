@@ -10,6 +10,7 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/config/load.h"
+#include "proxy/config/units.h"
 #include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
 #include "proxy/control/descriptors.h"
@@ -313,6 +314,7 @@ Takeover::Upcalls Process::takeover_upcalls() {
 
 Upgrader::Upcalls Process::upgrader_upcalls() {
   return {.refusal = [this]() -> std::string {
+            if (pages_.is_shutting_down()) return "the proxy is shutting down";
             if (control::running_drill(topology_.map())) return "a drill is running; stop it first";
             if (migrations_.is_running()) return "this proxy runs a migration; wait for its end";
             // A sweep would go on deleting by the ring of this process.
@@ -556,13 +558,22 @@ void Process::publish_plan() {
 void Process::on_signal(int number) {
   if (number == SIGUSR2) return upgrader_.begin({}, [](int, const std::string&) {});
   if (number == SIGHUP) return reloader_.on_signal();
-  if (phase_ != control::Phase::kServing) return stop("second signal");
+  if (pages_.is_shutting_down()) return stop("second signal");
   if (takeover_.predecessor().is_taking_over()) return stop("signal");
   if (upgrader_.is_replaced()) return upgrader_.leave();
-  phase_ = control::Phase::kDraining;
+  const base::Duration delay = settings_.shutdown_delay;
+  if (delay == base::Duration::zero()) phase_ = control::Phase::kDraining;
+  pages_.set_shutting_down();
   upgrader_.give_up("the proxy is shutting down");
   service_.stopping();
   readiness_.update();
+  if (phase_ == control::Phase::kDraining) return drain();
+  common::log_info("shutting down", {{"shutdown_delay", config::duration_text(delay)}});
+  shutdown_timer_.start(delay, [this] { drain(); });
+}
+
+void Process::drain() {
+  phase_ = control::Phase::kDraining;
   common::log_info("draining", {{"clients", worker_driver_.clients()}});
   // Leadership and slots move before the clients leave, so that no command waits for a new owner.
   membership_.handover().leave([this] {
@@ -578,6 +589,7 @@ void Process::stop(std::string_view why) {
   }
   components_.close();
   tick_timer_.close();
+  shutdown_timer_.close();
   mailbox_.close();
 }
 

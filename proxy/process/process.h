@@ -8,7 +8,8 @@
 //       │ └──── QuorumController ◄─ slot requests ┘
 //       └────── ChangeApi ◄── AdminPort ──► AdminPages
 //
-//   SIGTERM, SIGINT   drain: stop accepting, finish accepted commands, exit 0; sent twice: stop now
+//   SIGTERM, SIGINT   be unready for shutdown_delay; then drain: stop accepting, finish accepted
+//                     commands, exit 0; sent twice: stop now
 //   SIGHUP            reload the configuration, all or nothing, and reopen the log file
 //   SIGUSR2           upgrade: hand sockets and clients to the program that now lies at our path
 //   SIGUSR1, SIGTTIN, SIGTTOU and other unused signals are ignored
@@ -102,6 +103,7 @@ class Process {
 
   // Shutdown.
   void on_signal(int number);
+  void drain();
   void stop(std::string_view why);
 
   // The state that the components share.
@@ -113,6 +115,7 @@ class Process {
   int exit_code_ = 0;
   Loop loop_;
   common::Timer tick_timer_{&loop_};
+  common::Timer shutdown_timer_{&loop_};
   common::Mailbox mailbox_;
   io::ReadBuffer buffer_;
   control::Topology topology_;

@@ -86,6 +86,25 @@ class End(Life):
         self.assertIn('why="second signal"', proxy.events("stopping")[0])
         self.assertTrue(client.at_end())
 
+    def test_during_shutdown_delay_the_proxy_is_unready_and_serves(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}},
+                             top={"shutdown_delay": "1h"})
+        old = self.client(proxy.address())
+        proxy.signal(signal.SIGTERM)
+        wait_until(lambda: proxy.get("/readyz")[0] == 503, "it to be unready")
+        self.assertEqual(proxy.get("/livez")[0], 200)
+        self.assertEqual(old.ask("INCR", "a"), 1)
+        self.assertEqual(self.client(proxy.address()).ask("INCR", "a"), 2)
+        proxy.signal(signal.SIGUSR2)
+        wait_until(lambda: proxy.events("upgrade refused"), "the refusal")
+        self.assertEqual(proxy.end(), 0)
+        self.assertIn('why="second signal"', proxy.events("stopping")[0])
+
+    def test_the_drain_follows_shutdown_delay(self):
+        _, proxy = self.held_pool(top={"shutdown_delay": "100ms"})
+        self.assertEqual(proxy.end(), 0)
+        self.assertTrue(proxy.events("shutting down") and proxy.events("draining"))
+
     def test_drain_timeout_ends_what_takes_too_long(self):
         backend, proxy = self.held_pool(top={"drain_timeout": "100ms"})
         client = self.client(proxy.address())

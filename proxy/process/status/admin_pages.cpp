@@ -45,7 +45,7 @@ admin::Readiness AdminPages::readiness() {
 }
 
 admin::Readiness AdminPages::check_readiness(bool is_starting) {
-  admin::Readiness result{.ready = from_.phase == control::Phase::kServing, .lines = {}};
+  admin::Readiness result{.ready = !is_shutting_down(), .lines = {}};
   result.lines = control::readiness_lines(from_.incident_tracker.fresh_incidents());
   if (!result.ready) result.lines.emplace_back("[-]draining");
   if (from_.injections.table().silences_proxy()) {
@@ -176,7 +176,7 @@ void AdminPages::status(bool names_clients, std::function<void(std::string)> ans
     StatusPage page{
         .facts = from_.facts,
         .settings = from_.settings,
-        .phase = from_.phase == control::Phase::kServing ? "serving" : "draining",
+        .phase = is_shutting_down() ? "draining" : "serving",
         .plan = from_.topology.plan(),
         .map = from_.topology.map(),
         .member_status = member_status(),

@@ -67,6 +67,11 @@ class AdminPages final : public admin::Pages, public control::Component {
   /// An upgrade passes this on, because the new process is no starting proxy.
   bool has_been_ready() const { return has_been_ready_; }
   void set_has_been_ready() { has_been_ready_ = true; }
+  /// True from SIGTERM on. The proxy is then unready, although it serves during shutdown_delay.
+  bool is_shutting_down() const {
+    return is_shutting_down_ || from_.phase != control::Phase::kServing;
+  }
+  void set_shutting_down() { is_shutting_down_ = true; }
   void metrics(bool is_full, std::function<void(std::string)> answer) override;
   void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
@@ -96,6 +101,7 @@ class AdminPages final : public admin::Pages, public control::Component {
   const std::function<void()> on_ready_;
   member::Membership* membership_ = nullptr;
   bool has_been_ready_ = false;
+  bool is_shutting_down_ = false;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;

@@ -73,7 +73,7 @@ TEST_CASE("every text has a rule, and its default obeys it") {
 
 TEST_CASE("every member of the settings is some key's, and no two keys share one") {
   // The counts reveal a key that was dropped by mistake.
-  CHECK(keys_of<Settings>().size() == 5);
+  CHECK(keys_of<Settings>().size() == 6);
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 3);
   CHECK(keys_of<ClusterSettings>().size() == 22);
