@@ -117,7 +117,7 @@ class Redis(Backups):
         servers[2].kill()
         servers[2].start()
         self.assertEqual(child.process.wait(120 * harness.TIME_FACTOR), 0, child.log())
-        # The count in the report may be higher: SCAN lists a key twice if a replica cannot confirm it.
+        self.assertIn("saved 4,000 keys", child.log())
         copy = self.redis()
         self.pipe(copy.address)
         self.same(picture(self.client(copy.address)), wanted)

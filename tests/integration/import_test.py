@@ -124,6 +124,25 @@ class Import(BackupTest):
             self.ends(child, 0, "copied every change")
             self.same(picture(self.client(proxy.address()), 3), picture(source, 3))
 
+    def test_keys_that_do_not_match_are_not_copied_and_stay_in_the_pool(self):
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [self.redis("--databases", "1").address]}})
+        source, pool = self.client(server.address), self.client(proxy.address())
+        must(source, [("SELECT", 2), ("SET", "b:1", 1), ("SELECT", 0), ("MSET", "a:1", 1, "b:1", 1, "b:2", 1)])
+        pool.ask("SET", "b:1", "own")
+        child = self.following(proxy, server.address, "--match", "a:*")
+        must(source, [("RENAME", "b:1", "a:2"), ("RENAME", "a:1", "b:3")])
+        pool.ask("SET", "b:4", "own")
+        self.press_enter(child)
+        self.ends(child, 0, 'compared the keys matching "a:*"')
+        pool.ask("SET", "a:surplus", 1)
+        words = "--match", "a:*", "--replace"
+        self.assertIn("compared 1 key matching", self.ok(self.cli(proxy, "import", "redis", server.address, *words, "--once")))
+        self.assertEqual({key: one[2] for key, one in picture(pool).items()}, {b"a:2": b"1", b"b:1": b"own", b"b:4": b"own"})
+        child = self.following(proxy, server.address, *words)
+        source.ask("MOVE", "a:2", 2)
+        self.ends(child, 1, "has keys in database 2")
+
     def test_hashes_with_large_fields_do_not_fill_the_memory_of_the_source(self):
         server = self.redis("--client-output-buffer-limit", "normal 16mb 0 0")
         proxy, _ = self.redis_pool(1)

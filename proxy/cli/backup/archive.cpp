@@ -66,9 +66,13 @@ ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
   put(skippable_frame(lines));
 }
 
-uint64_t ArchiveWriter::finish() {
+const std::string& ArchiveWriter::finish() {
   compress({}, ZSTD_e_end);
   file_.append(checksum_.frame());
+  return file_.sync();
+}
+
+uint64_t ArchiveWriter::publish() {
   file_.publish();
   return file_.size();
 }
@@ -121,7 +125,13 @@ Input ArchiveReader::commands() {
   ZSTD_DCtx_reset(zstd_.get(), ZSTD_reset_session_only);
   offset_ = 0;
   unread_ = {};
-  return Input([this](std::string& out) { return decompress(out); }, max_value_bytes());
+  Input input([this](std::string& out) { return decompress(out); }, max_value_bytes());
+  if (!label_.policies) return input;
+  if (label_.protocol == "memcached" ? input.line() != "QUORATE RAW"
+                                     : input.command(2) != Words{"QUORATE", "RAW"}) {
+    throw Error(file_.path() + " does not begin with QUORATE RAW");
+  }
+  return input;
 }
 
 bool ArchiveReader::decompress(std::string& out) {

@@ -40,13 +40,15 @@ class Checksum {
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> state_;
 };
 
-/// Unless finish() succeeds, the writer leaves no file, and an older file stays as it was.
+/// Unless publish() succeeds, the writer leaves no file, and an older file stays as it was.
 class ArchiveWriter {
  public:
   ArchiveWriter(const std::string& path, const Label& label);
   void append(std::string_view commands) { compress(commands, ZSTD_e_continue); }
-  /// Returns the size of the file.
-  uint64_t finish();
+  /// Completes the file on the disk. Returns its temporary name.
+  const std::string& finish();
+  /// Gives the finished file its name. Returns its size.
+  uint64_t publish();
 
  private:
   void compress(std::string_view bytes, ZSTD_EndDirective directive);
@@ -63,7 +65,8 @@ class ArchiveReader {
   /// Reads the whole file, and throws unless its checksum is right.
   ArchiveReader(const std::string& path, const RetryPolicy& retry_policy);
   const Label& label() const { return label_; }
-  /// Returns the commands from their start. An earlier result must not be used any more.
+  /// Returns the commands from their start, without QUORATE RAW. An earlier result must not be used
+  /// any more.
   Input commands();
 
  private:

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/repeated_keys.h"
 #include "proxy/cli/backup/stop_signals.h"
 #include "proxy/exit_code.h"
 
@@ -45,20 +47,22 @@ class Backup {
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
     require_same_policies(pool_, find_pool(options_));
-    const uint64_t bytes = archive_->finish();
+    const uint64_t count = read_back(archive_->finish());
+    const uint64_t bytes = archive_->publish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
         "{}\n",
-        keys_text(saved_), pool_.name, options_.file, static_cast<double>(bytes) / (1 << 20),
-        base::format_date_ms(began_ms_), base::format_date_ms(ended_ms + 999));
-    for (const auto& [why, count] : left_out_) {
-      report += fmt::format("left out: {} {}\n", keys_text(count), why);
+        keys_text(count) + options_.pattern.suffix(), pool_.name, options_.file,
+        static_cast<double>(bytes) / (1 << 20), base::format_date_ms(began_ms_),
+        base::format_date_ms(ended_ms + 999));
+    for (const auto& [why, left_out] : left_out_) {
+      report += fmt::format("left out: {} {}\n", keys_text(left_out), why);
     }
     if (plaintext_ != 0) {
       report += fmt::format("the file has the plaintext of {} under encrypt_prefixes\n",
                             keys_text(plaintext_));
     }
-    return report;
+    return report + "verified the file: it has these keys, and its checksum is right\n";
   }
 
  private:
@@ -72,6 +76,16 @@ class Backup {
     if (saves_stored_values()) archive_->append(keys::raw_command(pool_.endpoint));
     saved_ = plaintext_ = 0;
     left_out_.clear();
+  }
+
+  /// Reads the file as a restore does. Returns the number of its different keys.
+  uint64_t read_back(const std::string& path) const {
+    ArchiveReader reader(path, retry_policy_);
+    const std::vector<bool> repeated = find_repeated_keys(reader, retry_policy_);
+    if (repeated.size() != saved_) {
+      throw Error(fmt::format("{} has {} instead of {}", path, keys_text(repeated.size()), saved_));
+    }
+    return static_cast<uint64_t>(std::count(repeated.begin(), repeated.end(), false));
   }
 
   /// Returns false for a value that is left out. Throws for plaintext that nobody expects.
@@ -93,7 +107,7 @@ class Backup {
   }
 
   bool leaves_out(const std::string& key) {
-    if (is_reserved(key)) return true;
+    if (is_reserved(key) || !options_.pattern.matches(key)) return true;
     if (const std::string& holder = pool_.holder_of(key); holder != pool_.name) {
       if (pool_.entrance == pool_.name) {
         ++left_out_["of pool " + holder + ", which needs a backup of its own"];
@@ -109,6 +123,7 @@ class Backup {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
     uint64_t expected = 0;
     for (const auto& size : keyspace.sizes()) expected += size.second;
+    if (options_.pattern.glob) expected = 0;  // unknown
     progress_.begin("saving", expected);
     if (pool_.endpoint.is_quorum) return save_quorum_pool(keyspace, expected);
     KeyReader reader(pool_.endpoint, retry_policy_);
@@ -207,7 +222,11 @@ class Backup {
     require_own_listener(pool_);
     ItemStore store(pool_.endpoint, retry_policy_);
     KeyList listing(options_.file);
-    store.list([&](const std::string& key) { listing.add(key); }, [&] { listing.clear(); });
+    store.list(
+        [&](const std::string& key) {
+          if (options_.pattern.matches(key)) listing.add(key);
+        },
+        [&] { listing.clear(); });
     progress_.begin("saving", listing.size());
     listing.visit_pages(ItemStore::kKeysAtOnce, [&](Words& keys) {
       std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });

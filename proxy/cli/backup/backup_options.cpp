@@ -53,6 +53,14 @@ void add_database_option(CLI::App& command, const SharedBackupOptions& options) 
       "copy only this Redis database, into database 0 of the pool");
 }
 
+void add_match_option(CLI::App& command, const SharedBackupOptions& options) {
+  command
+      .add_option_function<std::string>(
+          "--match", [options](const std::string& glob) { options->pattern.glob = glob; },
+          "only the keys that match this pattern of SCAN, such as 'user:*'")
+      ->type_name("PATTERN");
+}
+
 void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int& result) {
   auto* redis = add_backup_verb(
       import, "redis", "copy a live Redis server into a pool, and follow its changes until Enter",
@@ -69,9 +77,10 @@ void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int&
       ->type_name("FILE");
   add_tls_flags(*redis, options->source_tls, "source-", "the server");
   add_database_option(*redis, options);
+  add_match_option(*redis, options);
   redis->add_flag("--replace", options->replaces,
                   "accept a pool that has keys: overwrite them, and delete\n"
-                  "those that the server lacks");
+                  "those that the server lacks (with --match, only matching keys)");
   redis->add_flag("--once", options->is_once, "end after the copy, without waiting for Enter");
   redis->add_flag("--no-compare", options->skips_comparison,
                   "compare only the streams, not every key");
@@ -99,6 +108,7 @@ void add_backup_commands(CLI::App& app, int& result) {
       ->required();
   backup->add_flag("--allow-plaintext", options->allows_plaintext,
                    "also save values under encrypt_prefixes that are not encrypted yet");
+  add_match_option(*backup, options);
   backup->footer(
       "Each key is saved at a moment of its own. docs/operating/backup.md has the details.");
 
@@ -109,6 +119,9 @@ void add_backup_commands(CLI::App& app, int& result) {
                     "overwrite keys that the pool already has (default: keep them)");
   restore->add_flag("--dry-run", options->is_dry_run, "check the file and write nothing");
   add_database_option(*restore, options);
+  add_match_option(*restore, options);
+  restore->add_flag("--no-compare", options->skips_comparison,
+                    "do not read the keys back; for keys that clients change meanwhile");
 
   add_import_redis(*app.get_subcommand("import"), options, result);
 

@@ -8,7 +8,9 @@
 #include <iosfwd>
 #include <optional>
 #include <string>
+#include <string_view>
 
+#include "backends/wire/glob.h"
 #include "consensus/base/time.h"
 #include "proxy/cli/tls_flags.h"
 
@@ -18,6 +20,15 @@ struct LoginOptions {
   std::string user;
   std::string password_file;
   std::string default_password{};  ///< if neither the file nor the environment gives one
+};
+
+/// The keys that a command works on.
+struct KeyPattern {
+  std::optional<std::string> glob;  ///< as in SCAN … MATCH; without it, every key matches
+
+  bool matches(std::string_view key) const { return !glob || wire::matches_glob(*glob, key); }
+  /// Returns what follows "3 keys" in a report.
+  std::string suffix() const { return glob ? " matching \"" + *glob + "\"" : ""; }
 };
 
 struct Options {
@@ -31,6 +42,8 @@ struct Options {
   std::string file;
   bool allows_plaintext = false;
   bool replaces = false;
+  KeyPattern pattern;
+  bool skips_comparison = false;
   bool is_dry_run = false;
   std::optional<uint32_t> database;  ///< only this database is copied, into database 0
 
@@ -38,7 +51,6 @@ struct Options {
   LoginOptions source_login;
   cli::TlsFlags source_tls;
   bool is_once = false;
-  bool skips_comparison = false;
   size_t backlog_bytes = size_t{64} << 20;
 };
 

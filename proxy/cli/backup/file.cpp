@@ -60,8 +60,14 @@ void File::append(std::string_view bytes) {
   }
 }
 
+const std::string& File::sync() {
+  if (::fsync(descriptor_) != 0) fail();
+  ::posix_fadvise(descriptor_, 0, 0, POSIX_FADV_DONTNEED);
+  return temporary_;
+}
+
 void File::publish() {
-  if (::fsync(descriptor_) != 0 || std::rename(temporary_.c_str(), path_.c_str()) != 0) fail();
+  if (std::rename(temporary_.c_str(), path_.c_str()) != 0) fail();
   temporary_.clear();
   // The file is complete in any case, and some file systems cannot sync a folder.
   const std::string folder = path_.substr(0, path_.rfind('/') + 1) + ".";

@@ -27,7 +27,9 @@ class File {
   std::string read(uint64_t offset, size_t max) const;
   void append(std::string_view bytes);
   void truncate() { size_ = 0; }
-  /// Makes the content durable, and then gives the file its name.
+  /// Makes the content durable, and drops it from the page cache. Returns the temporary name.
+  const std::string& sync();
+  /// Gives the file its name. REQUIRES: sync() has followed the last append().
   void publish();
 
  private:

@@ -178,14 +178,15 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     Mirror mirror(source, pool, options, progress, retry_policy);
     const bool has_keys = mirror.pool_has_keys();
     if (has_keys && !options.replaces) {
-      throw Error("pool " + pool.name +
-                  " has keys; --replace overwrites them, and deletes those that the source lacks");
+      throw Error("pool " + pool.name + " has keys" + options.pattern.suffix() +
+                  "; --replace overwrites them, and deletes those that the source lacks");
     }
     require_other_data(source, pool, retry_policy);
 
     aftermath = "the pool has only a part of the keys; import again with --replace";
     const uint64_t count = mirror.copy(has_keys);
-    report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
+    report(fmt::format("copied {} from {} into pool {}",
+                       keys_text(count) + options.pattern.suffix(), source.name, pool.name));
     if (mirror.leased() != 0) report(leased_keys_line(mirror.leased()));
     aftermath = "the pool may lack the last changes; import again with --replace";
     // A replica may still have the old value of a key whose change the pool has reported. A
@@ -200,16 +201,22 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
                        base::format_date_ms(mirror.current_as_of_ms())));
 
     aftermath = "the copy is not confirmed; import again with --replace";
+    // The comparison finds the writes that were lost before it.
+    const PoolAccess before = options.skips_comparison ? pool : find_pool(options);
     const Comparison comparison = mirror.compare(!options.skips_comparison);
     require_equal(comparison, source.name);
-    if (options.skips_comparison) require_same_backends(pool, options, retry_policy);
+    require_no_lost_writes(before, options, retry_policy);
     require_all_backends(find_pool(options));
-    const uint64_t compared = comparison.compared - std::min(comparison.compared, mirror.leased());
+    const std::string compared =
+        comparison.compared
+            ? keys_text(*comparison.compared - std::min(*comparison.compared, mirror.leased()))
+            : "the keys";
     const bool has_leases = !pool.policies.lease_prefixes.empty() || mirror.leased() != 0;
     report(options.skips_comparison
                ? "the source has not changed since; the keys were not compared"
-               : fmt::format("compared {}: pool {} equals {}{}", keys_text(compared), pool.name,
-                             source.name, has_leases ? ", but for lease_prefixes" : ""));
+               : fmt::format("compared {}: pool {} equals {}{}",
+                             compared + options.pattern.suffix(), pool.name, source.name,
+                             has_leases ? ", but for lease_prefixes" : ""));
     return kExitOk;
   } catch (const Error& error) {
     progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));

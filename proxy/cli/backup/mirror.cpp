@@ -30,6 +30,7 @@ bool has_swapped(Keyspace& keyspace, std::string& statistics) {
 Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& options,
                Progress& progress, RetryPolicy& retry_policy)
     : access_(pool),
+      pattern_(options.pattern),
       progress_(progress),
       source_(source, retry_policy),
       pool_(pool.endpoint, retry_policy),
@@ -42,6 +43,9 @@ Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& op
       streams_(options.backlog_bytes),
       only_database_(options.database),
       pool_can_swap_(!pool.endpoint.is_quorum) {
+  for (keys::ChangeFeed* feed : {&feed_, &pool_feed_}) {
+    feed->keep_only([this](const std::string& key) { return pattern_.matches(key); });
+  }
   const uint32_t at_source = source_.count_databases();
   if (only_database_) {
     if (*only_database_ >= at_source) {
@@ -60,7 +64,7 @@ Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& op
 bool Mirror::pool_has_keys() {
   bool found = false;
   for (const uint32_t database : databases_) {
-    pool_.scan(target_of(database), [&](const Words& keys) {
+    scan(pool_, target_of(database), [&](const Words& keys) {
       found = found || !std::ranges::all_of(keys, is_reserved);
       return !found;
     });
@@ -122,16 +126,18 @@ Comparison Mirror::compare(bool all) {
   if (is_compared()) {
     visit_pool_changes(check);
     visit_streams(check);
-    result.compared = survey();
+    if (const uint64_t count = survey(); !pattern_.glob) result.compared = count;
   } else if (all) {
-    progress_.begin("comparing", survey());
+    uint64_t count = 0;
+    begin_progress("comparing");
     visit_source([&](uint32_t database, const Words& keys) {
       check(database, keys);
-      result.compared += keys.size();
+      count += keys.size();
       progress_.advance(keys.size());
       if (feed_.is_half_full()) visit_changes(check);
     });
     visit_surplus(check);
+    result.compared = count;
   } else {
     visit_streams(check);
   }
@@ -147,14 +153,36 @@ uint64_t Mirror::survey() {
     if (databases_.contains(database)) {
       used_.insert(database);
       sum += keys;
-    } else if (!only_database_) {
-      throw Error(
-          fmt::format("{} has keys in database {}, but {} has fewer databases; --database N copies "
-                      "one database into the first one",
-                      source_.name(), database, pool_.name()));
+    } else if (!only_database_ && unmatched_.insert(database).second) {
+      scan(source_, database, [this, lacking = database](const Words& listed) {
+        require_absent(lacking, listed);
+        return true;
+      });
     }
   }
   return sum;
+}
+
+void Mirror::require_absent(uint32_t database, const Words& keys) {
+  const std::vector<bool> exists = source_.exist(database, keys);
+  if (std::find(exists.begin(), exists.end(), true) == exists.end()) return;
+  throw Error(
+      fmt::format("{} has keys in database {}, but {} has fewer databases; --database N copies "
+                  "one database into the first one",
+                  source_.name(), database, pool_.name()));
+}
+
+void Mirror::scan(Keyspace& keyspace, uint32_t database,
+                  const std::function<bool(Words&)>& visit) const {
+  keyspace.scan(database, [&](Words& keys) {
+    std::erase_if(keys, [this](const std::string& key) { return !pattern_.matches(key); });
+    return visit(keys);
+  });
+}
+
+void Mirror::begin_progress(const std::string& verb) {
+  const uint64_t count = survey();
+  progress_.begin(verb, pattern_.glob ? 0 : count);
 }
 
 std::string Mirror::take_gap() {
@@ -175,7 +203,8 @@ void Mirror::copy_round(const std::function<void()>& tick) {
 uint64_t Mirror::copy_all(bool may_have_other_keys) {
   uint64_t count = 0;
   leased_ = 0;
-  progress_.begin("copying", survey());
+  unmatched_.clear();
+  begin_progress("copying");
   visit_source([&](uint32_t database, const Words& keys) {
     for (const std::string& key : keys) leased_ += access_.has_lease(key) ? 1 : 0;
     count += copy_keys(database, keys);
@@ -222,7 +251,7 @@ void Mirror::copy_changes(const std::function<void()>& tick) {
 
 void Mirror::visit_source(const Visit& visit) {
   for (const uint32_t database : databases_) {
-    source_.scan(database, [&](Words& keys) {
+    scan(source_, database, [&](Words& keys) {
       if (std::erase_if(keys, is_reserved) != 0 && !std::exchange(has_told_of_reserved_, true)) {
         progress_.note("keys that begin with \"~q:\" are left out: quorate reserves that prefix");
       }
@@ -240,7 +269,7 @@ void Mirror::visit_streams(const Visit& visit) {
 
 void Mirror::visit_surplus(const Visit& visit) {
   for (const uint32_t database : databases_) {
-    pool_.scan(target_of(database), [&](Words& keys) {
+    scan(pool_, target_of(database), [&](Words& keys) {
       std::erase_if(keys, is_reserved);
       const std::vector<bool> exists = source_.exist(database, keys);
       Words surplus;
@@ -277,6 +306,7 @@ void Mirror::visit_in_each_database(const Words& keys, const Visit& visit) {
   constexpr size_t kKeysAtOnce = 500;
   for (size_t begin = 0; begin < keys.size(); begin += kKeysAtOnce) {
     const Words some(keys.data() + begin, keys.data() + std::min(keys.size(), begin + kKeysAtOnce));
+    for (const uint32_t database : unmatched_) require_absent(database, some);
     for (const uint32_t database : used_) visit(database, some);
   }
 }
@@ -335,7 +365,7 @@ void Mirror::compare_all() {
   pool_feed_.take_keys();
   differing_ = 0;
   is_compared_ = true;  // from now on, each copied key is compared again
-  progress_.begin("comparing", survey());
+  begin_progress("comparing");
   visit_source([&](uint32_t database, const Words& keys) {
     check(database, keys);
     progress_.advance(keys.size());

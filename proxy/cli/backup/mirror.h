@@ -11,6 +11,8 @@
 //
 // A key under the pool's lease_prefixes is neither copied nor compared. The mirror deletes it in
 // the pool instead, at first and after each change, so the pool keeps no older value.
+//
+// The mirror neither reads nor changes a key that does not match the pattern of the options.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +34,7 @@
 namespace quorate::backup {
 
 struct Comparison {
-  uint64_t compared = 0;
+  std::optional<uint64_t> compared;  ///< unknown if only a listing could count the keys
   std::set<std::pair<uint32_t, std::string>> different;  ///< the first keys, with their databases
   bool has_more = false;                                 ///< further keys differ
   std::string gap;  ///< why changes during the comparison are unknown, or ""
@@ -72,6 +74,12 @@ class Mirror {
   uint32_t target_of(uint32_t database) const { return only_database_ ? 0 : database; }
   /// Learns which databases have keys. Returns their number of keys.
   uint64_t survey();
+  /// Throws if a database that the pool lacks has one of the keys.
+  void require_absent(uint32_t database, const Words& keys);
+  /// Works like Keyspace::scan(), for the keys that match the pattern.
+  void scan(Keyspace& keyspace, uint32_t database, const std::function<bool(Words&)>& visit) const;
+  /// Begins a bar for all keys of the source.
+  void begin_progress(const std::string& verb);
   /// Returns the reason why every key must be copied again, or "".
   std::string take_gap();
   void copy_round(const std::function<void()>& tick);
@@ -98,6 +106,7 @@ class Mirror {
   void stop_comparing_in_advance(const std::string& why);
 
   const PoolAccess access_;
+  const KeyPattern pattern_;
   Progress& progress_;
   Keyspace source_;
   Keyspace pool_;
@@ -110,6 +119,7 @@ class Mirror {
   bool pool_can_swap_;
   std::set<uint32_t> databases_;  // of the source, as far as the pool has them
   std::set<uint32_t> used_;       // those in which either side may have keys
+  std::set<uint32_t> unmatched_;  // those that the pool lacks, and in which no key matches
   std::string swaps_;             // the source's statistics of SWAPDB
   std::string pool_swaps_;
   bool compares_in_advance_ = false;

@@ -103,6 +103,7 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     access.rules[rule.prefix] = rule.pool.empty() ? access.entrance : rule.pool;
   }
   access.has_single_copies = !pool.discovery && pool.settings.consistency == "none";
+  access.awaits_replicas = pool.settings.consistency == "all";
   access.reads_replicas = pool.reads == "replica" || pool.reads == "nearest";
   // A proxy without a cluster does not tell its interval.
   const auto usual_ms =

@@ -25,6 +25,7 @@ struct PoolAccess {
 
   /// Each key has one server, which nothing replaces with its data.
   bool has_single_copies = false;
+  bool awaits_replicas = false;  ///< so a failover loses no write
   bool reads_replicas = false;
   int64_t process_id = 0;  ///< of the proxy
   uint64_t epoch = 0;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -45,6 +46,20 @@ void require_small_string(const PoolAccess& pool, const Record& record) {
       "{} is {}, and {}, takes only strings of at most 1 MiB, with keys of at most 4 KiB",
       named_key(record.key), record.is_string() ? "too large" : "not a string",
       cluster::describe_pool(pool.holder_of(record.key), cluster::Consistency::kByzantine)));
+}
+
+/// Returns true if a primary has restarted, or a replica was promoted that may lack writes.
+bool has_failed_over(const PoolAccess& before, const PoolAccess& after) {
+  if (before.has_single_copies) return false;
+  if (!before.awaits_replicas && before.failovers != after.failovers) return true;
+  return std::ranges::any_of(before.primaries, [&](const auto& primary) {
+    const std::string& address = primary.first;
+    if (!after.primaries.contains(address)) {  // a migration may have removed the shard
+      return !before.awaits_replicas && after.ended_migration == before.ended_migration;
+    }
+    return before.run_ids.contains(address) && after.run_ids.contains(address) &&
+           before.run_ids.at(address) != after.run_ids.at(address);
+  });
 }
 
 }  // namespace
@@ -92,6 +107,13 @@ void require_same_backends(const PoolAccess& before, const Options& options,
   if (is_same) return;
   throw Error("the backends of pool " + before.name +
               " have changed or restarted meanwhile, so keys may be missing");
+}
+
+void require_no_lost_writes(const PoolAccess& before, const Options& options,
+                            const RetryPolicy& retry_policy) {
+  require_same_backends(before, options, retry_policy);
+  if (!has_failed_over(before, find_pool(options))) return;
+  throw Error("pool " + before.name + " has failed over meanwhile, so writes may be lost");
 }
 
 void require_same_policies(const PoolAccess& before, const PoolAccess& after) {

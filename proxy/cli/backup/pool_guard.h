@@ -23,6 +23,10 @@ void require_own_listener(const PoolAccess& pool);
 void require_same_backends(const PoolAccess& before, const Options& options,
                            const RetryPolicy& retry_policy);
 
+/// Throws if the pool may have lost acknowledged writes since the status `before`.
+void require_no_lost_writes(const PoolAccess& before, const Options& options,
+                            const RetryPolicy& retry_policy);
+
 /// Throws if the pool's prefixes, their stages or its encryption keys have changed.
 void require_same_policies(const PoolAccess& before, const PoolAccess& after);
 

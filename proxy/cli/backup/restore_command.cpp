@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <new>
 #include <ostream>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -19,6 +21,8 @@
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
+#include "proxy/cli/backup/repeated_keys.h"
+#include "proxy/cli/backup/restore_comparison.h"
 #include "proxy/cli/backup/stop_signals.h"
 #include "proxy/exit_code.h"
 
@@ -47,45 +51,70 @@ class Restore {
       throw Error(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
                               label.protocol, pool_.name, pool_.protocol));
     }
-    Input input = commands();
-    if (pool_.endpoint.is_memcached) {
-      if (options_.database) throw Error("memcached has no databases", kExitUsage);
-      while (!input.at_end()) {
-        const Item item = parse_item(input);
-        count(item.key);
-        require_decodable(item.key, item.value);
-      }
-    } else {
-      examine_records(input);
+    if (pool_.endpoint.is_memcached && options_.database) {
+      throw Error("memcached has no databases", kExitUsage);
     }
-    return fmt::format("{} is intact: {} of pool {}, saved {}\n{}", options_.file,
-                       keys_text(total_), printable(label.pool),
+    repeated_ = find_repeated_keys(archive_, retry_policy_);
+    pool_.endpoint.is_memcached ? examine_items() : examine_records();
+    const std::string matching = options_.pattern.suffix();
+    if (outcomes_.empty() && (options_.database || options_.pattern.glob)) {
+      throw Error(
+          fmt::format("{} has no keys{}{}", options_.file, matching,
+                      options_.database ? fmt::format(" in database {}", *options_.database) : ""));
+    }
+    return fmt::format("{} is intact: {}{} of pool {}, saved {}\n{}", options_.file,
+                       keys_text(outcomes_.size()), matching, printable(label.pool),
                        base::format_date_ms(label.began_ms),
                        options_.is_dry_run ? leased_report() : "");
   }
 
-  /// Returns the report.
-  std::string run() {
-    progress_.begin("restoring", total_);
-    Input input = commands();
-    pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
+  void write() {
+    progress_.begin("restoring", outcomes_.size());
+    pool_.endpoint.is_memcached ? restore_items() : restore_records();
     require_same_backends(pool_, options_, retry_policy_);
     if (archive_.label().policies) require_same_policies(pool_, find_pool(options_));
-    std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
-    if (kept_ != 0) {
-      report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
-                            keys_text(kept_));
-    }
-    if (expired_ != 0) report += fmt::format("left out {} that had expired\n", keys_text(expired_));
-    if (damaged_ != 0)
-      report += fmt::format("left out {} whose value is damaged\n", keys_text(damaged_));
-    return report + leased_report();
   }
 
-  bool has_damaged_values() const { return damaged_ != 0; }
+  /// Returns the report. Throws unless the pool has the keys.
+  std::string confirm() {
+    RestoreComparison::Counts counts{count_of(Outcome::kWritten), count_of(Outcome::kKept)};
+    if (options_.skips_comparison) {
+      require_no_lost_writes(pool_, options_, retry_policy_);
+    } else {
+      counts = compare();
+    }
+    const uint64_t expired = counts.expired + count_of(Outcome::kExpired);
+    std::string report =
+        fmt::format("restored {} into pool {}\n", keys_text(counts.written), pool_.name);
+    if (counts.kept != 0) {
+      report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
+                            keys_text(counts.kept));
+    }
+    if (expired != 0) report += fmt::format("left out {} that had expired\n", keys_text(expired));
+    if (has_damaged_values())
+      report += fmt::format("left out {} whose value is damaged\n",
+                            keys_text(count_of(Outcome::kDamaged)));
+    return report + leased_report() +
+           (options_.skips_comparison ? "the keys were not compared\n"
+                                      : "verified the pool: it has each restored key\n");
+  }
+
+  bool has_damaged_values() const { return count_of(Outcome::kDamaged) != 0; }
 
  private:
-  std::string leased_report() const { return leased_ == 0 ? "" : leased_keys_line(leased_) + "\n"; }
+  enum class Outcome : uint8_t { kWritten, kKept, kExpired, kDamaged, kLeased };
+  /// Gets some keys of one database of the pool, and the outcome of each.
+  template <class Value>
+  using Visit = std::function<void(uint32_t database, std::vector<Value>&, std::span<Outcome>)>;
+
+  uint64_t count_of(Outcome outcome) const {
+    return static_cast<uint64_t>(std::ranges::count(outcomes_, outcome));
+  }
+
+  std::string leased_report() const {
+    const uint64_t leased = count_of(Outcome::kLeased);
+    return leased == 0 ? "" : leased_keys_line(leased) + "\n";
+  }
 
   Endpoint endpoint() const {
     Endpoint endpoint = pool_.endpoint;
@@ -93,15 +122,41 @@ class Restore {
     return endpoint;
   }
 
-  /// Returns the commands behind QUORATE RAW, which each connection sends by itself.
-  Input commands() {
+  /// Reads the file, and visits the keys that the options choose. `Value` is Record or Item.
+  template <class Value>
+  void visit_file(const Visit<Value>& visit) {
     Input input = archive_.commands();
-    if (!archive_.label().policies) return input;
-    if (pool_.endpoint.is_memcached ? input.line() != "QUORATE RAW"
-                                    : input.command(2) != Words{"QUORATE", "RAW"}) {
-      throw Error(options_.file + " does not begin with QUORATE RAW");
+    RecordParser parser(input);
+    std::vector<Value> batch;
+    uint32_t database = 0;
+    uint64_t start = 0;
+    size_t done = 0;
+    const auto flush = [&] {
+      const size_t count = batch.size();
+      outcomes_.resize(std::max(outcomes_.size(), done + count));
+      if (count != 0) visit(database, batch, std::span(outcomes_).subspan(done, count));
+      done += count;
+      batch.clear();
+      start = input.taken();
+    };
+    for (const bool is_repeated : repeated_) {
+      retry_policy_.check();
+      Value value;
+      if constexpr (std::is_same_v<Value, Item>) {
+        value = parse_item(input);
+      } else if (auto record = parser.next()) {
+        value = std::move(*record);
+      } else {
+        throw Error("the file has changed meanwhile");
+      }
+      if (is_repeated || !is_wanted(parser.database(), value.key)) continue;
+      const uint32_t target = options_.database ? 0 : parser.database();
+      if (target != database) flush();
+      database = target;
+      batch.push_back(std::move(value));
+      if (batch.size() >= kKeysPerWrite || input.taken() - start >= kBytesPerWrite) flush();
     }
-    return input;
+    flush();
   }
 
   /// Throws unless the pool decodes a value that the file has in its stored form.
@@ -128,74 +183,77 @@ class Restore {
     if (value.starts_with(codec::kMagic)) value = codec::ValueCodec().encode({}, {}, key, value);
   }
 
-  bool is_wanted(uint32_t database) const {
-    return options_.database.value_or(database) == database;
+  bool is_wanted(uint32_t database, const std::string& key) const {
+    return options_.database.value_or(database) == database && options_.pattern.matches(key);
   }
 
-  void count(const std::string& key) {
-    retry_policy_.check();
-    ++total_;
+  void require_routed(const std::string& key) const {
     if (pool_.entrance == pool_.name || pool_.holder_of(key) == pool_.name) return;
     throw Error(
         fmt::format("no prefix rule of pool {} routes {} to pool {}, which has no `listen` address",
                     pool_.entrance, named_key(key), pool_.name));
   }
 
-  void examine_records(Input& input) {
-    RecordParser parser(input);
-    uint32_t highest = 0;
-    while (const auto record = parser.next()) {
-      if (!is_wanted(parser.database())) continue;
-      count(record->key);
-      if (pool_.has_lease(record->key)) {
-        ++leased_;
-        continue;
+  void examine_items() {
+    visit_file<Item>([this](uint32_t, const std::vector<Item>& items, std::span<Outcome>) {
+      for (const Item& item : items) {
+        require_routed(item.key);
+        require_decodable(item.key, item.value);
       }
-      require_storable(pool_, *record);
-      if (record->is_string()) require_decodable(record->key, record->commands[0][2]);
-      highest = std::max(highest, parser.database());
-    }
-    if (options_.database && total_ == 0) {
-      throw Error(fmt::format("{} has no keys in database {}", options_.file, *options_.database));
-    }
-    if (highest < keyspace_.count_databases() || options_.database) return;
+    });
+  }
+
+  void examine_records() {
+    uint32_t highest = 0;
+    visit_file<Record>([&](uint32_t database, const auto& records, std::span<Outcome> outcomes) {
+      for (size_t i = 0; i < records.size(); ++i) {
+        const Record& record = records[i];
+        require_routed(record.key);
+        if (pool_.has_lease(record.key)) {
+          outcomes[i] = Outcome::kLeased;
+          continue;
+        }
+        require_storable(pool_, record);
+        if (record.is_string()) require_decodable(record.key, record.commands[0][2]);
+        highest = std::max(highest, database);
+      }
+    });
+    if (highest < keyspace_.count_databases()) return;
     throw Error(
         fmt::format("{} has keys in database {}, but pool {} has fewer databases; --database N "
                     "restores one database into the first one",
                     options_.file, highest, pool_.name));
   }
 
-  void restore_records(Input& input) {
-    RecordParser parser(input);
-    std::vector<Record> batch;
-    uint32_t database = 0;
-    uint64_t start = 0;
-    while (auto record = parser.next()) {
-      if (!is_wanted(parser.database())) continue;
-      const uint32_t target = options_.database ? 0 : parser.database();
-      if (target != database) write(std::exchange(database, target), std::exchange(batch, {}));
-      if (record->is_string()) escape(record->key, record->commands[0][2]);
-      batch.push_back(std::move(*record));
-      if (batch.size() < kKeysPerWrite && input.taken() - start < kBytesPerWrite) continue;
-      write(database, std::exchange(batch, {}));
-      start = input.taken();
-    }
-    write(database, std::move(batch));
+  void restore_records() {
+    visit_file<Record>([this](uint32_t database, auto& records, std::span<Outcome> outcomes) {
+      for (size_t i = 0; i < records.size(); ++i) {
+        if (outcomes[i] == Outcome::kWritten && keys::has_expired(records[i], unix_ms())) {
+          outcomes[i] = Outcome::kExpired;
+        }
+      }
+      std::vector<Outcome*> open = keep_unwritten(records, outcomes);
+      if (!options_.replaces) keep_existing(database, records, open);
+      for (Record& record : records) {
+        if (record.is_string()) escape(record.key, record.commands[0][2]);
+      }
+      write_intact(database, records, open);
+      progress_.advance(outcomes.size());
+    });
   }
 
-  void write(uint32_t database, std::vector<Record> records) {
-    const size_t all = records.size();
-    std::erase_if(records, [this](const Record& record) { return pool_.has_lease(record.key); });
-    expired_ += std::erase_if(records, [now_ms = unix_ms()](const Record& record) {
-      return record.expires_ms >= 0 && record.expires_ms <= now_ms;
-    });
-    if (records.empty()) return progress_.advance(all);
-    if (!options_.replaces) keep_existing(database, records);
-    write_intact(std::span<const Record>(records), [&](std::span<const Record> some) {
-      keyspace_.write(database, some);
-      written_ += some.size();
-    });
-    progress_.advance(all);
+  /// Keeps only the values that are to be written. Returns their outcomes.
+  template <class Value>
+  static std::vector<Outcome*> keep_unwritten(std::vector<Value>& values,
+                                              std::span<Outcome> outcomes) {
+    std::vector<Value> all = std::exchange(values, {});
+    std::vector<Outcome*> open;
+    for (size_t i = 0; i < all.size(); ++i) {
+      if (outcomes[i] != Outcome::kWritten) continue;
+      values.push_back(std::move(all[i]));
+      open.push_back(&outcomes[i]);
+    }
+    return open;
   }
 
   static bool tells_of_damage(std::string_view error) {
@@ -204,21 +262,24 @@ class Restore {
   }
 
   /// A value that was damaged on its server must not keep the others from being restored.
-  template <class Value, class Write>
-  void write_intact(std::span<const Value> values, const Write& write_some) {
+  void write_intact(uint32_t database, std::span<const Record> records,
+                    std::span<Outcome*> outcomes) {
     try {
-      write_some(values);
+      keyspace_.write(database, records);
     } catch (const Error& error) {
       if (!tells_of_damage(error.what())) throw;
-      if (values.size() == 1) {
-        ++damaged_;
+      if (records.size() == 1) {
+        *outcomes[0] = Outcome::kDamaged;
         return progress_.note(error.what());
       }
-      for (size_t i = 0; i < values.size(); ++i) write_intact(values.subspan(i, 1), write_some);
+      for (size_t i = 0; i < records.size(); ++i) {
+        write_intact(database, records.subspan(i, 1), outcomes.subspan(i, 1));
+      }
     }
   }
 
-  void keep_existing(uint32_t database, std::vector<Record>& records) {
+  void keep_existing(uint32_t database, std::vector<Record>& records,
+                     std::vector<Outcome*>& outcomes) {
     Words keys;
     keys.reserve(records.size());
     for (const Record& record : records) keys.push_back(record.key);
@@ -226,36 +287,58 @@ class Restore {
     for (size_t i = 0; i < records.size(); ++i) {
       Words& first = records[i].commands.front();
       if (first.front() == "SET") first.emplace_back("NX");  // a client may be faster
-      if (exists[i]) records[i].commands.clear();
+      if (!exists[i]) continue;
+      records[i].commands.clear();
+      *std::exchange(outcomes[i], nullptr) = Outcome::kKept;
     }
-    kept_ += std::erase_if(records, [](const Record& record) { return !record.exists(); });
+    std::erase_if(records, [](const Record& record) { return !record.exists(); });
+    std::erase(outcomes, nullptr);
   }
 
-  void restore_items(Input& input) {
+  void restore_items() {
     ItemStore store(endpoint(), retry_policy_);
-    while (!input.at_end()) {
-      std::vector<Item> items;
-      const uint64_t end = input.taken() + kBytesPerWrite;
-      while (items.size() < kKeysPerWrite && input.taken() < end && !input.at_end()) {
-        Item& item = items.emplace_back(parse_item(input));
+    visit_file<Item>([&](uint32_t, std::vector<Item>& items, std::span<Outcome> outcomes) {
+      for (size_t i = 0; i < items.size(); ++i) {
+        Item& item = items[i];
+        if (item.expires_s != 0 && item.expires_s <= unix_ms() / 1000)
+          outcomes[i] = Outcome::kExpired;
         escape(item.key, item.value);
       }
-      const size_t all = items.size();
-      expired_ += std::erase_if(items, [now_s = unix_ms() / 1000](const Item& item) {
-        return item.expires_s != 0 && item.expires_s <= now_s;
-      });
-      const uint64_t damaged_before = damaged_;
-      const uint64_t stored =
-          store.write(items, !options_.replaces, [this](const Item& item, std::string_view error) {
+      const std::vector<Outcome*> open = keep_unwritten(items, outcomes);
+      const std::vector<bool> stored =
+          store.write(items, !options_.replaces, [&](const Item& item, std::string_view error) {
             if (!tells_of_damage(error)) return false;
-            ++damaged_;
+            *open[static_cast<size_t>(&item - items.data())] = Outcome::kDamaged;
             progress_.note(fmt::format("{}: {}", named_key(item.key), printable(error)));
             return true;
           });
-      written_ += stored;
-      kept_ += items.size() - stored - (damaged_ - damaged_before);
-      progress_.advance(all);
-    }
+      for (size_t i = 0; i < items.size(); ++i) {
+        if (!stored[i] && *open[i] == Outcome::kWritten) *open[i] = Outcome::kKept;
+      }
+      progress_.advance(outcomes.size());
+    });
+  }
+
+  RestoreComparison::Counts compare() {
+    const PoolAccess before = find_pool(options_);
+    RestoreComparison comparison(pool_, saved_, options_.retry_for, retry_policy_);
+    const auto visit = [&](uint32_t database, auto& values, std::span<Outcome> outcomes) {
+      std::vector<RestoreComparison::Expected> expected;
+      for (size_t i = 0; i < values.size(); ++i) {
+        if (outcomes[i] != Outcome::kWritten && outcomes[i] != Outcome::kKept) continue;
+        expected.push_back(
+            {RestoreComparison::record_of(std::move(values[i])), outcomes[i] == Outcome::kKept});
+      }
+      comparison.compare(database, expected);
+      progress_.advance(values.size());
+    };
+    progress_.begin("comparing", outcomes_.size());
+    pool_.endpoint.is_memcached ? visit_file<Item>(visit) : visit_file<Record>(visit);
+    const RestoreComparison::Counts counts = comparison.require_equal();
+    // If the write of an opaque value is lost, the older value may look the same.
+    const bool may_be_older = options_.replaces && comparison.has_opaque_values();
+    require_no_lost_writes(may_be_older ? pool_ : before, options_, retry_policy_);
+    return counts;
   }
 
   const Options& options_;
@@ -265,12 +348,8 @@ class Restore {
   PoolAccess pool_;
   cluster::KeyPolicies saved_;  // of the file's pool, if the file has stored values
   Keyspace keyspace_;
-  uint64_t total_ = 0;
-  uint64_t written_ = 0;
-  uint64_t kept_ = 0;
-  uint64_t expired_ = 0;
-  uint64_t damaged_ = 0;
-  uint64_t leased_ = 0;
+  std::vector<bool> repeated_;     // for each record or item of the file
+  std::vector<Outcome> outcomes_;  // for each key that visit_file() visits
 };
 
 }  // namespace
@@ -287,7 +366,11 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
     aftermath =
         "the pool has only a part of the backup, and the last keys may be incomplete; restore "
         "again with --replace";
-    const std::string report = restore.run();
+    restore.write();
+    aftermath =
+        "the restore is not confirmed; --replace writes every key again, also over the changes of "
+        "clients";
+    const std::string report = restore.confirm();
     progress.clear();
     out << report;
     return restore.has_damaged_values() ? kExitFailed : kExitOk;

@@ -167,6 +167,8 @@ constexpr Example kExamples[] = {
      "Check the file, and write nothing."},
     {"quorate restore sessions.zst --pool sessions --replace",
      "Restore the keys, and overwrite those that the pool has."},
+    {"quorate restore sessions.zst --pool sessions --match 'cart:*'",
+     "Restore only the keys that begin with cart:."},
     {"quorate health",
      "Use as a container's readiness probe."},
     {"quorate health --live",

@@ -71,21 +71,22 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
   });
 }
 
-uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new,
-                          const std::function<bool(const Item&, std::string_view)>& skips) {
-  uint64_t stored = 0;
+std::vector<bool> ItemStore::write(
+    std::span<const Item> items, bool only_if_new,
+    const std::function<bool(const Item&, std::string_view)>& skips) {
+  std::vector<bool> stored;
   retry_policy_.run([&] {
     std::string requests;
     for (const Item& item : items) append_item(requests, item, only_if_new);
     server_.send(requests, items.size());
     for (; !items.empty(); items = items.subspan(1)) {
       const std::string line = server_.next_reply().line();
-      if (line.starts_with("HD")) {
-        ++stored;
-      } else if (!(only_if_new && line.starts_with("NS")) && !skips(items.front(), line)) {
+      const bool is_stored = line.starts_with("HD");
+      if (!is_stored && !(only_if_new && line.starts_with("NS")) && !skips(items.front(), line)) {
         server_.disconnect();
         server_.refuse(line, named_key(items.front().key));
       }
+      stored.push_back(is_stored);
     }
   });
   return stored;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "proxy/client/keys/item.h"
 #include "proxy/client/keys/record.h"
@@ -28,10 +29,10 @@ class ItemStore {
             const std::function<void()>& on_restart);
   /// Passes the items that exist to `sink`. REQUIRES: meta commands can name the keys.
   void read(const Words& keys, const std::function<void(const Item&)>& sink);
-  /// Returns the number of items that were stored. An error ends the call, unless `skips` returns
+  /// Returns for each item whether it was stored. An error ends the call, unless `skips` returns
   /// true.
-  uint64_t write(std::span<const Item> items, bool only_if_new,
-                 const std::function<bool(const Item&, std::string_view error)>& skips);
+  std::vector<bool> write(std::span<const Item> items, bool only_if_new,
+                          const std::function<bool(const Item&, std::string_view error)>& skips);
   /// Stores each item unless it has changed since read(). Returns the replies of `cas` or `ms`.
   Words compare_and_set(std::span<const Item> items);
 

@@ -167,6 +167,32 @@ bool are_commands_alike(const Words& one, const Words& other) {
          std::equal(one.data(), one.data() + count, other.data());
 }
 
+/// Returns the scores and members of a sorted set, or nothing for another type. Its commands depend
+/// on the server: their lengths on the texts of the scores, and the sign of a zero on the encoding.
+std::vector<std::string_view> scored_members(const Record& record) {
+  std::vector<std::string_view> all;
+  for (const Words& words : record.commands) {
+    for (size_t i = 2; words.front() == "ZADD" && i < words.size(); ++i) {
+      all.push_back(std::string_view(words[i]).substr(i % 2 == 0 && words[i] == "-0" ? 1 : 0));
+    }
+  }
+  return all;
+}
+
+/// Returns the value and the expiry of each field that has not expired at `now_ms`.
+auto lasting_fields(const Record& hash, int64_t now_ms) {
+  std::map<std::string_view, std::pair<std::string_view, std::string_view>> fields;
+  for (const Words& words : hash.commands) {
+    for (size_t i = 2; words.front() == "HSET" && i + 1 < words.size(); i += 2) {
+      fields[words[i]].first = words[i + 1];
+    }
+    if (words.front() != "HPEXPIREAT") continue;
+    fields[words.back()].second = words[2];
+    if (base::parse_integer<int64_t>(words[2]).value_or(0) <= now_ms) fields.erase(words.back());
+  }
+  return fields;
+}
+
 }  // namespace
 
 size_t Record::bytes() const {
@@ -226,8 +252,21 @@ bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms) {
 }
 
 bool are_alike(const Record& one, const Record& other, int64_t slack_ms) {
-  return expire_alike(one.expires_ms, other.expires_ms, slack_ms) &&
-         std::ranges::equal(one.commands, other.commands, are_commands_alike);
+  if (!expire_alike(one.expires_ms, other.expires_ms, slack_ms)) return false;
+  if (std::ranges::equal(one.commands, other.commands, are_commands_alike)) return true;
+  const auto members = scored_members(one);
+  return !members.empty() && members == scored_members(other);
+}
+
+bool has_expired(const Record& record, int64_t now_ms) {
+  if (record.expires_ms >= 0 && record.expires_ms <= now_ms) return true;
+  return record.is_hash() && record.commands.back().front() == "HPEXPIREAT" &&
+         lasting_fields(record, now_ms).empty();
+}
+
+bool have_same_lasting_fields(const Record& one, const Record& other, int64_t now_ms) {
+  return one.is_hash() && other.is_hash() &&
+         lasting_fields(one, now_ms) == lasting_fields(other, now_ms);
 }
 
 void shift_expiry(Record& record, int64_t by_ms) {

@@ -25,6 +25,7 @@ struct Record {
   bool exists() const { return !commands.empty(); }
   bool is_string() const { return exists() && commands[0].front() == "SET"; }
   bool is_stream() const { return commands.size() > 1 && commands[1].front() == "XADD"; }
+  bool is_hash() const { return commands.size() > 1 && commands[1].front() == "HSET"; }
   size_t bytes() const;
 };
 
@@ -39,6 +40,10 @@ Record record_of(std::string_view type, const std::string& key, Reply value, int
 /// The values of modules are not compared, because equal values may have different dumps.
 bool are_alike(const Record& one, const Record& other, int64_t slack_ms);
 bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms);
+/// Returns true if the key, or each field of its hash, expires at `now_ms` or earlier.
+bool has_expired(const Record& record, int64_t now_ms);
+/// Returns true for two hashes that differ only in fields that expire at `now_ms` or earlier.
+bool have_same_lasting_fields(const Record& one, const Record& other, int64_t now_ms);
 
 /// Moves the times at which the record's key and its fields expire, for a server with another
 /// clock.
