@@ -162,6 +162,10 @@ def kubernetes_program(name):
     return _from_conda_forge("kubernetes", "bin", name)
 
 
+def docker_compose():
+    return _from_conda_forge("compose", "bin", "docker-compose")
+
+
 def newest_redis_py():
     """Returns the folder with the package `redis` of redis-py 7.4, for PYTHONPATH."""
     return _from_conda_forge("redis-py-7.4")

@@ -1,5 +1,5 @@
 """Runs a program as a container engine would: in a read-only root, without root's rights, with its
-own /dev/shm. The network stays the host's. As a program:  jail.py ROOT [HOST:INSIDE …] -- COMMAND …"""
+own /dev/shm. The network stays the host's. As a program:  jail.py ROOT USER [HOST:INSIDE …] -- COMMAND …"""
 
 import ctypes
 import os
@@ -13,7 +13,7 @@ USER = 65532
 NEW_MOUNTS = 0x20000
 
 
-def jailed(root, *command, binds=None):
+def jailed(root, *command, binds=None, user=USER):
     """Returns the command line. `binds` is {path inside: path of the host}. Skips the test if this
     machine does not permit a jail."""
     if run("unshare", "-m", "true").returncode != 0:
@@ -23,7 +23,7 @@ def jailed(root, *command, binds=None):
         os.makedirs(root + (inside if os.path.isdir(outside) else os.path.dirname(inside)), exist_ok=True)
         if not os.path.exists(root + inside):
             os.mknod(root + inside)
-    return [sys.executable, "-B", __file__, root, *pairs, "--", *command]
+    return [sys.executable, "-B", __file__, root, str(user), *pairs, "--", *command]
 
 
 def in_jail_of(child, *command):
@@ -31,7 +31,7 @@ def in_jail_of(child, *command):
     return ["/usr/bin/nsenter", "-t", child.pid, "-m", "-r", "-S", USER, "-G", USER, *command]
 
 
-def enter(root, pairs, command):
+def enter(root, user, pairs, command):
     def mount(*words):
         subprocess.run(["/bin/mount", *words], check=True)
 
@@ -46,12 +46,12 @@ def enter(root, pairs, command):
     os.chroot(root)
     os.chdir("/")
     os.setgroups([])
-    os.setgid(USER)
-    os.setuid(USER)
+    os.setgid(user)
+    os.setuid(user)
     die_with_parent()  # a change of the user has cleared it
     os.execv(command[0], command)
 
 
 if __name__ == "__main__":
     end = sys.argv.index("--")
-    enter(sys.argv[1], sys.argv[2:end], sys.argv[end + 1:])
+    enter(sys.argv[1], int(sys.argv[2]), sys.argv[3:end], sys.argv[end + 1:])
