@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
+.PHONY: help run build install dist deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim settlement-sim messages-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
   bench-byzantine bench-failovers bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
@@ -9,6 +9,7 @@ make build          build the optimized program, build/quorate
 make install        install it with man pages, completion and a systemd unit (PREFIX, DESTDIR)
 make deb            build a Debian package in build/; make tarball: an archive for any Linux;
                     make image: a container image. See docs/operating/install.md
+make dist           build all three in build/dist (DIST), with checksums and the libraries' licences
 make test           run every kind of test, without optimization (ONLY=relay: one part;
                     ONLY=integration/pubsub: one file; ONLY=list lists the parts)
 make test-all       make test, then the slow tests (ONLY=slow) and the planted faults (ONLY=mutations)
@@ -53,10 +54,11 @@ SIMULATE := --seed $(or $(SEED),1) $(if $(MIX),--mix $(MIX)) $(if $(VERBOSE),--v
 MEASURE := --build build --mode $(or $(BENCH),full)
 NEAR_CACHE_BENCH := $(RELEASE) quorate zipf_load && $(PYTHON) bench/near_cache $(MEASURE)
 # With PROGRAM=path, the packages take that program and nothing is compiled.
-PROGRAM := build/quorate
-BUILT := $(if $(filter build/quorate,$(PROGRAM)),build)
-IMAGE = quorate:$(word 2,$(shell $(PROGRAM) version))
-IMAGE_BUILDER := $(firstword $(foreach one,docker podman buildah,$(if $(shell command -v $(one)),$(one))))
+BUILT := $(if $(PROGRAM),,build)
+PACKED := "$(or $(patsubst ~/%,$(HOME)/%,$(PROGRAM)),build/quorate)"
+DIST ?= build/dist
+IMAGE ?= quorate:$(word 2,$(shell $(PACKED) version))
+IMAGE_BUILDER ?= $(firstword $(foreach one,docker podman buildah,$(if $(shell command -v $(one)),$(one))))
 
 help:
 	@: $(info $(HELP))
@@ -68,12 +70,14 @@ run: deps
 build:
 	$(RELEASE) quorate
 install: $(BUILT)
-	@conf/packaging/install $(PROGRAM)
+	@conf/packaging/install $(PACKED)
+dist: $(BUILT)
+	@conf/packaging/dist $(PACKED) "$(patsubst ~/%,$(HOME)/%,$(DIST))"
 deb tarball: $(BUILT)
-	@conf/packaging/$@ $(PROGRAM) build
+	@conf/packaging/$@ $(PACKED) build
 # The format of OCI has no HEALTHCHECK.
 image: $(BUILT)
-	@conf/container/image $(PROGRAM) build
+	@conf/container/image $(PACKED) build
 	BUILDAH_FORMAT=docker $(or $(IMAGE_BUILDER),$(error install docker, podman or buildah)) build \
 	  -t $(IMAGE) -f build/image/Containerfile build/image
 test test-all: %: deps-%
@@ -105,7 +109,7 @@ suites: deps-test build
 	for suite in applications codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 screenshots: deps-test $(BUILT)
-	QUORATE=$(PROGRAM) $(PYTHON) tests/integration/screenshots.py
+	QUORATE=$(PACKED) $(PYTHON) tests/integration/screenshots.py
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-bench

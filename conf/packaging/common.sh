@@ -17,6 +17,9 @@ export SOURCE_DATE_EPOCH
 # These Debian packages have only headers, so their code is part of the program.
 COMPILED_IN=(libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
 
+# Works like tar, but equal files always give equal bytes.
+stable_tar() { tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$@"; }
+
 # put_program FILE: the file is replaced and not overwritten, so a running proxy is not disturbed.
 put_program() {
   strip --remove-section=.comment -o "$WORK/stripped" "$PROGRAM"
@@ -52,7 +55,7 @@ put_shared() {
   "$PROGRAM" completion zsh > "$share/zsh/site-functions/_quorate"
   "$PROGRAM" completion fish > "$share/fish/vendor_completions.d/quorate.fish"
   tar -C "$SOURCE" --exclude={conf/packaging,conf/container,'*.tsv'} --mode=u=rwX,go=rX -c \
-    README.md CHANGELOG.md LICENSE conf docs bench/results | tar -C "$guides" --no-same-owner -x
+    README.md CHANGELOG.md SECURITY.md LICENSE conf docs bench/results | tar -C "$guides" --no-same-owner -x
   unlink_sources "$guides"
 }
 
@@ -68,17 +71,57 @@ put_service() {
 libraries() { ldd "$PROGRAM" | sed -n 's,^.* => \(/.*\) (0x.*,\1,p'; }
 loader() { readelf -l "$PROGRAM" | sed -n 's/.*interpreter: \(.*\)]/\1/p'; }
 
+# Prints the Debian packages of the libraries that the program loads.
+loaded_packages() {
+  libraries | xargs realpath | sed -E 's,^(/usr)?,*,' | xargs dpkg-query -S | cut -d : -f 1 | sort -u
+}
+
+# license_of PACKAGE: the licence of most of its files. glibc and gcc name theirs only in prose.
+license_of() {
+  case $(dpkg-query -W -f '${source:Package}' "$1") in
+    glibc) echo LGPL-2.1-or-later ;;
+    gcc-*) echo GPL-3.0-or-later WITH GCC-exception-3.1 ;;
+    *) sed -n '/^Files:/,$ { s/^License: *//; T; s/Expat/MIT/; p; q }' "/usr/share/doc/${1%:*}/copyright" | grep . ;;
+  esac
+}
+
+# Prints a page with each library whose code is in the program or in a package.
+list_libraries() {
+  local packages package license use
+  packages=$(loaded_packages)
+  cat << END
+# The libraries of quorate $VERSION
+
+The tarball and the image contain the shared libraries; the Debian package depends on them. All are Debian's, unchanged.
+Single files of a library may have other licences. In the tarball and the image, share/doc/quorate/libraries has all texts.
+
+| Debian package | source | version | use | licence |
+|---|---|---|---|---|
+END
+  for package in $packages "${COMPILED_IN[@]}"; do
+    package+=:$(dpkg-query -W -f '${Architecture}\n' "$package" | grep -x -e all -e "$(dpkg --print-architecture)")
+    case $package in
+      *-dev:*) use='header-only, compiled in' ;;
+      libc6:* | libgcc-s1:*) use="shared; static in the start-up code and in the tarball's launcher" ;;
+      libstdc++* | libfmt* | libspdlog* | libyaml-cpp*) use='shared; its templates are compiled in' ;;
+      *) use=shared ;;
+    esac
+    license=$(license_of "$package")
+    dpkg-query -W -f "| \${Package} | \${source:Package} | \${source:Version} | $use | $license |\n" "$package"
+  done
+}
+
 # put_notices FOLDER: the licences of the bundled libraries, and the versions of their sources.
 put_notices() {
-  local library patterns=() packages package
-  for library in $(libraries | xargs realpath); do patterns+=("*${library#/usr}"); done
-  mapfile -t packages < <(dpkg-query -S "${patterns[@]}" | cut -d : -f 1 | sort -u)
+  local packages package
+  mapfile -t packages < <(loaded_packages)
   packages+=("${COMPILED_IN[@]}")
   for package in "${packages[@]}"; do
     install -D -m 644 "/usr/share/doc/$package/copyright" "$1/$package"
   done
   cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$1"
   gzip -9n "$1"/*
+  list_libraries > "$1/LIBRARIES.md"
   echo "The libraries are Debian's, unchanged. https://snapshot.debian.org has their sources:" \
     > "$1/SOURCES"
   dpkg-query -W -f '${Package}: ${source:Package} ${source:Version}\n' "${packages[@]}" >> "$1/SOURCES"

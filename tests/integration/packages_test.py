@@ -1,12 +1,15 @@
-"""`make install`, the Debian package, the tarball and the image. debian_soak.py installs the package."""
+"""`make install`, and the packages of `make dist`. debian_soak.py installs the package."""
 
+import functools
 import glob
 import json
 import os
 import re
 import sys
+import tempfile
 import unittest
 
+from guides import Guide
 from harness import HOST, QUORATE, SANITIZED, free_port, main, run, slow, wait_until
 from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
@@ -31,6 +34,21 @@ def on_loopback(text, backend):
     address = f"{HOST}:{free_port()}"
     text = re.sub(r"[\d.]+:6380", address, text).replace("127.0.0.1:6379", backend.address)
     return re.sub(r"[\d.]+:9180", f"{HOST}:{free_port()}", text), address
+
+
+@functools.cache
+def make_dist():
+    folder = tempfile.TemporaryDirectory(prefix="quorate dist ")
+    unittest.addModuleCleanup(folder.cleanup)
+    done = run("make", "-C", SOURCE, "dist", env={"PATH": os.environ["PATH"], "PROGRAM": QUORATE, "DIST": folder.name}, timeout=600)
+    assert done.returncode == 0, done.stderr
+    return folder.name
+
+
+def released(pattern):
+    """Returns the path of a file of `make dist`."""
+    path, = glob.glob(os.path.join(make_dist(), pattern))
+    return path
 
 
 class Packages(PackageTest):
@@ -90,9 +108,28 @@ class Packages(PackageTest):
         self.assertEqual((done.returncode, re.findall(".*quorate.*", done.stderr)), (0, []))
         self.must("systemd-analyze", "security", "--offline=true", "--threshold=15", service)
 
+    def test_make_takes_its_variables_from_the_environment(self):
+        env = {"PATH": os.environ["PATH"], "PROGRAM": "/a b/quorate", "IMAGE": "mine:1", "IMAGE_BUILDER": "builder"}
+        commands = self.must("make", "-C", SOURCE, "-n", "install", "dist", "deb", "tarball", "image", env=env)
+        self.assertEqual((commands.count('"/a b/quorate"'), commands.count("cmake")), (5, 0))
+        self.assertRegex(commands, r"(?s) builder build .* mine:1 ")
+
+    @slow
+    def test_a_release_has_checksums_and_the_tutorials_and_names_each_library_that_the_code_includes(self):
+        self.assertEqual(self.must("sha256sum", "-c", "SHA256SUMS", cwd=make_dist()).count(": OK"), len(os.listdir(make_dist())) - 1)
+        headers = self.must("grep", "-rhoP", r"^#include <\K.*\.h(pp)?(?=>)", "proxy", "backends", "consensus", cwd=SOURCE).split()
+        paths = [path for one in set(headers) if os.path.exists(path := f"/usr/include/{one}") and not one.startswith("linux/")]
+        packages = {line.split(": ")[0] for line in self.must("dpkg-query", "-S", *paths).splitlines()}
+        for source in self.must("dpkg-query", "-W", "-f", "${source:Package} ", *packages).split():
+            self.assertRegex(read(released("LIBRARIES.md")), rf"\| {re.escape(source)} \| .* \| \w[^|]+ \|\n")
+        self.must("dpkg-deb", "-x", released("quorate_*.deb"), self.folder)
+        self.assertTrue(read(self.folder, "usr/share/doc/quorate/SECURITY.md"))
+        for name in os.listdir(f"{SOURCE}/docs/tutorials"):  # which tutorials_test.py follows
+            self.assertEqual(read(self.folder, "usr/share/doc/quorate/docs/tutorials", name), Guide("tutorials", name).text)
+
     @slow
     def test_the_debian_package_passes_lintian_and_has_its_symbols_apart(self):
-        package, symbols = self.pack("packaging/deb")
+        package, symbols = released("quorate_*.deb"), released("quorate-dbgsym_*.deb")
         self.must("lintian", "--allow-root", "--fail-on", "error,warning", package)
         self.assertRegex(self.must("dpkg-deb", "--field", package, "Depends"), r"libc6 \(>= .*libuv1 \(>= ")
         build_id = re.search(r"Build ID: (\w\w)(\w+)", self.must("readelf", "-n", QUORATE))
@@ -105,9 +142,14 @@ class Packages(PackageTest):
         jailed(self.path("probe"))
         buildah = ["buildah", "--root", self.path("store"), "--runroot", self.path("run"), "--storage-driver=vfs"]
         self.must(*buildah, "build", "--isolation=chroot", "--format=docker", "-t", "quorate", context)
-        image = json.loads(self.must(*buildah, "inspect", "quorate"))["Docker"]["config"]
+        self.must(*buildah, "pull", "docker-archive:" + released("*-image-*"))
+        name = f"quorate:{self.version()}"
+        built, image = (json.loads(self.must(*buildah, "inspect", one))["Docker"]["config"] for one in ("quorate", name))
+        built["Labels"].pop("io.buildah.version")
+        for key in "User", "Env", "ExposedPorts", "Labels", "Entrypoint", "Cmd", "Healthcheck", "Volumes", "WorkingDir":
+            self.assertEqual(image[key] or None, built[key] or None)
         self.assertEqual(image["User"], f"{USER}:{USER}")
-        root = self.must(*buildah, "mount", self.must(*buildah, "from", "--pull-never", "quorate").strip()).strip()
+        root = self.must(*buildah, "mount", self.must(*buildah, "from", "--pull-never", name).strip()).strip()
         self.assertEqual(os.stat(f"{root}/var/lib/quorate").st_uid, USER)
         if is_optimized():
             self.assertLessEqual(size_of(root), 22 << 20)  # the libraries vary with Debian's updates
@@ -129,7 +171,7 @@ class Packages(PackageTest):
 class Tarball(UpgradeTest, PackageTest):
     @slow
     def test_the_tarball_upgrades_through_a_link_and_starts_the_playground_and_serves_in_an_empty_root(self):
-        archive, _ = self.pack("packaging/tarball")
+        archive = released(f"*-linux-{os.uname().machine}.tar.gz")
         root = self.path("root")
         for folder in ("old", "new one"):
             os.makedirs(f"{root}/{folder}")
