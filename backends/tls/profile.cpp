@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "backends/tls/chain.h"
 #include "backends/tls/ciphers.h"
 #include "backends/tls/handshake.h"
 #include "backends/tls/owned.h"
@@ -205,7 +206,7 @@ void Profile::use_authorities(const Material& material, std::vector<Mistake>& mi
 
 std::vector<Mistake> Profile::mistakes_at(std::chrono::sys_seconds now) const {
   std::vector<Mistake> mistakes;
-  for (const Certificate& one : chain_) {
+  for (const Certificate& one : certification_path(chain_, authorities_, now)) {
     if (std::string why = why_out_of_date(one, now); !why.empty()) {
       mistakes.push_back({"certificate", std::move(why)});
     }
@@ -235,6 +236,9 @@ std::string Profile::why_untrusted(bool as_server) const {
   const Owned<X509_STORE_CTX, X509_STORE_CTX_free> check(X509_STORE_CTX_new());
   X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context_), own, intermediates);
   X509_STORE_CTX_set_default(check.get(), as_server ? "ssl_server" : "ssl_client");
+  if (X509_cmp_current_time(X509_get0_notAfter(own)) < 0) {  // mistakes_at() reports that
+    X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
+  }
   const bool is_trusted = X509_verify_cert(check.get()) == 1;
   ERR_clear_error();
   return is_trusted ? "" : X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get()));

@@ -48,8 +48,8 @@ class Profile {
   Profile& operator=(const Profile&) = delete;
   ~Profile();
 
-  /// Reports each certificate of chain() that is not valid at `now`, and a `ca` without any valid
-  /// certificate.
+  /// Reports each needed certificate (chain.h) that is not valid at `now`, and a `ca` without any
+  /// valid certificate.
   std::vector<Mistake> mistakes_at(std::chrono::sys_seconds now) const;
   /// Returns true if a client that connects to `host`, a name or an IP address, accepts the name of
   /// the own certificate.

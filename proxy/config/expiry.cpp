@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/tls/chain.h"
 #include "backends/tls/profile.h"
 #include "consensus/base/format.h"
 
@@ -32,8 +33,10 @@ std::vector<Expiry> expiries_of(const TlsSettings& settings, std::chrono::sys_se
     if (first != all.end())
       expiries.push_back({settings.name, file, first->subject, first->not_after});
   };
-  add("certificate", settings.loaded.profile->chain(), &tls::Certificate::not_after);
-  add("ca", settings.loaded.profile->authorities(), [now](const tls::Certificate& one) {
+  const tls::Profile& profile = *settings.loaded.profile;
+  add("certificate", tls::certification_path(profile.chain(), profile.authorities(), now),
+      &tls::Certificate::not_after);
+  add("ca", profile.authorities(), [now](const tls::Certificate& one) {
     return std::pair(one.not_after < now, std::chrono::abs(one.not_after - now));
   });
   return expiries;

@@ -27,7 +27,7 @@ struct Expiry {
 };
 
 /// Returns the certificate of each file that expires first. A bundle of CAs often has old ones, so
-/// an expired CA counts only if all have expired.
+/// an expired CA counts only if all have expired. For the own chain, see backends/tls/chain.h.
 std::vector<Expiry> expiries_of(const TlsSettings& settings, std::chrono::sys_seconds now);
 
 }  // namespace quorate::config

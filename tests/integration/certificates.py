@@ -71,6 +71,11 @@ class Authority:
         issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key())
         return unsigned.add_extension(issuer, False).sign(self._key, hashes.SHA256()).public_bytes(PEM)
 
+    def signed_by(self, other, days):
+        """Returns this CA's name and key with a cross-signature of `other`, as PEM."""
+        unsigned = _unsigned(self._subject, other._subject, self._key, days)
+        return other._sign(unsigned.add_extension(x509.BasicConstraints(True, None), True)).decode()
+
     def intermediate(self, name="test intermediate", days=(-1, 3650)):
         return Authority(self.folder, name, days, parent=self)
 
