@@ -1,6 +1,10 @@
 #include "proxy/admin/access_control.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "backends/tls/profile.h"
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/admin/token.h"
 #include "proxy/config/address.h"
@@ -55,16 +59,43 @@ bool AccessControl::accepts_origin(const HttpRequest& request) {
   return false;
 }
 
-bool AccessControl::accepts_token(const HttpRequest& request, const std::string& token) {
+std::string AccessControl::operator_in(const HttpRequest& request) const {
+  const auto site = request.headers.find("sec-fetch-site");
+  if (site != request.headers.end() && site->second != "same-origin") return {};
+  if (!request.certificate || !settings_.tls) return {};
+  const tls::Certificate& certificate = *request.certificate;
+  const bool takes_san =
+      settings_.tls.profile->options().user_from == tls::UserFrom::kAlternativeName;
+  const auto found = std::ranges::find_if(settings_.operators, [&](const std::string& name) {
+    if (!takes_san) return certificate.common_name == name;
+    return std::ranges::count(certificate.dns_names, name) != 0 ||
+           std::ranges::count(certificate.other_names, name) != 0;
+  });
+  return found == settings_.operators.end() ? "" : *found;
+}
+
+std::optional<Operator> AccessControl::authenticate(const HttpRequest& request,
+                                                    const std::string& token) {
+  if (std::string name = operator_in(request); !name.empty())
+    return Operator{std::move(name), true};
   const auto header = request.headers.find("authorization");
   // The token has 256 random bits, so guesses need no delay.
   if (header != request.headers.end() &&
       (same_token(header->second, "Bearer " + token) ||
        same_token(header->second, authorization_for(token, request.to, request.to_port)))) {
-    return true;
+    constexpr size_t kLongestUser = 100;
+    const auto user = request.headers.find("quorate-user");
+    if (user == request.headers.end()) return Operator{"token"};
+    const std::string word = user->second.substr(0, user->second.find(' '));
+    return Operator{"token:" + base::printable(word, kLongestUser)};
   }
-  refusals_.add("token", request.from, "no valid token for " + request.path);
-  return false;
+  if (request.certificate) {
+    refusals_.add("operator", request.from,
+                  request.certificate->subject + " may not use " + request.path);
+  } else {
+    refusals_.add("token", request.from, "no valid token for " + request.path);
+  }
+  return std::nullopt;
 }
 
 }  // namespace quorate::admin

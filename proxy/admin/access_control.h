@@ -6,15 +6,29 @@
 //
 // A web page can also send requests to this port under its true name. The browser then names that
 // page in Origin. So Origin must be absent, or name this port as Host does.
+//
+// A browser shows its client certificate also for the page of another site. So a certificate is no
+// operator if Sec-Fetch-Site tells of such a page.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "proxy/admin/http_server.h"
 #include "proxy/common/refusals.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::admin {
+
+/// The Authorization of a client that has no token, and asks as the operator of its certificate.
+inline constexpr std::string_view kByCertificate = "Certificate";
+
+struct Operator {
+  /// An entry of admin.operators; or "token:" and the unproven name in the header Quorate-User.
+  std::string name;
+  bool has_certificate = false;
+};
 
 class AccessControl {
  public:
@@ -25,15 +39,18 @@ class AccessControl {
   bool accepts_host(const HttpRequest& request);
   /// Returns false if a page of another site has caused the request.
   bool accepts_origin(const HttpRequest& request);
-  /// Returns false if the request carries neither `token` nor its authorization_for().
-  bool accepts_token(const HttpRequest& request, const std::string& token);
+  /// Returns nullopt unless the request has an operator's certificate, `token`, or the token's
+  /// authorization_for().
+  std::optional<Operator> authenticate(const HttpRequest& request, const std::string& token);
   const common::Refusals& refusals() const { return refusals_; }
 
  private:
   bool is_open_page(const HttpRequest& request) const;
+  /// Returns the entry of admin.operators that the request's certificate proves, or "".
+  std::string operator_in(const HttpRequest& request) const;
 
   const config::AdminSettings& settings_;
-  common::Refusals refusals_{"admin request refused", {"host", "origin", "token"}};
+  common::Refusals refusals_{"admin request refused", {"host", "origin", "token", "operator"}};
 };
 
 }  // namespace quorate::admin

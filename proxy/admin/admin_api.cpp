@@ -39,6 +39,7 @@ struct Call {
   const HttpRequest& request;
   Respond respond;
 
+  /// True also for an operator's certificate with kByCertificate.
   /// REQUIRES: the route takes a token, so a wrong token was refused.
   bool has_token() const { return offers_token(request); }
 
@@ -186,7 +187,6 @@ struct Route {
   std::string_view method;
   std::string_view path;  ///< a "*" at the end stands for any rest
   void (*handle)(const Call&);
-  bool is_polled = false;    ///< true for a POST that is too frequent or too long for the log
   bool takes_token = false;  ///< true for a GET that shows more with the token
 };
 
@@ -223,11 +223,11 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/drills", about_drills<kept_drills>},
     {.method = "GET", .path = "/api/v1/drills/*", .handle = report_as_json, .takes_token = true},
     {.method = "GET", .path = "/drills/*", .handle = report_as_page, .takes_token = true},
-    {"POST", "/api/v1/drills", about_drills<keep_drill>, true},
+    {"POST", "/api/v1/drills", about_drills<keep_drill>},
     {"POST", "/api/v1/change", change},
-    {"POST", "/api/v1/drill", drill_order, true},
-    {"POST", "/api/v1/orphans", orphans, true},
-    {"POST", kDeprecatedOrphansPath, orphans, true},
+    {"POST", "/api/v1/drill", drill_order},
+    {"POST", "/api/v1/orphans", orphans},
+    {"POST", kDeprecatedOrphansPath, orphans},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/reload/check", reload},
     {"POST", "/api/v1/upgrade", upgrade_route},
@@ -247,6 +247,32 @@ const Route* find_route(const HttpRequest& request) {
   return found;
 }
 
+HttpResponse unauthorized(const HttpRequest& request) {
+  return text(
+      401, request.certificate
+               ? "no token, and admin.operators does not accept this certificate\n"
+               : "needs the token (Authorization: Bearer …), or the certificate of an operator\n");
+}
+
+void handle_post(const Route& route, const Operator& who, const Call& call) {
+  const auto begun = audit_request(call.request, who.name);
+  if (!begun) return route.handle(call);
+  HttpRequest request = call.request;
+  // The proxy may die before it knows the outcome.
+  common::log_info("admin request",
+                   {{"by", who.name},
+                    {"path", request.path},
+                    {"body", request.path == "/api/v1/drills" ? "" : request.body}});
+  if (begun->is_of_drill && who.has_certificate)
+    request.body = with_operator(request.body, who.name);
+  const auto respond = [record = *begun, &commands = call.commands,
+                        send = call.respond](HttpResponse response) {
+    if (const auto whole = audit_response(record, response)) commands.audit(*whole);
+    send(std::move(response));
+  };
+  route.handle({call.pages, call.commands, request, respond});
+}
+
 }  // namespace
 
 Handler make_admin_api(Pages& pages, Commands& commands, AccessControl& access,
@@ -263,18 +289,18 @@ Handler make_admin_api(Pages& pages, Commands& commands, AccessControl& access,
     const bool is_known = route != std::end(kRoutes);
     if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
-      if (!access.accepts_token(request, token)) {
-        return respond(text(401, "needs the token: Authorization: Bearer …\n"));
-      }
-      if (!route->is_polled) {
-        common::log_info("admin request", {{"path", request.path}, {"body", request.body}});
-      }
-    } else if (request.method != "GET" && request.method != "HEAD") {
+      const auto who = access.authenticate(request, token);
+      if (!who) return respond(unauthorized(request));
+      return handle_post(*route, *who, {pages, commands, request, std::move(respond)});
+    }
+    if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));
     }
-    if (is_known && route->takes_token && offers_token(request) &&
-        !access.accepts_token(request, token)) {
-      return respond(text(401, "wrong token\n"));
+    // A command with several addresses asks /livez whether its certificate is an operator's.
+    if (is_known && offers_token(request) &&
+        (route->takes_token || request.headers.at("authorization") == kByCertificate) &&
+        !access.authenticate(request, token)) {
+      return respond(unauthorized(request));
     }
     if (is_known) return route->handle({pages, commands, request, std::move(respond)});
     if (auto file = page_file(request.path)) return respond(std::move(*file));

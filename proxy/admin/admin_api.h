@@ -1,5 +1,6 @@
-// The routes of the admin port. Every POST needs the token (token.h). A GET shows the names of keys
-// only with the token (client_data.h).
+// The routes of the admin port. Every POST needs the token (token.h), and is audited (audit.h).
+// A GET shows the names of keys only with the token (client_data.h). An operator's certificate
+// counts as the token (access_control.h).
 //
 //   GET  /                 the page, whose other files are below /page/ (page/files.h)
 //   GET  /drills/N.html    the report of a drill, as a page
@@ -37,6 +38,7 @@
 #include <vector>
 
 #include "proxy/admin/access_control.h"
+#include "proxy/admin/audit.h"
 #include "proxy/admin/drill_routes.h"
 #include "proxy/admin/http_server.h"
 
@@ -102,6 +104,7 @@ class Commands {
                              std::function<void(int status, std::string json)> answer) = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;
+  virtual void audit(const AuditRecord& record) = 0;
 };
 
 /// All arguments must outlive the handler. The token may change meanwhile.

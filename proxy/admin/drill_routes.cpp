@@ -6,7 +6,6 @@
 
 #include "consensus/base/text.h"
 #include "proxy/admin/query.h"
-#include "proxy/common/log.h"
 
 namespace quorate::admin {
 
@@ -49,7 +48,6 @@ HttpResponse kept_drill(const Drills& drills, const HttpRequest& request) {
 }
 
 HttpResponse keep_drill(Drills& drills, const HttpRequest& request) {
-  common::log_info("admin request", {{"path", request.path}, {"bytes", request.body.size()}});
   const std::string refusal = drills.keep(request.body);
   if (!refusal.empty()) return drill_json(400, refusal_json(refusal));
   return drill_json(200, "{\"ok\":true}\n");

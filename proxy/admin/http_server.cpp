@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/tls/profile.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/release.h"
@@ -68,7 +69,8 @@ struct HttpServer::Connection {
   size_t received = 0;     // bytes of the current request
   bool complete = false;   // parsing pauses while a request waits for its response
   bool keep_alive = false;
-  bool has_tls = false;
+  std::string tls_scope;  // Profile::ticket_scope() of the handshake; empty without TLS
+  std::optional<tls::Certificate> certificate;
   std::string unparsed;
   std::string output;
 
@@ -179,7 +181,13 @@ void HttpServer::wind_down() {
 }
 
 bool HttpServer::is_outdated(const Connection& connection) const {
-  return winds_down_ || (tls_ && !connection.has_tls);
+  return winds_down_ || (tls_ && connection.tls_scope.empty()) ||
+         (connection.certificate && !has_valid_certificate(connection));
+}
+
+bool HttpServer::has_valid_certificate(const Connection& connection) const {
+  return connection.certificate && tls_ && connection.tls_scope == tls_.profile->ticket_scope() &&
+         common::calendar_now() <= connection.certificate->not_after;
 }
 
 /// The other outdated connections close after their next response.
@@ -207,18 +215,23 @@ void HttpServer::accept() {
     return stream->close();
   }
   stream->tune(0);
-  if (!tls_) return admit(*stream, false);
-  handshakes_.accept(*stream, tls_, kOnlyHttps,
-                     [this](io::Stream& secured, const tls::Peer&) { admit(secured, true); });
+  if (!tls_) return admit(*stream, {}, {});
+  handshakes_.accept(
+      *stream, tls_, kOnlyHttps,
+      [this, scope = tls_.profile->ticket_scope()](io::Stream& secured, const tls::Peer& peer) {
+        admit(secured, scope, peer.certificate);
+      });
 }
 
-void HttpServer::admit(io::Stream& stream, bool has_tls) {
+void HttpServer::admit(io::Stream& stream, std::string tls_scope,
+                       std::optional<tls::Certificate> certificate) {
   if (connections_.size() >= limits::kAdminConnections) make_room();
   auto connection = std::make_unique<Connection>();
   connection->server = this;
   connection->id = ++last_id_;
   connection->stream = &stream;
-  connection->has_tls = has_tls;
+  connection->tls_scope = std::move(tls_scope);
+  connection->certificate = std::move(certificate);
   http_parser_init(&connection->parser, HTTP_REQUEST);
   connection->parser.data = connection.get();
   stream.owner = connection.get();
@@ -302,6 +315,7 @@ void HttpServer::dispatch(Connection& connection) {
   request.method = http_method_str(static_cast<http_method>(connection.parser.method));
   request.from = common::remote_address(connection.stream->handle());
   note_destination(*connection.stream, request);
+  if (has_valid_certificate(connection)) request.certificate = connection.certificate;
   const size_t question = connection.url.find('?');
   request.path = connection.url.substr(0, question);
   if (question != std::string::npos) request.query = connection.url.substr(question + 1);

@@ -9,11 +9,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "backends/io/stream.h"
 #include "backends/io/tls_acceptor.h"
+#include "backends/tls/certificate.h"
 #include "backends/tls/choice.h"
 #include "proxy/admin/request_scheduler.h"
 #include "proxy/common/timer.h"
@@ -32,6 +34,8 @@ struct HttpRequest {
   std::string from;  ///< the client's IP address
   std::string to;    ///< the IP address to which the client has connected
   uint16_t to_port = 0;
+  /// The client's certificate, if the present CAs have verified it and it has not expired since.
+  std::optional<tls::Certificate> certificate{};
 };
 
 struct HttpResponse {
@@ -72,7 +76,9 @@ class HttpServer : public io::Stream::Listener {
   struct Connection;
 
   void accept();
-  void admit(io::Stream& stream, bool has_tls);
+  void admit(io::Stream& stream, std::string tls_scope,
+             std::optional<tls::Certificate> certificate);
+  bool has_valid_certificate(const Connection& connection) const;
   bool is_outdated(const Connection& connection) const;
   void drop_outdated();
   void make_room();

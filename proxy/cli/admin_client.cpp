@@ -5,6 +5,9 @@
 #include <set>
 #include <sstream>
 
+#include "backends/tls/profile.h"
+#include "consensus/base/format.h"
+#include "proxy/admin/access_control.h"
 #include "proxy/admin/deprecated_names.h"
 #include "proxy/admin/http_server.h"
 #include "proxy/admin/replies.h"
@@ -12,6 +15,7 @@
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/old_names.h"
+#include "proxy/cli/operator_name.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/common/untrusted_json.h"
 #include "proxy/config/utf8.h"
@@ -50,7 +54,9 @@ std::string exchange(client::BlockingSocket& socket, const std::string& request,
 std::string add_token(const client::BlockingSocket& socket, const config::Address& address,
                       std::string& request) {
   // The token belongs to the proxy that has this port on this host.
-  if (!socket.ends_on_this_host()) return "is on another host; run this command on that host";
+  if (!socket.ends_on_this_host())
+    return "is on another host; run this command on that host, or with the certificate of an "
+           "operator";
   if (!address.tls && admin::find_tls_note(address.port)) {
     return "this port speaks only TLS: write https:// before the address";
   }
@@ -58,7 +64,16 @@ std::string add_token(const client::BlockingSocket& socket, const config::Addres
   if (!token.ok()) return "no token (run this as the proxy's user, or as root): " + token.error();
   request +=
       "Authorization: " + admin::authorization_for(token.value(), socket.peer_ip(), address.port) +
-      "\r\n";
+      "\r\nQuorate-User: " + base::printable(operator_name(), kLongestLine) + "\r\n";
+  return {};
+}
+
+/// Like add_token(), but a client certificate will do: the proxy knows whether it is an operator's.
+std::string add_authorization(const client::BlockingSocket& socket, const config::Address& address,
+                              std::string& request) {
+  std::string problem = add_token(socket, address, request);
+  if (problem.empty() || !address.tls || address.tls.profile->chain().empty()) return problem;
+  request.append("Authorization: ").append(admin::kByCertificate).append("\r\n");
   return {};
 }
 
@@ -103,7 +118,7 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
   if (connected.ok()) {
     client::BlockingSocket socket = std::move(connected).value();
     std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
-    if (with_token) problem = add_token(socket, address.value(), request);
+    if (with_token) problem = add_authorization(socket, address.value(), request);
     if (problem.empty()) {
       request +=
           "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
@@ -171,6 +186,15 @@ std::string answering_admin(const std::string& list, bool needs_token) {
     if (probe.exit_code == kExitUnreachable && probe.was_sent) frozen.insert(admin);
   }
   return list.substr(begin);
+}
+
+bool has_token_of(const std::string& admin) {
+  const auto address = admin_endpoint(admin);
+  if (!address.ok()) return false;
+  const auto socket =
+      client::BlockingSocket::connect(address.value(), kAnswerTimeout, tls::Party::kAdmin);
+  std::string request;
+  return socket.ok() && add_token(socket.value(), address.value(), request).empty();
 }
 
 std::string excerpt_of(const AdminAnswer& answer) {

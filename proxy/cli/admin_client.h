@@ -28,6 +28,9 @@ struct AdminAnswer {
 /// functions below take such a list, too.
 std::string answering_admin(const std::string& list, bool needs_token = false);
 
+/// Returns true if the proxy at this one address runs on this host, and this user has its token.
+bool has_token_of(const std::string& admin);
+
 /// Returns the beginning of the body, made safe for a terminal.
 std::string excerpt_of(const AdminAnswer& answer);
 
@@ -38,6 +41,7 @@ std::string reason_of(const nlohmann::json::exception& error);
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
                       base::Duration timeout = kAnswerTimeout);
 /// Like admin_get(), with a proof of the token that the proxy has stored for its user.
+/// Without the token, it asks as the operator of the client certificate.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
                                  std::ostream& err, base::Duration timeout = kAnswerTimeout);
 /// Sends a POST with that proof.

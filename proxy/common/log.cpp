@@ -239,6 +239,9 @@ void print_error_output(std::string text) {
 void log_at(config::LogLevel level, std::string_view event, std::span<const LogField> fields) {
   log(level_of(level), event, fields);
 }
+void log_always(std::string_view event, std::span<const LogField> fields) {
+  log(spdlog::level::critical, event, fields);  // name_of() calls it "info"
+}
 void log_debug(std::string_view event, std::initializer_list<LogField> fields) {
   log(spdlog::level::debug, event, fields);
 }

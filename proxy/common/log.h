@@ -38,5 +38,7 @@ void log_debug(std::string_view event, std::initializer_list<LogField> fields = 
 void log_info(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_warn(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_error(std::string_view event, std::initializer_list<LogField> fields = {});
+/// Like log_info(), but log.level does not hide the line.
+void log_always(std::string_view event, std::span<const LogField> fields);
 
 }  // namespace quorate::common

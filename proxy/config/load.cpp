@@ -30,8 +30,12 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
 LoadResult load_file(const std::string& path, const Environment& environment, Scope scope) {
   const auto text = read_file(path, kLargestDocument);
   if (text) return load(text.value(), path, environment, scope);
+  return unreadable_file(path, text.error());
+}
+
+LoadResult unreadable_file(const std::string& path, const std::string& why) {
   Findings findings({}, path);
-  findings.error({}, "cannot read this file: " + text.error());
+  findings.error({}, "cannot read this file: " + why);
   return base::Failure{findings.take()};
 }
 

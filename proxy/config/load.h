@@ -31,5 +31,7 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
 /// Loads a file. An unreadable file yields one diagnostic without a line.
 LoadResult load_file(const std::string& path, const Environment& environment,
                      Scope scope = Scope::kProxy);
+/// Returns that diagnostic.
+LoadResult unreadable_file(const std::string& path, const std::string& why);
 
 }  // namespace quorate::config

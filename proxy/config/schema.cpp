@@ -139,11 +139,19 @@ constexpr std::array<Key<L>, 3> kLogKeys{{
     {"file", &L::file, {.validator = file_path}},
 }};
 
+std::string certificate_name(std::string_view text) {
+  constexpr size_t kLongest = 200;  // of the name in a drill's record
+  if (text.size() > kLongest) return "must have at most 200 bytes";
+  if (text.find('*') != std::string_view::npos) return "takes whole names; \"*\" is no wildcard";
+  return plain_text(text);
+}
+
 using A = AdminSettings;
-constexpr std::array<Key<A>, 3> kAdminKeys{{
+constexpr std::array<Key<A>, 4> kAdminKeys{{
     {"listen", &A::listen, live()},
     {"hosts", &A::hosts, {.validator = problem_with_host_pattern}},
     {"tls", &A::tls},
+    {"operators", &A::operators, {.validator = certificate_name}},
 }};
 
 constexpr std::array<Key<TlsSettings>, 10> kTlsKeys{{

@@ -223,6 +223,7 @@ struct AdminSettings {
   std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP only
   std::vector<std::string> hosts{};  ///< allowed Host headers, as patterns (host_pattern.h)
   tls::Choice tls{};
+  std::vector<std::string> operators{};  ///< names in the client certificates that may make changes
 
   SecretKeys secrets{};
   bool operator==(const AdminSettings&) const = default;

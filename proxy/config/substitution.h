@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -26,6 +27,8 @@ struct Environment {
   /// The same for a certificate or a key. If this function is not set, load() makes no Profile.
   std::function<base::Result<PemFile, std::string>(const std::string& path)> pem_file;
   std::chrono::sys_seconds now{};  ///< for the dates of certificates
+  /// The fingerprints of profiles that are in use already. Their dates are not checked again.
+  std::set<std::string> running_profiles{};
 };
 
 /// Returns the real environment of this process.

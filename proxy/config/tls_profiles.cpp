@@ -67,7 +67,8 @@ void ProfileMaker::make() {
   if (!material) return;
   auto made = tls::Profile::make(*material);
   if (!made) return report(made.error());
-  if (const auto mistakes = made.value()->mistakes_at(environment_.now); !mistakes.empty()) {
+  if (const auto mistakes = made.value()->mistakes_at(environment_.now);
+      !mistakes.empty() && !environment_.running_profiles.contains(made.value()->fingerprint())) {
     return report(mistakes);
   }
   settings_.loaded.profile = std::move(made).value();

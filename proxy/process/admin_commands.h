@@ -9,6 +9,7 @@
 #include "proxy/admin/admin_api.h"
 #include "proxy/control/changes/io/change_api.h"
 #include "proxy/drill/api/io/drill_service.h"
+#include "proxy/process/audit_log.h"
 #include "proxy/process/reloader.h"
 #include "proxy/process/upgrade/upgrader.h"
 
@@ -21,13 +22,14 @@ class AdminCommands final : public admin::Commands {
   /// The references must outlive this object.
   AdminCommands(const control::Topology& topology, control::WorkerQueries& queries,
                 control::ChangeApi& changes, drill::DrillService& drills, Reloader& reloader,
-                Upgrader& upgrader)
+                Upgrader& upgrader, AuditLog& audit_log)
       : topology_(topology),
         queries_(queries),
         changes_(changes),
         drills_(drills),
         reloader_(reloader),
-        upgrader_(upgrader) {}
+        upgrader_(upgrader),
+        audit_log_(audit_log) {}
 
   std::pair<int, std::string> orphans(const std::string& body) override {
     return changes_.orphans(body);
@@ -44,6 +46,7 @@ class AdminCommands final : public admin::Commands {
     upgrader_.begin(body, std::move(answer));
   }
   bool unpause(const std::string& name) override;
+  void audit(const admin::AuditRecord& record) override { audit_log_.add(record); }
 
  private:
   const control::Topology& topology_;
@@ -52,6 +55,7 @@ class AdminCommands final : public admin::Commands {
   drill::DrillService& drills_;
   Reloader& reloader_;
   Upgrader& upgrader_;
+  AuditLog& audit_log_;
 };
 
 }  // namespace quorate::process

@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/common/clock.h"
-#include "proxy/config/load.h"
+#include "proxy/config/sources.h"
 #include "proxy/config/units.h"
 #include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
@@ -25,6 +25,7 @@
 #include "proxy/exit_code.h"
 #include "proxy/process/random_hex.h"
 #include "proxy/process/ready_file.h"
+#include "proxy/process/renewal/file_watcher.h"
 #include "proxy/process/service/activated_sockets.h"
 #include "proxy/version.h"
 
@@ -111,7 +112,7 @@ Process::Process(RunOptions options)
               incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
               listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
-      commands_(topology_, queries_, changes_, drills_, reloader_, upgrader_),
+      commands_(topology_, queries_, changes_, drills_, reloader_, upgrader_, audit_log_),
       admin_port_(&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
                   admin_access_, pages_, commands_),
       service_(workers_, incident_tracker_),
@@ -129,7 +130,11 @@ Process::Process(RunOptions options)
                        topology_.set_refused_pools(std::move(refused));
                        apply_settings(std::move(next));
                      },
-                 .renew_ready_file = [this] { renew_ready_file(); }}),
+                 .renew_ready_file = [this] { renew_ready_file(); },
+                 .on_signal_outcome =
+                     [this](const admin::ReloadOutcome& outcome) {
+                       audit_log_.add_signal("reload", outcome.ok);
+                     }}),
       signals_([this](int number) { on_signal(number); }) {
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
@@ -194,6 +199,8 @@ void Process::list_components() {
   components_.add(faults_);
   components_.add(admin_port_);
   components_.add(signals_);
+  components_.add(audit_log_);
+  components_.emplace<FileWatcher>(mailbox_, topology_, reloader_, incident_tracker_);
   components_.add(reloader_);
   components_.add(takeover_);  // these two come last, because their ticks may end the process
   components_.add(upgrader_);
@@ -216,6 +223,7 @@ member::Upcalls Process::membership_upcalls() {
       .on_forward =
           [this](uint64_t reply_to, std::string_view bytes, member::Pieces more) {
             const bool is_trusted = !membership_.get().is_restricted(reply_to);
+            if (is_trusted && audit_log_.take_note(bytes)) return true;
             if (is_trusted && quorum_controller_.copy_alarms().take_note(bytes, topology_.map()))
               return true;
             return forwarding_.on_request(reply_to, bytes, std::move(more));
@@ -350,7 +358,8 @@ bool Process::cannot_start(std::string_view event, std::initializer_list<common:
 }
 
 bool Process::load_configuration() {
-  auto loaded = config::load_file(options_.config_file, config::process_environment());
+  config::Sources sources;
+  auto loaded = config::load_and_record(options_.config_file, sources);
   const auto colour =
       ::isatty(STDERR_FILENO) != 0 ? config::Colour::kAlways : config::Colour::kNever;
   if (!loaded.ok()) {
@@ -360,6 +369,7 @@ bool Process::load_configuration() {
   }
   common::print_error_output(config::render(loaded.value().warnings, colour));
   settings_ = std::move(loaded).value().settings;
+  reloader_.set_sources(std::move(sources));
   if (!common::open_log(settings_.log)) {
     common::print_error_output("quorate: cannot open log file " + settings_.log.file + "\n");
     exit_code_ = kExitFailed;
@@ -556,7 +566,11 @@ void Process::publish_plan() {
 // ---- Shutdown.
 
 void Process::on_signal(int number) {
-  if (number == SIGUSR2) return upgrader_.begin({}, [](int, const std::string&) {});
+  if (number == SIGUSR2) {
+    return upgrader_.begin({}, [this](int status, const std::string&) {
+      audit_log_.add_signal("upgrade", status == 200);
+    });
+  }
   if (number == SIGHUP) return reloader_.on_signal();
   if (pages_.is_shutting_down()) return stop("second signal");
   if (takeover_.predecessor().is_taking_over()) return stop("signal");

@@ -41,6 +41,7 @@
 #include "proxy/drill/api/io/drill_service.h"
 #include "proxy/process/admin_commands.h"
 #include "proxy/process/admin_port.h"
+#include "proxy/process/audit_log.h"
 #include "proxy/process/listeners.h"
 #include "proxy/process/membership_driver.h"
 #include "proxy/process/memory_monitor.h"
@@ -147,6 +148,7 @@ class Process {
   control::MigrationDriver migrations_{&loop_,    phase_,        settings_,
                                        topology_, facts_.memory, mailbox_};
   AdminPages pages_;
+  AuditLog audit_log_{settings_, facts_, topology_, timeline_};
   AdminCommands commands_;
   AdminPort admin_port_;
   ServiceManager service_;

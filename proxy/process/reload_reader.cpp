@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
@@ -41,43 +40,27 @@ std::string problem_with_log_file(const std::string& file) {
 
 }  // namespace
 
-void ReloadReader::read(std::string config_file, config::LogSettings log, bool reopens_log,
+void ReloadReader::read(const std::string& config_file, config::LogSettings log, bool reopens_log,
                         std::vector<common::ListeningSockets::Entry> sockets,
                         std::set<std::string> started_pools,
-                        std::function<void(const ReloadFiles&)> done) {
-  std::packaged_task<void()> task([this, shared = shared_, config_file = std::move(config_file),
-                                   log = std::move(log), reopens_log, sockets = std::move(sockets),
-                                   started = std::move(started_pools), done = std::move(done)] {
+                        const std::function<void(const ReloadFiles&)>& done) {
+  const bool has_begun = thread_.run([config_file, log = std::move(log), reopens_log,
+                                      sockets = std::move(sockets),
+                                      started = std::move(started_pools), done] {
     if (reopens_log) common::open_log(log);
+    config::Sources sources;
     const auto files = std::make_shared<ReloadFiles>(
-        ReloadFiles{config::load_file(config_file, config::process_environment()), {}});
+        ReloadFiles{config::load_and_record(config_file, sources), {}});
+    files->sources = std::move(sources);
     if (files->loaded.ok()) {
       const config::Settings& wanted = files->loaded.value().settings;
       if (!(wanted.log == log)) files->log_problem = problem_with_log_file(wanted.log.file);
       files->listen_hosts = resolve_new_sockets(wanted, sockets);
       files->first_starts = control::check_first_starts(wanted, started, /*may_have_served=*/false);
     }
-    const std::lock_guard lock(shared->mutex);
-    if (shared->mailbox == nullptr) return;
-    shared->mailbox->post([this, files, done] {
-      if (!is_reading()) return;
-      thread_.join();
-      done(*files);
-    });
+    return [files, done] { done(*files); };
   });
-  ended_ = task.get_future();
-  thread_ = std::thread(std::move(task));
-}
-
-void ReloadReader::close() {
-  {
-    const std::lock_guard lock(shared_->mutex);
-    shared_->mailbox = nullptr;
-  }
-  if (!is_reading()) return;
-  // A thread that is not blocked must end before the process frees the state of its libraries.
-  const bool has_ended = ended_.wait_for(std::chrono::seconds(3)) == std::future_status::ready;
-  has_ended ? thread_.join() : thread_.detach();
+  if (!has_begun) done({config::unreadable_file(config_file, "the system has no thread left"), {}});
 }
 
 }  // namespace quorate::process

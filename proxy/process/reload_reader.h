@@ -4,17 +4,14 @@
 #pragma once
 
 #include <functional>
-#include <future>
-#include <memory>
-#include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "proxy/common/listening_sockets.h"
 #include "proxy/common/mailbox.h"
-#include "proxy/config/load.h"
+#include "proxy/config/sources.h"
 #include "proxy/control/inspection/io/first_start.h"
+#include "proxy/process/file_thread.h"
 
 namespace quorate::process {
 
@@ -23,32 +20,25 @@ struct ReloadFiles {
   std::string log_problem;  ///< why the new log file cannot be opened, or empty
   base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
   std::map<std::string, control::FirstStartVerdict> first_starts{};  ///< by pool
+  config::Sources sources{};
 };
 
 class ReloadReader {
  public:
-  explicit ReloadReader(common::Mailbox& mailbox) : shared_(std::make_shared<Shared>()) {
-    shared_->mailbox = &mailbox;
-  }
+  explicit ReloadReader(common::Mailbox& mailbox) : thread_(mailbox) {}
 
-  bool is_reading() const { return thread_.joinable(); }
+  bool is_reading() const { return thread_.is_running(); }
   /// Calls `done` through the mailbox. `log` is the running log, which `reopens_log` opens anew
   /// first. The names of `sockets` are not resolved again. REQUIRES: !is_reading().
-  void read(std::string config_file, config::LogSettings log, bool reopens_log,
+  void read(const std::string& config_file, config::LogSettings log, bool reopens_log,
             std::vector<common::ListeningSockets::Entry> sockets,
-            std::set<std::string> started_pools, std::function<void(const ReloadFiles&)> done);
+            std::set<std::string> started_pools,
+            const std::function<void(const ReloadFiles&)>& done);
   /// Leaves a blocked thread behind. No call comes afterwards.
-  void close();
+  void close() { thread_.close(); }
 
  private:
-  struct Shared {
-    std::mutex mutex;
-    common::Mailbox* mailbox = nullptr;  ///< nullptr after close()
-  };
-
-  const std::shared_ptr<Shared> shared_;
-  std::thread thread_;
-  std::future<void> ended_;
+  FileThread thread_;
 };
 
 }  // namespace quorate::process

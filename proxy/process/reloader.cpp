@@ -114,7 +114,9 @@ void Reloader::read() {
       config_file_, settings_.log, has_signal, sockets_.list(), topology_.started_pools(),
       [this, has_signal, requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
         if (has_signal && !upgrader_.postpones_reload()) {
-          common::print_error_output(try_reload(files, {}).diagnostics);
+          const admin::ReloadOutcome outcome = try_reload(files, {});
+          common::print_error_output(outcome.diagnostics);
+          upcalls_.on_signal_outcome(outcome);
         }
         for (const Request& request : requests) answer_request(files, request);
         reloading_.reset();
@@ -127,6 +129,25 @@ void Reloader::answer_request(const ReloadFiles& files, const Request& request) 
   if (!outcome.ok || request.flags.is_dry_run) return request.answer(std::move(outcome));
   queries_.gather_counters(
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
+}
+
+std::string Reloader::renew(config::Sources renewed) {
+  if (phase_ != control::Phase::kServing) return "this process is stopping";
+  if (std::string why = upgrader_.refusal_for_changes(); !why.empty()) return why;
+  config::Settings next = config::live_settings(settings_, renewed.settings);
+  control::keep_leaving_entries(settings_, topology_.map(), next);
+  if (std::string why = listeners_.prepare(next, facts_.workers, false); !why.empty()) {
+    listeners_.abandon();
+    return why;
+  }
+  listeners_.commit();
+  upcalls_.apply_settings(std::move(next), topology_.refused_pools());
+  admin_port_.commit();
+  for (const config::Change& change : config::diff(sources_->settings, renewed.settings)) {
+    common::log_info("renewed", {{"change", change.text()}});
+  }
+  set_sources(std::move(renewed));
+  return {};
 }
 
 admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::ReloadRequest flags) {
@@ -187,6 +208,7 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
   listeners_.commit();
   upcalls_.apply_settings(std::move(next), std::move(first_starts.refused_pools));
   admin_port_.commit();
+  set_sources(files.sources);
   outcome.diagnostics += cluster_warnings(settings_, topology_.map(), topology_.refused_pools());
   upcalls_.renew_ready_file();
   common::log_info("reloaded", {{"changes", outcome.changes.size()}});

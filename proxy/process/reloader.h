@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -28,6 +29,7 @@ class Reloader final : public control::Component {
     std::function<void(config::Settings next, std::map<std::string, std::string> refused)>
         apply_settings;
     std::function<void()> renew_ready_file;
+    std::function<void(const admin::ReloadOutcome&)> on_signal_outcome;
   };
 
   /// The references must outlive this object.
@@ -58,6 +60,14 @@ class Reloader final : public control::Component {
   void on_tick(const control::Tick& tick) override;
   void close() override { reader_.close(); }
 
+  /// Returns the sources of the running settings. Each reload and each renewal makes a new object.
+  const std::shared_ptr<const config::Sources>& sources() const { return sources_; }
+  void set_sources(config::Sources sources) {
+    sources_ = std::make_shared<const config::Sources>(std::move(sources));
+  }
+  /// Applies the result of plan_renewal(). Returns why that is not possible now, or "".
+  std::string renew(config::Sources renewed);
+
  private:
   struct Request {
     admin::ReloadRequest flags;
@@ -81,6 +91,7 @@ class Reloader final : public control::Component {
   Upgrader& upgrader_;
   const Upcalls upcalls_;
   ReloadReader reader_;
+  std::shared_ptr<const config::Sources> sources_;
   base::Instant read_began_{};
   std::optional<ServiceManager::Reloading> reloading_;
   std::vector<Request> waiting_;  ///< these need the next read

@@ -199,9 +199,20 @@ class Servers(HintsTest):
             site.replace_with(ca.issue("brief", days=(-1, seconds / DAY)))
             if proxy.reload().returncode == 0:
                 break
-        incident = self.hint(proxy, "certificate", "put new certificates into the files")
+        self.hint(proxy, "certificate", "put new certificates into the files")
         site.replace_with(ca.issue("renewed"))
-        self.obey(incident)
+        self.assert_repaired(proxy)
+
+    @slow
+    @covers("renewal")
+    def test_a_secret_file_is_put_back(self):
+        secret = self.write("secret", "word")
+        server = self.redis("--requirepass", "word")
+        proxy = self.quorate({"p": {"backends": [{"address": server.address, "password": "${file:%s}" % secret}]}})
+        self.fill(proxy)
+        os.remove(secret)
+        self.hint(proxy, "renewal", "put the old one back")
+        self.write(secret, "word")
         self.assert_repaired(proxy)
 
     @covers("orphans")

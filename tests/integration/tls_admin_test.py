@@ -122,7 +122,7 @@ class AdminTls(Test):
         own = signer.issue()
         proxy = self.proxy({"certificate": own.certificate, "key": own.key})
         self.ok("health", "-c", proxy.config, env=self.stranger)
-        own.replace_with(signer.issue())
+        self.edit(proxy, own.certificate, signer.issue().certificate)
         self.fails(4, "not trusted", "health", "-c", proxy.config)
         done = run(QUORATE, "reload", "--admin", f"http://{proxy.admin}", env=self.env)
         self.assertIn("write https:// before the address", done.stderr)

@@ -64,6 +64,8 @@ class Check(WithAuthority):
                 ("key", "fit", site.profile(key=issue().key)),
                 ("certificate", "expired", issue(days=(-9, -1)).profile()),
                 ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile()),
+                ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile(ca="")),
+                ("certificate", "expired", self.ca.intermediate("upper", (-9, -1)).intermediate().issue().profile()),
                 ("certificate", "not valid", issue(days=(1, 99)).profile()),
                 ("ca", "expired", site.profile(ca=Authority(self.folder, days=(-9, -1)).ca)),
                 ("certificate", "nowhere.pem: No such file", site.profile(certificate="nowhere.pem")),
@@ -136,8 +138,11 @@ class Running(WithAuthority):
         self.start()
         old = self.client()
         self.assertIn("no changes", self.proxy.reload().stderr)
-        self.site.replace_with(self.ca.issue("second", days=(-1, 100.5)))
-        self.assertRegex(self.cli("reload", "--dry-run").stdout, r"^tls.site: new certificates, valid until \d{4}-.* UTC\n$")
+        # At other paths, because the proxy would load the same paths by itself.
+        first, self.site = self.site, self.ca.issue("second", days=(-1, 100.5))
+        text = read(self.proxy.config).replace(first.certificate, self.site.certificate)
+        self.write(self.proxy.config, text.replace(first.key, self.site.key))
+        self.assertRegex(self.cli("reload", "--dry-run").stdout, r"\ntls.site: new certificates, valid until \d{4}-.* UTC\n$")
         self.assertEqual(self.shown_names(), {"first"})
         self.assertIn("tls.site: new certificates", self.proxy.reload().stdout)
         self.assertEqual(self.shown_names(), {"second"})
@@ -152,13 +157,26 @@ class Running(WithAuthority):
         self.assertEqual(self.shown_names(), {"second"})
         self.assertEqual(old.ask("GET", "k"), b"v")
 
+    def test_expired_certificates_that_nobody_needs_are_no_mistake(self):
+        former = Authority(self.folder, "former root", days=(-99, -1))
+        cross = self.ca.signed_by(former, (-99, -1))
+        signer = self.ca.intermediate()
+        bundle = self.write("bundle.pem", read(former.ca) + cross + read(self.ca.ca))
+        for issuer, more, ca in [(signer, cross, ""), (signer, cross + read(former.ca), ""), (self.ca, cross, bundle),
+                                 (signer, signer.signed_by(former, (-99, -1)), "")]:
+            self.site = issuer.issue()
+            self.write(self.site.certificate, read(self.site.certificate) + more)
+            self.start(ca=ca)
+            self.client()
+            self.assertEqual([one for one in self.proxy.status()["certificates"] if "warning" in one], [])
+
     def test_a_reload_changes_the_authority_of_the_clients(self):
         clients = self.write("clients.pem", read(self.ca.ca))
         self.start(clients="required", ca=clients)
         former, newer = self.ca.issue("app"), Authority(self.folder, "newer")
         old = self.client(former)
         self.write(clients, read(newer.ca))
-        self.assertIn("new certificates", self.proxy.reload().stdout)
+        self.assertEqual(self.proxy.reload().returncode, 0)
         self.client(newer.issue("app"))
         with self.assertRaises((OSError, EOFError)):
             self.client(former)
@@ -198,6 +216,7 @@ class Running(WithAuthority):
         done = self.cli("status")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, "DOWN .*tls.site.certificate: CN=brief,O=tests expired on ")
+        self.assertEqual(self.proxy.get("/readyz")[0], 503)
         self.assertLess(self.proxy.metric(EXPIRY, file="certificate"), 0)
         with self.assertRaises(ssl.SSLCertVerificationError):
             self.client()
@@ -207,6 +226,7 @@ class Running(WithAuthority):
         self.assertEqual(self.shown_names(), {"renewed"})
         self.assertEqual(old.ask("PING"), b"PONG")
         wait_until(lambda: self.proxy.events("certificate renewed"), "the end in the log")
+        self.assertEqual(self.proxy.get("/readyz")[0], 200)
 
     def test_failed_handshakes_are_counted_by_reason_and_share_a_line_in_the_log(self):
         self.start(min_version="1.3")

@@ -102,6 +102,12 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
   sides.map = std::move(map).value();
 
   const std::string own_file = at(status, "config_file");
+  // On another host, the same path is another file.
+  const bool shares_files = has_token_of(sides.admin);
+  if (options.file.empty() && !shares_files) {
+    err << "quorate: name a file; only the proxy's user on its host can use the proxy's own file\n";
+    return base::Failure{int{kExitUsage}};
+  }
   if (options.file.empty()) {
     auto file = read_wanted_file(own_file, err);
     if (!file.ok()) return base::Failure{file.error()};
@@ -119,7 +125,8 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
     return base::Failure{int{kExitUsage}};
   }
   std::error_code ignored;
-  if (!options.file.empty() && !std::filesystem::equivalent(options.file, own_file, ignored)) {
+  if (!shares_files ||
+      (!options.file.empty() && !std::filesystem::equivalent(options.file, own_file, ignored))) {
     sides.notes.push_back("this proxy runs with " + own_file +
                           ", so keys such as listen, timeouts and passwords are left out. Put the "
                           "same pools into that file, and reload");

@@ -7,7 +7,7 @@
 #include <thread>
 #include <utility>
 
-#include "proxy/cli/drill/operator_name.h"
+#include "proxy/cli/operator_name.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"

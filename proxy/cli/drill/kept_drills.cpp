@@ -10,8 +10,8 @@
 
 #include "consensus/base/format.h"
 #include "proxy/cli/drill/drill_command.h"
-#include "proxy/cli/drill/operator_name.h"
 #include "proxy/cli/drill/scenario_file.h"
+#include "proxy/cli/operator_name.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"

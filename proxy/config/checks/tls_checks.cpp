@@ -145,6 +145,13 @@ void TlsUses::check_admin() {
   const TableFindings table = table_at("admin");
   const TlsSettings* profile =
       admin.listen ? listen_with(*admin.listen, table) : find(admin.tls, table, "tls");
+  const bool asks_nobody =
+      profile != nullptr ? profile->clients == tls::Clients::kNone : !admin.tls;
+  if (!admin.operators.empty() && asks_nobody) {
+    table.error(
+        "operators",
+        "operators: needs \"tls\", and in that profile clients = \"optional\" or \"required\"");
+  }
   if (!admin.listen || profile == nullptr || profile->loaded.profile == nullptr) return;
   const tls::Profile& loaded = *profile->loaded.profile;
   for (const std::string& host : admin.hosts) {

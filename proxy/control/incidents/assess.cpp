@@ -421,14 +421,23 @@ void withhold_changes(std::vector<Finding>& findings) {
   }
 }
 
+Finding failed_renewal(const Situation& situation) {
+  const std::vector<std::string>& problems = situation.renewal_problems;
+  return {{.kind = IncidentKind::kRenewal,
+           .what = "keeps an old certificate or secret",
+           .why = problems.front(),
+           .advice = "correct the file, or put the old one back; the proxy tries again by itself",
+           .details = {problems.begin() + 1, problems.end()}},
+          Certainty::kAgreed};
+}
+
 Finding expired_certificate(const Situation& situation) {
   const std::vector<std::string>& expired = situation.expired_certificates;
   return {{.kind = IncidentKind::kCertificate,
            .severity = Severity::kDown,
            .what = "fails new TLS handshakes",
            .why = expired.front(),
-           .advice = "put new certificates into the files, then",
-           .command = "quorate reload" + situation.admin_option,
+           .advice = "put new certificates into the files; the proxy loads them by itself",
            .details = {expired.begin() + 1, expired.end()}},
           Certainty::kAgreed};
 }
@@ -455,6 +464,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   if (!situation.cluster.has_leader) withhold_changes(findings);
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
+  if (!situation.renewal_problems.empty()) findings.push_back(failed_renewal(situation));
   // The map of a proxy without a leader may be the old one.
   if (!situation.drift.empty() && situation.cluster.has_leader)
     findings.push_back(drift_from_file(situation));

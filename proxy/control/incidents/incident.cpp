@@ -51,6 +51,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"proxy_impaired", "another proxy is impaired", "proxy is no longer impaired"},
     {"pool_missing", "voter lacks a pool", "voter lacks no pool"},
     {"drift", "file differs from the running pools", "file is applied"},
+    {"renewal", "renewal fails", "renewal no longer fails"},
     {"certificate", "certificate expired", "certificate renewed"},
 }};
 

@@ -56,6 +56,7 @@ enum class IncidentKind : uint8_t {
   kProxyImpaired,  ///< another proxy has an incident that this proxy does not have
   kPoolMissing,    ///< a voter's file lacks a pool whose servers may need TLS
   kDrift,          ///< the pools of this proxy's file differ from those that it serves
+  kRenewal,        ///< a certificate or a secret file has changed, and cannot be loaded
   kCertificate,    ///< a certificate that this proxy uses has expired
 };
 inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;

@@ -51,6 +51,7 @@ struct Situation {
   std::set<std::string> refused_pools{};  ///< those that would hide keys at their first start
   std::vector<std::string> drift{};       ///< one line for each difference from the file
   std::vector<std::string> expired_certificates{};
+  std::vector<std::string> renewal_problems{};
   std::vector<cluster::BusyScripts> busy_scripts{};
   std::vector<relay::KeptDeletes::Summary> kept_deletes{};
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked

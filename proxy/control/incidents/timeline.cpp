@@ -24,6 +24,7 @@ const char* to_string(EventKind kind) {
     case EventKind::kFaultBegan: return "fault_began";
     case EventKind::kFaultEnded: return "fault_ended";
     case EventKind::kDrillEnded: return "drill_ended";
+    case EventKind::kOperatorChange: return "operator_change";
   }
   return "?";
 }

@@ -31,6 +31,7 @@ enum class EventKind : uint8_t {
   kFaultBegan,
   kFaultEnded,
   kDrillEnded,
+  kOperatorChange,  ///< an operator has asked `member` for a change
 };
 
 enum class EventLevel : uint8_t { kInfo, kWarn, kError };

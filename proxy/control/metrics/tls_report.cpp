@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "proxy/config/address.h"
 #include "proxy/config/expiry.h"
+#include "proxy/config/tls_profiles.h"
 #include "proxy/control/metrics/metrics_page.h"
 
 namespace quorate::control {
@@ -64,6 +66,24 @@ std::vector<std::string> expired_certificates(const config::Settings& settings,
     }
   }
   return sentences;
+}
+
+bool have_listeners_expired(const config::Settings& settings, std::chrono::sys_seconds now) {
+  const auto is_over = [now](const config::Expiry& expiry) {
+    return expiry.file == "certificate" && expiry.not_after < now;
+  };
+  bool has_expired = false;
+  for (const config::PoolSettings& pool : settings.pools) {
+    for (const config::Address& address : pool.listen) {
+      const config::TlsSettings* profile = config::find_profile(settings, address.tls.name);
+      if (profile != nullptr && std::ranges::any_of(config::expiries_of(*profile, now), is_over)) {
+        has_expired = true;
+      } else if (!address.is_unix() && !config::is_loopback(address)) {
+        return false;
+      }
+    }
+  }
+  return has_expired;
 }
 
 void HandshakeLog::on_counts(const tls::Tally::Counts& counts, base::Instant now,

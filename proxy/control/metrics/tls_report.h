@@ -22,6 +22,10 @@ std::string render_tls_metrics(const config::Settings& settings, const tls::Tall
 std::vector<std::string> expired_certificates(const config::Settings& settings,
                                               std::chrono::sys_seconds now);
 
+/// Returns true if a listener's certificate has expired, and a load balancer has no other listener
+/// to send clients to.
+bool have_listeners_expired(const config::Settings& settings, std::chrono::sys_seconds now);
+
 /// Gives each party and reason at most one line a minute. The first failure gets its line at once.
 class HandshakeLog {
  public:

@@ -56,6 +56,10 @@ admin::Readiness AdminPages::check_readiness(bool is_starting) {
     result.ready = false;
     result.lines.push_back("[-]service: " + reason);
   }
+  if (control::have_listeners_expired(from_.settings, common::calendar_now())) {
+    result.ready = false;
+    result.lines.emplace_back("[-]the certificate of the listeners has expired");
+  }
   if (!is_alone_) {
     const bool known = static_cast<bool>(from_.topology.map().cluster);
     result.ready = result.ready && known;

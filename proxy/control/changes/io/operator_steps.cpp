@@ -3,10 +3,8 @@
 #include <chrono>
 #include <utility>
 
-#include "proxy/common/log.h"
 #include "proxy/common/timer.h"
 #include "proxy/control/changes/io/outcome_page.h"
-#include "proxy/member/group_log.h"
 
 namespace quorate::control {
 
@@ -56,10 +54,8 @@ void OperatorSteps::answer_once_applied(Progress progress, const group::Outcome&
                                 answer_once_applied(waiting, outcome, polls_left - 1);
                               });
   }
-  common::log_info("operator's change",
-                   {{"what", progress.command.text}, {"outcome", member::text_of(outcome)}});
   const auto [status, text] = page_of(progress.command, outcome);
-  progress.answer(status, text);
+  progress.answer(status, done == nullptr && progress.next > 0 ? as_partly_done(text) : text);
 }
 
 }  // namespace quorate::control

@@ -65,4 +65,10 @@ std::pair<int, std::string> page_of(const OperatorCommand& command, const group:
   return {504, outcome_json(command, "unknown", text)};
 }
 
+std::string as_partly_done(const std::string& json) {
+  Json body = Json::parse(json);
+  body["partly_done"] = true;
+  return page_text(body);
+}
+
 }  // namespace quorate::control

@@ -14,5 +14,7 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
                          const std::string& text);
 /// Returns the HTTP status and body for the outcome of a command.
 std::pair<int, std::string> page_of(const OperatorCommand& command, const group::Outcome& outcome);
+/// Marks the reply to a command that has failed after its first step.
+std::string as_partly_done(const std::string& json);
 
 }  // namespace quorate::control

@@ -334,6 +334,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .dns_problems = from_.resolver.problems(),
       .drift = has_caught_up_ ? drift() : std::vector<std::string>(),
       .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
+      .renewal_problems = renewal_problems_,
       .busy_scripts = from_.facts.busy_scripts.all(),
       // A healthy server gets its kept deletes at once.
       .kept_deletes =

@@ -69,6 +69,8 @@ class IncidentTracker final : public Component {
   void on_tick(const Tick& tick) override;
   /// Sets the readiness that the other proxies get with the incidents.
   void set_readiness(const group::Readiness& readiness);
+  /// Sets why changed certificates or secret files are not in use.
+  void set_renewal_problems(std::vector<std::string> all) { renewal_problems_ = std::move(all); }
 
   /// Returns the incident list of this moment.
   const IncidentList& fresh_incidents();
@@ -120,6 +122,7 @@ class IncidentTracker final : public Component {
   base::Instant lacks_descriptors_until_{};
 
   std::optional<std::vector<std::string>> drift_;  ///< until the map or the file changes
+  std::vector<std::string> renewal_problems_;
   bool has_caught_up_ = false;
   uint64_t old_changes_ = 0;
   uint64_t has_leader_since_ms_ = 0;

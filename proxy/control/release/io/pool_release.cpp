@@ -47,6 +47,9 @@ void PoolRelease::begin(const ReleaseReport& check) {
   }
   steps_.carry_out(std::move(command), [this](int status, std::string json) {
     if (status != 200 || plan_.command.dry_run) return reply(status, std::move(json));
+    answer_ = [answer = std::move(answer_)](int last, const std::string& text) {
+      answer(last, last == 200 ? text : as_partly_done(text));
+    };
     at_servers(release_servers, &PoolRelease::end);
   });
 }

@@ -10,7 +10,6 @@
 
 #include "consensus/group/observer_rights.h"
 #include "proxy/common/clock.h"
-#include "proxy/common/log.h"
 #include "proxy/member/random.h"
 
 namespace quorate::drill {
@@ -57,9 +56,6 @@ void DrillApi::take(const std::string& body, Answer answer) {
   auto parsed = parse_request(body);
   if (!parsed) return answer(400, api_refusal(parsed.error()));
   DrillRequest& request = parsed.value();
-  if (request.kind != RequestKind::kAlive) {
-    common::log_info("admin request", {{"path", "/api/v1/drill"}, {"body", body}});
-  }
   agent_.update();
   std::optional<Reply> reply = refusal_of(request);
   if (!reply) reply = carry_out(request);

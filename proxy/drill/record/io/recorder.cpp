@@ -170,6 +170,7 @@ void Recorder::add_events(Observations& observations, int64_t until_ms) const {
   for (control::TimelineEvent& event : timeline_.since(from_ms)) {
     const auto time_ms = static_cast<int64_t>(event.time_ms);
     if (time_ms >= until_ms) break;
+    if (event.kind == control::EventKind::kOperatorChange) continue;  // no effect of a fault
     const auto earlier = earlier_failovers_.find(event.pool);
     if (event.kind == control::EventKind::kWritesLost && earlier != earlier_failovers_.end() &&
         event.number <= earlier->second) {

@@ -75,7 +75,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   // The counts reveal a key that was dropped by mistake.
   CHECK(keys_of<Settings>().size() == 6);
   CHECK(keys_of<LogSettings>().size() == 3);
-  CHECK(keys_of<AdminSettings>().size() == 3);
+  CHECK(keys_of<AdminSettings>().size() == 4);
   CHECK(keys_of<ClusterSettings>().size() == 22);
   CHECK(keys_of<PoolSettings>().size() == 71);
   CHECK(keys_of<RuleSettings>().size() == 3);

@@ -1,4 +1,4 @@
-#include "proxy/cli/drill/operator_name.h"
+#include "proxy/cli/operator_name.h"
 
 #include <pwd.h>
 #include <unistd.h>
@@ -11,7 +11,8 @@ std::string operator_name() {
   char host[65] = {};
   ::gethostname(host, sizeof host - 1);
   const char* user = std::getenv("SUDO_USER");
-  if (const passwd* entry = ::getpwuid(::geteuid()); user == nullptr && entry != nullptr) {
+  static const passwd* const entry = ::getpwuid(::geteuid());  // once, because threads call this
+  if (user == nullptr && entry != nullptr) {
     user = entry->pw_name;
   }
   return (user != nullptr ? std::string(user).substr(0, 32) : std::to_string(::geteuid())) + "@" +

@@ -1,4 +1,4 @@
-// The name under which an operator's drills and stops are recorded.
+// The name under which an operator's changes and drills are recorded.
 #pragma once
 
 #include <string>

@@ -1,0 +1,66 @@
+#include "proxy/admin/audit.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "proxy/admin/deprecated_names.h"
+#include "proxy/common/loose_json.h"
+
+namespace quorate::admin {
+
+std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::string& by) {
+  namespace loose = common::loose;
+  if (request.path == "/api/v1/reload/check") return std::nullopt;
+  const std::string route = request.path.substr(request.path.rfind('/') + 1);
+  AuditRecord record{
+      .by = by, .from = request.from, .what = route, .is_of_drill = route.starts_with("drill")};
+  if (route == "drills") {
+    record.what = "drill report";
+    return record;
+  }
+  const loose::Json body = loose::parse(with_other_names(request.path, request.body));
+  const auto append = [&record](const std::string& word, const char* flag = "") {
+    if (!word.empty()) record.what.append(record.what.empty() ? "" : " ").append(flag).append(word);
+  };
+  if (!body.is_object()) {
+    if (route != "upgrade") append(request.body);
+    return record;
+  }
+  if (route == "drill" && loose::text(body, "do") == "alive") return std::nullopt;
+  if (route == "orphans" || request.path == kDeprecatedOrphansPath) {
+    const char* action = body.contains("id") ? "cancel" : "delete";
+    if (!loose::flag(body, action)) return std::nullopt;
+    append(action, "--");
+  }
+  if (route == "change") record.what.clear();
+  for (const char* key : {"do", "name", "address", "prefix", "title"})
+    append(loose::text(body, key));
+  append(loose::text(body, "pool"), "-p ");
+  return record;
+}
+
+std::optional<AuditRecord> audit_response(AuditRecord record, const HttpResponse& response) {
+  namespace loose = common::loose;
+  const loose::Json body = loose::parse(response.body);
+  if (loose::text(body, "outcome") == "planned") return std::nullopt;
+  if (response.status == 200) {
+    record.outcome = "succeeded";
+    record.detail = fmt::format("{}{}", loose::text(body, "what"),
+                                fmt::join(loose::texts(body, "changes"), "; "));
+  } else {
+    const bool is_open = response.status == 504 || loose::flag(body, "partly_done") ||
+                         loose::field(body, "old_serves") == false;
+    record.outcome = is_open ? "unknown" : "failed";
+    record.detail = loose::text(body, "text") + loose::text(body, "problem");
+  }
+  return record;
+}
+
+std::string with_operator(const std::string& body, const std::string& by) {
+  common::loose::Json json = common::loose::parse(body);
+  if (!json.is_object()) return {};
+  json["by"] = by;
+  return common::loose::dump(json);
+}
+
+}  // namespace quorate::admin

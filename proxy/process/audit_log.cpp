@@ -1,0 +1,100 @@
+#include "proxy/process/audit_log.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "proxy/common/log.h"
+#include "proxy/common/loose_json.h"
+#include "proxy/config/utf8.h"
+#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/relay/shared/forward.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr size_t kLongestAuditText = 1024;
+constexpr cluster::ClusterVersion kVersionOfAuditNotes = 3;
+
+/// The word stands where a note of CopyAlarms has a serial, and is larger than any.
+const std::string& audit_note_prefix() {
+  static const std::string prefix = std::string(relay::kForwardHeaderBytes, '\0') + "audit";
+  return prefix;
+}
+
+}  // namespace
+
+void AuditLog::add(const admin::AuditRecord& record) {
+  const std::string json =
+      common::loose::dump({{"time_ms", control::cluster_time_ms(facts_)},
+                           {"member", settings_.cluster.member},
+                           {"by", record.by},
+                           {"from", record.from},
+                           {"what", record.what.substr(0, kLongestAuditText)},
+                           {"outcome", record.outcome},
+                           {"detail", record.detail.substr(0, kLongestAuditText)}});
+  // A drill has events of its own at every proxy, which name the operator.
+  write(json, !record.is_of_drill);
+  if (record.is_of_drill || !settings_.cluster.grouped() ||
+      topology_.map().cluster_version < kVersionOfAuditNotes)
+    return;
+  // The members do not believe an observer that has only observer_secret.
+  if (settings_.cluster.secret.empty() && !settings_.cluster.observer_secret.empty()) return;
+  Unsent unsent{audit_note_prefix() + json, {}};
+  for (const auto& [id, member] : topology_.map().members) {
+    if (member.name != settings_.cluster.member) unsent.members.insert(id);
+  }
+  if (unsent_.size() == kMaxUnsent) unsent_.pop_front();
+  unsent_.push_back(std::move(unsent));
+}
+
+void AuditLog::add_signal(const std::string& what, bool has_succeeded) {
+  add({.by = "signal", .what = what, .outcome = has_succeeded ? "succeeded" : "failed"});
+}
+
+bool AuditLog::take_note(std::string_view bytes) {
+  if (!bytes.starts_with(audit_note_prefix())) return false;
+  write(bytes.substr(audit_note_prefix().size()), true);
+  return true;
+}
+
+void AuditLog::on_tick(const control::Tick& tick) {
+  if (unsent_.empty()) return;
+  for (Unsent& unsent : unsent_) {
+    std::erase_if(unsent.members, [&](raft::MemberId id) {
+      return !topology_.map().members.contains(id) ||
+             tick.membership.forward_to_member(id, unsent.note, {}) == member::Delivery::kOnItsWay;
+    });
+  }
+  std::erase_if(unsent_, [](const Unsent& unsent) { return unsent.members.empty(); });
+  tick.membership.flush_forwards();
+}
+
+void AuditLog::write(std::string_view json, bool enters_timeline) {
+  const common::loose::Json record = common::loose::parse(json);
+  const auto text = [&record](const char* name) {
+    return config::printable(common::loose::text(record, name, kLongestAuditText));
+  };
+  std::vector<common::LogField> fields;
+  for (const char* name : {"by", "from", "member", "outcome", "what", "detail"}) {
+    if (!text(name).empty()) fields.emplace_back(name, text(name));
+  }
+  common::log_always("operator's change", fields);
+  if (!enters_timeline) return;
+  // Everybody may read the timeline, so it has no address of an operator and no line of the file.
+  const std::string member = text("member");
+  timeline_.add(
+      {.time_ms =
+           std::min(common::loose::count(record, "time_ms"), control::cluster_time_ms(facts_)),
+       .kind = control::EventKind::kOperatorChange,
+       .level =
+           text("outcome") == "succeeded" ? control::EventLevel::kInfo : control::EventLevel::kWarn,
+       .member = member,
+       .text = fmt::format("change by {}{}{} ({}): {}", text("by"), member.empty() ? "" : " at ",
+                           member, text("outcome"), text("what"))});
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,23 @@
+// Decides which of the changed certificates and secret files a proxy loads without a reload.
+// Called by FileWatcher, on its thread.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/config/sources.h"
+
+namespace quorate::process {
+
+struct Renewal {
+  config::Sources sources;              ///< with the new files that can be used
+  std::vector<std::string> problems{};  ///< why the others cannot; they show no secret
+};
+
+/// Tries all changed files together. If that fails, it tries the files of each TLS profile, and
+/// each secret file, so that one bad file does not keep the others out.
+Renewal plan_renewal(const config::Sources& running, const config::SourceFiles& fresh,
+                     const cluster::ClusterMap& map, const config::Environment& environment);
+
+}  // namespace quorate::process
