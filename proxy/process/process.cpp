@@ -9,7 +9,6 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/common/clock.h"
-#include "proxy/config/sources.h"
 #include "proxy/config/units.h"
 #include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
@@ -26,6 +25,7 @@
 #include "proxy/process/random_hex.h"
 #include "proxy/process/ready_file.h"
 #include "proxy/process/renewal/file_watcher.h"
+#include "proxy/process/renewal/sources.h"
 #include "proxy/process/service/activated_sockets.h"
 #include "proxy/version.h"
 
@@ -358,8 +358,8 @@ bool Process::cannot_start(std::string_view event, std::initializer_list<common:
 }
 
 bool Process::load_configuration() {
-  config::Sources sources;
-  auto loaded = config::load_and_record(options_.config_file, sources);
+  ConfigSources sources;
+  auto loaded = load_and_record(options_.config_file, sources);
   const auto colour =
       ::isatty(STDERR_FILENO) != 0 ? config::Colour::kAlways : config::Colour::kNever;
   if (!loaded.ok()) {

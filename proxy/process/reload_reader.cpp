@@ -48,9 +48,9 @@ void ReloadReader::read(const std::string& config_file, config::LogSettings log,
                                       sockets = std::move(sockets),
                                       started = std::move(started_pools), done] {
     if (reopens_log) common::open_log(log);
-    config::Sources sources;
-    const auto files = std::make_shared<ReloadFiles>(
-        ReloadFiles{config::load_and_record(config_file, sources), {}});
+    ConfigSources sources;
+    const auto files =
+        std::make_shared<ReloadFiles>(ReloadFiles{load_and_record(config_file, sources), {}});
     files->sources = std::move(sources);
     if (files->loaded.ok()) {
       const config::Settings& wanted = files->loaded.value().settings;

@@ -9,9 +9,9 @@
 
 #include "proxy/common/listening_sockets.h"
 #include "proxy/common/mailbox.h"
-#include "proxy/config/sources.h"
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/process/file_thread.h"
+#include "proxy/process/renewal/sources.h"
 
 namespace quorate::process {
 
@@ -20,7 +20,7 @@ struct ReloadFiles {
   std::string log_problem;  ///< why the new log file cannot be opened, or empty
   base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
   std::map<std::string, control::FirstStartVerdict> first_starts{};  ///< by pool
-  config::Sources sources{};
+  ConfigSources sources{};
 };
 
 class ReloadReader {

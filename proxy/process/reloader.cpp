@@ -131,7 +131,7 @@ void Reloader::answer_request(const ReloadFiles& files, const Request& request) 
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
 }
 
-std::string Reloader::renew(config::Sources renewed) {
+std::string Reloader::renew(ConfigSources renewed) {
   if (phase_ != control::Phase::kServing) return "this process is stopping";
   if (std::string why = upgrader_.refusal_for_changes(); !why.empty()) return why;
   config::Settings next = config::live_settings(settings_, renewed.settings);

@@ -61,12 +61,12 @@ class Reloader final : public control::Component {
   void close() override { reader_.close(); }
 
   /// Returns the sources of the running settings. Each reload and each renewal makes a new object.
-  const std::shared_ptr<const config::Sources>& sources() const { return sources_; }
-  void set_sources(config::Sources sources) {
-    sources_ = std::make_shared<const config::Sources>(std::move(sources));
+  const std::shared_ptr<const ConfigSources>& sources() const { return sources_; }
+  void set_sources(ConfigSources sources) {
+    sources_ = std::make_shared<const ConfigSources>(std::move(sources));
   }
   /// Applies the result of plan_renewal(). Returns why that is not possible now, or "".
-  std::string renew(config::Sources renewed);
+  std::string renew(ConfigSources renewed);
 
  private:
   struct Request {
@@ -91,7 +91,7 @@ class Reloader final : public control::Component {
   Upgrader& upgrader_;
   const Upcalls upcalls_;
   ReloadReader reader_;
-  std::shared_ptr<const config::Sources> sources_;
+  std::shared_ptr<const ConfigSources> sources_;
   base::Instant read_began_{};
   std::optional<ServiceManager::Reloading> reloading_;
   std::vector<Request> waiting_;  ///< these need the next read

@@ -112,7 +112,7 @@ class Operators(ClusterTest):
         zone = "${file:%s}" % self.write("secret", "n33dle")
         self.assertEqual(ask("change", json.dumps({"do": "backend add", "address": self.redis().address, "zone": zone})), 200)
         self.assertIn("$" + zone, self.as_alice("pool", "export").stdout)
-        ask("strays", '{"drop": true}')
+        ask("orphans", '{"drop": true}')
         logged(self.proxy, "by=alice", "--delete")
         self.assertNotRegex(self.proxy.log() + json.dumps(self.proxy.status()), "\nforged|\x1b|n33dle")
 

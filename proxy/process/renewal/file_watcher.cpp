@@ -24,11 +24,11 @@ void FileWatcher::on_tick(const control::Tick& tick) {
   }
   if (sources_->files.empty() || tick.now < next_read_) return;
   thread_.run([this, sources = sources_] {
-    return [this, files = config::read_again(sources->files)] { on_read(files); };
+    return [this, files = read_again(sources->files)] { on_read(files); };
   });
 }
 
-void FileWatcher::on_read(const config::SourceFiles& files) {
+void FileWatcher::on_read(const SourceFiles& files) {
   const base::Instant now = common::monotonic_now();
   next_read_ = now + kBetweenFileReads;
   const bool is_stable = std::exchange(last_read_, files) == files;

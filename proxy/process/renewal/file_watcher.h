@@ -30,7 +30,7 @@ class FileWatcher final : public control::Component {
   void close() override { thread_.close(); }
 
  private:
-  void on_read(const config::SourceFiles& files);
+  void on_read(const SourceFiles& files);
   void on_planned(Renewal renewal);
   /// Returns true if a reload has replaced `sources_`.
   bool is_outdated() const { return sources_ != reloader_.sources(); }
@@ -39,8 +39,8 @@ class FileWatcher final : public control::Component {
   Reloader& reloader_;
   control::IncidentTracker& incident_tracker_;
   FileThread thread_;
-  std::shared_ptr<const config::Sources> sources_;
-  config::SourceFiles last_read_;
+  std::shared_ptr<const ConfigSources> sources_;
+  SourceFiles last_read_;
   base::Instant next_read_{};
   base::Instant next_try_{};  ///< of `last_read_`
 };

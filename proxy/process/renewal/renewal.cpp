@@ -55,7 +55,7 @@ std::string refusal_for_renewal(const config::Settings& before, const config::Se
 }
 
 /// Returns the paths of the files that must change together.
-std::vector<std::vector<std::string>> file_groups(const config::Sources& sources) {
+std::vector<std::vector<std::string>> file_groups(const ConfigSources& sources) {
   std::vector<std::vector<std::string>> groups;
   const std::filesystem::path folder = std::filesystem::path(sources.file_name).parent_path();
   for (const auto& [path, file] : sources.files) {
@@ -69,14 +69,14 @@ std::vector<std::vector<std::string>> file_groups(const config::Sources& sources
 
 }  // namespace
 
-Renewal plan_renewal(const config::Sources& running, const config::SourceFiles& fresh,
+Renewal plan_renewal(const ConfigSources& running, const SourceFiles& fresh,
                      const cluster::ClusterMap& map, const config::Environment& environment) {
   Renewal renewal{running};
-  const auto try_files = [&](config::SourceFiles files) -> std::string {
+  const auto try_files = [&](SourceFiles files) -> std::string {
     if (files == renewal.sources.files) return {};
-    config::Sources next = renewal.sources;
+    ConfigSources next = renewal.sources;
     next.files = std::move(files);
-    if (const auto loaded = config::load_sources(next, environment); !loaded) {
+    if (const auto loaded = load_sources(next, environment); !loaded) {
       const auto error = std::ranges::find(loaded.error(), config::Severity::kError,
                                            &config::Diagnostic::severity);
       return fmt::format("{}:{}: {}", next.file_name, error->line, error->message);
@@ -87,7 +87,7 @@ Renewal plan_renewal(const config::Sources& running, const config::SourceFiles& 
   };
   if (try_files(fresh).empty()) return renewal;
   for (const std::vector<std::string>& group : file_groups(running)) {
-    config::SourceFiles files = renewal.sources.files;
+    SourceFiles files = renewal.sources.files;
     for (const std::string& path : group) {
       if (fresh.contains(path)) files[path] = fresh.at(path);
     }

@@ -1,4 +1,4 @@
-// Sources: the bytes from which settings were made. With them, a renewal (process/renewal/) loads
+// ConfigSources: the bytes from which settings were made. With them, a renewal loads
 // the same text again with other certificates or secrets, whatever the file has by now.
 #pragma once
 
@@ -7,7 +7,7 @@
 
 #include "proxy/config/load.h"
 
-namespace quorate::config {
+namespace quorate::process {
 
 struct SourceFile {
   std::string content{};
@@ -17,22 +17,22 @@ struct SourceFile {
 };
 using SourceFiles = std::map<std::string, SourceFile>;  ///< by path
 
-struct Sources {
+struct ConfigSources {
   std::string file_name{};
   std::string text{};
-  SourceFiles files{};  ///< those that `text` names
-  Settings settings{};  ///< what they say, also in keys that need a restart
+  SourceFiles files{};          ///< those that `text` names
+  config::Settings settings{};  ///< what they say, also in keys that need a restart
 };
 
 /// Like load_file() with the process's environment. Fills `sources` if it succeeds.
-LoadResult load_and_record(const std::string& path, Sources& sources);
+config::LoadResult load_and_record(const std::string& path, ConfigSources& sources);
 
 /// Loads the text with the files of `sources`; only other files come from `environment`. Updates
 /// `sources` if it succeeds. A certificate that `sources.settings` has already may have expired.
-LoadResult load_sources(Sources& sources, const Environment& environment);
+config::LoadResult load_sources(ConfigSources& sources, const config::Environment& environment);
 
 /// Returns what the files have now. A pipe or a device is not read again. A file that has become
 /// empty has an error, because an empty password would let everybody in.
 SourceFiles read_again(SourceFiles files);
 
-}  // namespace quorate::config
+}  // namespace quorate::process
