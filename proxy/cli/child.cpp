@@ -36,7 +36,8 @@ base::Result<Child, std::string> Child::start(const std::vector<std::string>& co
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != parent) ::_exit(1);  // the parent died before the prctl
     ::setpgid(0, 0);                        // only the parent receives Ctrl-C
-    const int log = ::open(output.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
+    const int log = output.empty() ? STDERR_FILENO
+                                   : ::open(output.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
     const int null = ::open("/dev/null", O_RDONLY);
     ::dup2(null, STDIN_FILENO);
     ::dup2(log >= 0 ? log : null, STDOUT_FILENO);

@@ -13,8 +13,9 @@ namespace quorate::cli {
 
 class Child {
  public:
-  /// Returns the child, or an error message. The child prints to the file `output`. Call this on
-  /// the longest-lived thread, because the kernel kills the child when the calling thread ends.
+  /// Returns the child, or an error message. The child prints to the file `output`, or to standard
+  /// error if that is empty. Call this on the longest-lived thread, because the kernel kills the
+  /// child when the calling thread ends.
   static base::Result<Child, std::string> start(const std::vector<std::string>& command,
                                                 const std::string& output);
 

@@ -23,6 +23,7 @@
 #include "proxy/cli/drill/drill_options.h"
 #include "proxy/cli/import_command.h"
 #include "proxy/cli/init/init_options.h"
+#include "proxy/cli/kubernetes/kubernetes_commands.h"
 #include "proxy/cli/manual/manual_commands.h"
 #include "proxy/cli/old_names.h"
 #include "proxy/cli/output_form.h"
@@ -641,6 +642,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   add_config_option(*run, run_options.config_file, "the configuration file (TOML)");
   run->add_option("--ready-file", run_options.ready_file,
                   "write the pid and addresses here as JSON once clients are accepted");
+  run->add_flag("--watch", run_options.watches_config,
+                "reload when the file changes, as a mounted ConfigMap does");
   add_hidden_keys_flag(*run, run_options.allows_hidden_keys);
   run->add_option(std::string(process::upgrade::kTakeOverOption), run_options.take_over)->group("");
   run->callback([&]() noexcept {
@@ -696,6 +699,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   add_backup_commands(app, result);
 
   add_health_command(app, result);
+  add_kubernetes_commands(app, result);
   add_manual_commands(app, result);
   auto* version = app.add_subcommand("version", "print the version and the commit");
   version->callback([&] { std::cout << version_line << "\n"; });

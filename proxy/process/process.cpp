@@ -23,6 +23,7 @@
 #include "proxy/control/rollout/io/policy_reporter.h"
 #include "proxy/control/rollout/io/rollout_runner.h"
 #include "proxy/exit_code.h"
+#include "proxy/process/config_watcher.h"
 #include "proxy/process/random_hex.h"
 #include "proxy/process/ready_file.h"
 #include "proxy/process/renewal/file_watcher.h"
@@ -201,6 +202,10 @@ void Process::list_components() {
   components_.add(signals_);
   components_.add(audit_log_);
   components_.emplace<FileWatcher>(mailbox_, topology_, reloader_, incident_tracker_);
+  if (options_.watches_config) {
+    components_.emplace<ConfigWatcher>(&loop_, options_.config_file,
+                                       [this] { reloader_.on_signal(); });
+  }
   components_.add(reloader_);
   components_.add(takeover_);  // these two come last, because their ticks may end the process
   components_.add(upgrader_);

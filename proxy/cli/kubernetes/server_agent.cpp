@@ -1,0 +1,198 @@
+#include "proxy/cli/kubernetes/server_agent.h"
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdlib>
+#include <iomanip>
+#include <ostream>
+#include <sstream>
+#include <thread>
+
+#include "backends/redis/info.h"
+#include "proxy/cli/change/await_job.h"
+#include "proxy/cli/change/await_proxies.h"
+#include "proxy/cli/change/change_command.h"
+#include "proxy/cli/kubernetes/cluster_access.h"
+#include "proxy/cli/kubernetes/server_state.h"
+#include "proxy/client/blocking_client.h"
+#include "proxy/config/substitution.h"
+#include "proxy/config/utf8.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli::kubernetes {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// After `helm uninstall` no leader ever answers.
+constexpr base::Duration kLongestTimeWithoutLeader = 45s;
+/// The leader lifts maxmemory around its own commands, and puts back the value of its last poll.
+constexpr unsigned kLimitRepeats = 20;
+
+volatile std::sig_atomic_t is_pod_stopping = 0;
+
+/// Returns the reply of the pod's server, or why there is none.
+std::string ask_own_server(const ServerOptions& options, const std::string& request) {
+  const bool is_redis = options.memcached.empty();
+  const auto address = config::parse_address(is_redis ? options.redis : options.memcached);
+  if (!address.ok()) return address.error();
+  const char* password = std::getenv("QUORATE_PASSWORD");
+  client::BlockingClient server(address.value(),
+                                is_redis ? config::Protocol::kRedis : config::Protocol::kMemcached,
+                                {.user = "", .password = password != nullptr ? password : ""}, 2s);
+  server.send(request);
+  const std::string reply = server.receive();
+  return server.ok() ? reply : server.problem();
+}
+
+/// Returns the value of a setting in the text of a redis.conf, or "".
+std::string last_value_in(const std::string& text, std::string_view name) {
+  std::istringstream lines(text);
+  std::string value;
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream words(line);
+    if (std::string first; words >> first && first == name) words >> std::quoted(value);
+  }
+  return value;
+}
+
+class Agent {
+ public:
+  Agent(const ServerOptions& options, std::ostream& err) : options_(options), err_(err) {}
+
+  int run() {
+    std::signal(SIGTERM, [](int) { is_pod_stopping = 1; });
+    bool may_be_drained = !options_.observer_file.empty();
+    while (is_pod_stopping == 0) {
+      if (may_be_drained) may_be_drained = !end_drain();
+      if (!options_.certificate.empty()) renew_certificate();
+      if (!options_.redis_config.empty()) renew_memory_limit();
+      std::this_thread::sleep_for(500ms);
+    }
+    return await_job(
+        {.poll = [this](base::Duration waited) { return prepare_stop(waited); }, .interval = 250ms},
+        err_);
+  }
+
+ private:
+  bool change(const char* what) {
+    const auto observer = start_observer(options_.observer_file, 10s, err_);
+    if (!observer) return false;
+    ChangeOptions request;
+    request.admin = observer->admin;
+    request.what = what;
+    request.name = options_.address;
+    request.wait = false;
+    std::istringstream no_input;
+    return run_change(request, no_input, err_, err_) == kExitOk;
+  }
+
+  /// Returns true when the server is seen in service. A later drain is an operator's, and stays.
+  bool end_drain() {
+    const auto status = current_status(options_.admin);
+    if (!status) return false;
+    const admin::BackendReply* server = find_server(*status, options_.address);
+    if (server == nullptr || server->state != "draining") return true;
+    return change("backend ready");
+  }
+
+  void renew_certificate() {
+    const auto content = config::read_file(options_.certificate, limits::kMiB);
+    if (!content.ok() || content.value() == loaded_certificate_) return;
+    const std::string reply = ask_own_server(
+        options_,
+        options_.memcached.empty()
+            ? client::redis_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
+            : "refresh_certs\r\n");
+    if (reply == "+OK\r\n" || reply == "OK\r\n") {
+      loaded_certificate_ = content.value();
+      err_ << "the server has loaded " << options_.certificate << "\n";
+    } else if (reply != last_reply_) {
+      err_ << "quorate: the server keeps its old certificate: " << config::printable(reply) << "\n";
+    }
+    last_reply_ = reply;
+  }
+
+  /// A new pod with a lower limit or another policy cannot join a primary that has the old ones.
+  void renew_memory_limit() {
+    const auto content = config::read_file(options_.redis_config, limits::kMiB);
+    if (!content.ok()) return;
+    if (content.value() != redis_config_ && !redis_config_.empty()) repeats_left_ = kLimitRepeats;
+    redis_config_ = content.value();
+    if (repeats_left_ == 0) return;
+    bool is_set = true;
+    for (const char* name : {"maxmemory-policy", "maxmemory"}) {
+      const std::string value = last_value_in(redis_config_, name);
+      is_set = is_set &&
+               ask_own_server(options_, client::redis_command({"CONFIG", "SET", name, value})) ==
+                   "+OK\r\n";
+    }
+    if (is_set) --repeats_left_;
+  }
+
+  JobStatus prepare_stop(base::Duration waited) {
+    std::string reason = "no leader answers";
+    if (const auto status = current_status(options_.admin)) {
+      leader_seen_ = waited;
+      reason = take_step(*status);
+    }
+    if (reason.empty()) return {.exit_code = kExitOk, .message = "the server may stop\n"};
+    if (waited < std::chrono::seconds(options_.timeout_seconds) &&
+        waited - leader_seen_ < kLongestTimeWithoutLeader) {
+      return {.progress = "waiting: " + reason};
+    }
+    return {.exit_code = kExitFailed,
+            .message = "quorate: the server stops, although " + reason + "\n"};
+  }
+
+  /// Returns why the server must still run, or "".
+  std::string take_step(const admin::StatusReply& status) {
+    const StopStep step = next_stop_step(status, options_.address);
+    if (step.action == StopStep::Action::kWait) return step.reason;
+    if (step.action == StopStep::Action::kDrain) {
+      if (!change("backend drain")) std::this_thread::sleep_for(1s);
+      return "it is not drained";
+    }
+    if (stop_index_ == 0) stop_index_ = status.cluster.applied;
+    const auto lagging = proxies_without(options_.admin, stop_index_);
+    const bool is_known = !lagging || std::ranges::all_of(*lagging, &LaggingProxy::is_down);
+    return is_known ? "" : "a proxy still has an older map";
+  }
+
+  const ServerOptions& options_;
+  std::ostream& err_;
+  std::string redis_config_;
+  unsigned repeats_left_ = 0;
+  std::string loaded_certificate_;
+  std::string last_reply_;        // to the request to load the certificate
+  base::Duration leader_seen_{};  // since SIGTERM
+  uint64_t stop_index_ = 0;       // of the first map that has allowed the stop
+};
+
+std::string why_probe_fails(const ServerOptions& options) {
+  std::string run_id;
+  if (!options.redis.empty()) {
+    const std::string reply = ask_own_server(options, client::redis_command({"INFO", "server"}));
+    run_id = redis::Info(reply)["run_id"];
+    if (run_id.empty()) return options.redis + ": " + reply;
+  }
+  const auto status = current_status(options.admin);
+  if (!status) return "no leader answers";
+  return options.address.empty() ? why_any_unready(*status)
+                                 : why_unready(*status, options.address, run_id);
+}
+
+}  // namespace
+
+int run_agent(const ServerOptions& options, std::ostream& err) { return Agent(options, err).run(); }
+
+int run_ready(const ServerOptions& options, std::ostream& err) {
+  const std::string why = why_probe_fails(options);
+  if (why.empty()) return kExitOk;
+  err << "quorate: " << config::printable(why) << "\n";
+  return kExitFailed;
+}
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,172 @@
+#include "proxy/cli/kubernetes/upgrade_hook.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <functional>
+#include <ostream>
+#include <set>
+#include <sstream>
+#include <thread>
+
+#include "proxy/cli/apply/comparison.h"
+#include "proxy/cli/change/await_job.h"
+#include "proxy/cli/change/await_migration.h"
+#include "proxy/cli/kubernetes/cluster_access.h"
+#include "proxy/cli/kubernetes/server_state.h"
+#include "proxy/client/blocking_socket.h"
+#include "proxy/config/utf8.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli::kubernetes {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Also directs `options` to the observer.
+std::optional<OwnObserver> begin_hook(ApplyOptions& options, base::Duration timeout,
+                                      std::ostream& err) {
+  // The first process of a container ignores a signal without a handler.
+  std::signal(SIGTERM, [](int) { ::_exit(kExitFailed); });
+  auto observer = start_observer(options.file, timeout, err);
+  if (!observer) return std::nullopt;
+  options.change.admin = observer->admin;
+  options.change.pool = observer->file.pools.front().name;
+  options.change.yes = true;
+  return observer;
+}
+
+int refuse_upgrade(const std::string& why, std::ostream& err) {
+  err << "quorate: " << config::printable(why) << "\nquorate: nothing was changed\n";
+  return kExitFailed;
+}
+
+std::set<std::string> agreed_servers(const cluster::ClusterMap& map, const std::string& pool) {
+  std::set<std::string> addresses;
+  for (const auto& [serial, backend] : map.backends) {
+    if (map.pools.at(backend.pool).spec.name == pool &&
+        backend.state != cluster::BackendState::kRemoved) {
+      addresses.insert(backend.spec.address);
+    }
+  }
+  return addresses;
+}
+
+/// Returns which server of the file is not in `agreed` and accepts no connection, or "".
+std::string why_new_server_is_absent(const config::PoolSettings& pool,
+                                     const std::set<std::string>& agreed) {
+  for (const config::BackendSettings& server : pool.backends) {
+    config::Address address = server.address;
+    address.tls = {};
+    if (!agreed.contains(address.text()) && !client::BlockingSocket::connect(address, 2s).ok())
+      return "the new server " + address.text() + " does not run";
+  }
+  return {};
+}
+
+/// Unlike a dry run, this needs neither the new servers nor the proxies' new files.
+std::string refusal_for_plan(const ApplyOptions& options, FileAndCluster sides) {
+  for (auto& [id, session] : sides.map.sessions) {
+    session.has_named_keys = true;
+    session.keys.clear();
+  }
+  const auto plan = control::plan_apply(sides.file, sides.map, sides.context);
+  if (!plan.ok()) return plan.error();
+  for (const control::ApplyStep& step : plan.value().steps) {
+    if (step.hides_keys && !options.allows_hidden_keys)
+      return "this step hides keys: " + step.text + "; upgrade.allowKeyLoss does it anyway";
+    if (step.stores_plaintext && !options.allows_plaintext)
+      return "this step stores plaintext: " + step.text + "; upgrade.allowPlaintext does it anyway";
+  }
+  return {};
+}
+
+int remove_unlisted_voters(const FileAndCluster& sides, const config::ClusterSettings& wanted,
+                           std::ostream& err) {
+  for (const auto& [id, member] : sides.map.members) {
+    if (member.role == cluster::MemberRole::kObserver ||
+        std::ranges::count(wanted.join, member.address, &config::Address::text) != 0) {
+      continue;
+    }
+    ChangeOptions request;
+    request.admin = sides.admin;
+    request.what = "member remove";
+    request.name = member.name;
+    std::istringstream no_input;
+    if (const int code = run_change(request, no_input, err, err); code != kExitOk) return code;
+  }
+  return kExitOk;
+}
+
+/// A try may fail because a pod restarts, or because a proxy lacks its new file or a DNS record.
+bool apply_within(int tries, const ApplyOptions& options, std::ostream& err) {
+  std::istringstream no_input;
+  while (run_apply(options, no_input, err, err) != kExitOk) {
+    if (--tries == 0) return false;
+    std::this_thread::sleep_for(5s);
+  }
+  return true;
+}
+
+/// The Job's deadline ends this wait.
+void await_no_reason(const std::function<std::string()>& reason, std::ostream& err) {
+  const auto poll = [&](base::Duration) -> JobStatus {
+    const std::string why = reason();
+    if (why.empty()) return {.exit_code = kExitOk};
+    return {.progress = "waiting: " + config::printable(why)};
+  };
+  await_job({.poll = poll, .interval = 250ms}, err);
+}
+
+}  // namespace
+
+int run_before_upgrade(ApplyOptions options, std::ostream& err) {
+  const auto observer = begin_hook(options, 1min, err);
+  if (!observer) return kExitFailed;
+  const config::PoolSettings& pool = observer->file.pools.front();
+  auto read = read_file_and_cluster(options, err);
+  if (read.ok() && control::migrating_pool(read.value().map, read.value().context)) {
+    await_migration(observer->admin, pool.name, 0, false, err);
+    read = read_file_and_cluster(options, err);
+  }
+  if (!read.ok()) return read.error();
+  const FileAndCluster& sides = read.value();
+  if (const std::string why = refusal_for_plan(options, sides); !why.empty())
+    return refuse_upgrade(why, err);
+
+  const std::set<std::string> agreed = agreed_servers(sides.map, pool.name);
+  std::set<std::string> leaving = agreed;
+  for (const config::BackendSettings& server : pool.backends) leaving.erase(server.address.text());
+  if (!leaving.empty()) {
+    if (const std::string why = why_new_server_is_absent(pool, agreed); !why.empty()) {
+      return refuse_upgrade(*leaving.begin() + " would leave, while " + why +
+                                ". Add servers in one upgrade, and remove servers in another",
+                            err);
+    }
+    if (!apply_within(3, options, err)) return kExitFailed;
+  }
+  return remove_unlisted_voters(sides, observer->file.cluster, err);
+}
+
+int run_after_upgrade(ApplyOptions options, std::ostream& err) {
+  const auto observer = begin_hook(options, base::Duration::max(), err);
+  if (!observer) return kExitFailed;
+  const config::PoolSettings& pool = observer->file.pools.front();
+  const auto map = fetch_map(observer->admin, err);
+  if (!map.ok()) return map.error();
+  const std::set<std::string> agreed = agreed_servers(map.value(), pool.name);
+  await_no_reason([&] { return why_new_server_is_absent(pool, agreed); }, err);
+  if (!apply_within(24, options, err)) return kExitFailed;
+  await_no_reason(
+      [admin = observer->admin] {
+        const auto status = current_status(admin);
+        return status ? why_any_unready(*status) : "no leader answers";
+      },
+      err);
+  return kExitOk;
+}
+
+}  // namespace quorate::cli::kubernetes
