@@ -1,4 +1,4 @@
-# A cluster of three, for Kubernetes 1.30. This is the output of `helm template quorate chart`. It needs a secret:
+# Three proxies in front of your own servers, without Helm; for Kubernetes 1.30. They need a secret:
 #   kubectl create secret generic quorate --from-literal=secret="$(openssl rand -hex 32)"
 ---
 apiVersion: policy/v1

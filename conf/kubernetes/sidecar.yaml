@@ -1,23 +1,7 @@
-# quorate beside an application, which connects to 127.0.0.1:6380. Needs Kubernetes 1.29: as a native
-# sidecar, the proxy is ready before the application starts, and stops after the application.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: quorate-sidecar
-data:
-  quorate.toml: |
-    workers = 1
-    drain_timeout = "5s"
-
-    # The kubelet and Prometheus read this port. Changes need the token inside the container.
-    [admin]
-    listen = "0.0.0.0:9180"
-
-    [pool.cache]
-    protocol = "redis"
-    listen = "127.0.0.1:6380"
-    backends = ["redis-0.redis:6379", "redis-1.redis:6379", "redis-2.redis:6379"]
----
+# quorate beside an application, which connects to 127.0.0.1:6380 without a password. The proxy joins the
+# cluster of `helm install quorate` in this namespace as an observer: it follows each failover, and can
+# change nothing. The chart keeps its file in the ConfigMap quorate-sidecar.
+# Needs Kubernetes 1.29: a native sidecar is ready before the application starts, and stops after it.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -28,12 +12,18 @@ spec:
     matchLabels: {app.kubernetes.io/name: application}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: application}
+      labels:
+        app.kubernetes.io/name: application
+        quorate/sidecar-of: quorate  # the chart's NetworkPolicies let this pod reach the voters and the servers
     spec:
       initContainers:
         - name: quorate
           image: quorate:0.3.0
+          args: [run, --config, /etc/quorate/quorate.toml, --watch]
           restartPolicy: Always
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
           ports:
             - {name: quorate-admin, containerPort: 9180}
           startupProbe:
@@ -54,6 +44,8 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           volumeMounts:
             - {name: quorate, mountPath: /etc/quorate, readOnly: true}
+            - {name: quorate-secrets, mountPath: /run/secrets/quorate, readOnly: true}
+            - {name: quorate-tls, mountPath: /run/secrets/tls, readOnly: true}
       containers:
         - name: application
           image: your-application
@@ -62,3 +54,12 @@ spec:
       volumes:
         - name: quorate
           configMap: {name: quorate-sidecar}
+        - name: quorate-secrets
+          secret:
+            secretName: quorate-cluster
+            items:  # not `secret`, which would let this pod change the cluster
+              - {key: observer-secret, path: observer-secret}
+              - {key: server-password, path: server-password}
+              - {key: mac-key, path: mac-key}
+        - name: quorate-tls
+          secret: {secretName: quorate-sidecar-tls, optional: true}

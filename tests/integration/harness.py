@@ -158,7 +158,7 @@ def valkey():
 
 
 def kubernetes_program(name):
-    """Returns the path of kube-apiserver, etcd or helm."""
+    """Returns the path of etcd, helm or a program of Kubernetes."""
     return _from_conda_forge("kubernetes", "bin", name)
 
 

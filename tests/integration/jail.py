@@ -3,27 +3,27 @@ own /dev/shm. The network stays the host's. As a program:  jail.py ROOT [HOST:IN
 
 import ctypes
 import os
+import signal
 import subprocess
 import sys
-import unittest
-
-from harness import die_with_parent, run
 
 USER = 65532
 NEW_MOUNTS = 0x20000
+PR_SET_PDEATHSIG = 1
 
 
 def jailed(root, *command, binds=None):
     """Returns the command line. `binds` is {path inside: path of the host}. Skips the test if this
     machine does not permit a jail."""
-    if run("unshare", "-m", "true").returncode != 0:
+    if subprocess.call(["unshare", "-m", "true"], stderr=subprocess.DEVNULL) != 0:
+        import unittest  # at the top, it would slow the start of each jail
         raise unittest.SkipTest("a jail needs the rights of root")
     pairs = [f"{outside}:{inside}" for inside, outside in (binds or {}).items()]
     for inside, outside in {"/proc": "/", "/dev/shm": "/", "/dev/null": "/dev/null", **(binds or {})}.items():
         os.makedirs(root + (inside if os.path.isdir(outside) else os.path.dirname(inside)), exist_ok=True)
         if not os.path.exists(root + inside):
             os.mknod(root + inside)
-    return [sys.executable, "-B", __file__, root, *pairs, "--", *command]
+    return [sys.executable, "-BS", __file__, root, *pairs, "--", *command]
 
 
 def in_jail_of(child, *command):
@@ -48,7 +48,7 @@ def enter(root, pairs, command):
     os.setgroups([])
     os.setgid(USER)
     os.setuid(USER)
-    die_with_parent()  # a change of the user has cleared it
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)  # a change of the user has cleared it
     os.execv(command[0], command)
 
 

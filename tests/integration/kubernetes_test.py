@@ -1,125 +1,115 @@
-"""The manifests of conf/kubernetes: a real API server accepts them, and their configurations work.
-No kubelet runs: the pods are the image's files in jails, each with its own loopback address."""
+"""The chart and the manifests of conf/kubernetes. charts.py tells what is real in these tests.
+kubernetes_soak.py runs the other variants of the chart, and failures."""
 
+import base64
 import os
 import re
-import shutil
-import time
 
 import yaml
 
-from harness import HOST, QUORATE, free_port, kubernetes_program, main, run, slow, wait_until
-from jail import USER, jailed
-from packages import SOURCE, PackageTest, read
+from certificates import Authority
+from charts import CHART, FOLDER, ChartTest, manifests
+from control_plane import NAMESPACE, ControlPlane, has_labels
+from harness import QUORATE, main, run, slow
+from packages import SOURCE, read
 
-FOLDER = os.path.join(SOURCE, "conf", "kubernetes")
+SCHEDULING = ("{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
+              "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
+              "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2")
+VARIANTS = [
+    "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
+    "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
+    "consistency=quorum,quorumServers=5,pool.sweep_rate=5000000,auth.existingSecret=a,auth.existingClusterSecret=b",
+    "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company",
+    "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
+    "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
+    f"{SCHEDULING.format('proxies')},{SCHEDULING.format('servers')},imagePullSecrets[0].name=registry,"
+    "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.prometheusRule.labels.a=b"]
 
 
-def manifest(text, kind):
-    return next(one for one in yaml.safe_load_all(text) if one and one["kind"] == kind)
+class Manifests(ChartTest):
+    def render(self, values):
+        done = self.helm("template", "shop", CHART, "--namespace", NAMESPACE, "--set", values)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return manifests(done.stdout)
 
-
-class Manifests(PackageTest):
-    def chart(self, *options):
-        return self.must(kubernetes_program("helm"), "template", "quorate", f"{FOLDER}/chart", *options)
-
-    def api_server(self):
-        """Returns post(path, object), which returns the status code and the reply with its headers."""
-        store, peers, port = f"http://{HOST}:{free_port()}", f"http://{HOST}:{free_port()}", free_port()
-        self.spawn([kubernetes_program("etcd"), "--data-dir", self.path("etcd"), "--unsafe-no-fsync",
-                    "--listen-client-urls", store, "--advertise-client-urls", store, "--listen-peer-urls", peers,
-                    "--initial-advertise-peer-urls", peers, f"--initial-cluster=default={peers}"],
-                   self.path("etcd.log"))
-        key = self.write("key", self.must("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout"))
-        server = self.spawn(
-            [kubernetes_program("kube-apiserver"), "--etcd-servers", store, "--cert-dir", self.path("certs"),
-             "--bind-address", HOST, "--advertise-address", HOST, f"--secure-port={port}",
-             "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
-             "--service-account-issuer=test", "--service-account-key-file", key,
-             "--service-account-signing-key-file", key,
-             "--token-auth-file", self.write("tokens", "token,test,1,system:masters\n")], self.path("api.log"))
-
-        def ask(path, body=None):
-            self.assertTrue(server.runs(), server.log()[-2000:])
-            sending = ["-H", "Content-Type: application/yaml", "--data-binary", "@-"] if body else []
-            reply = run("curl", "-ski", "--noproxy", "*", "-H", "Authorization: Bearer token", *sending,
-                        f"https://{HOST}:{port}{path}", stdin=yaml.dump(body)).stdout
-            return "".join(reply.split()[1:2]), reply
-
-        wait_until(lambda: time.sleep(0.3) or ask("/readyz")[0] == "200", "the API server", 180)
-        return ask
-
-    @slow
-    def test_the_manifests_are_those_of_the_chart_and_of_this_version(self):
-        self.assertEqual(list(yaml.safe_load_all(read(FOLDER, "cluster.yaml"))),
-                         list(yaml.safe_load_all(self.chart())))
+    def test_the_manifests_have_this_version_and_the_chart_has_a_copy_of_the_alert_rules(self):
         for name in ("cluster.yaml", "sidecar.yaml"):
             self.assertEqual(re.findall(r"image: quorate:(.*)", read(FOLDER, name)), [self.version()])
-        self.assertEqual(yaml.safe_load(read(FOLDER, "chart/Chart.yaml"))["appVersion"], self.version())
+        self.assertEqual(yaml.safe_load(read(CHART, "Chart.yaml"))["appVersion"], self.version())
+        self.assertEqual(read(CHART, "files/alerts.yml"), read(SOURCE, "conf/prometheus/alerts.yml"))
 
     @slow
-    def test_the_api_server_accepts_every_field_under_the_restricted_security_standard(self):
-        ask = self.api_server()
-        space = {"apiVersion": "v1", "kind": "Namespace",
-                 "metadata": {"name": "test", "labels": {"pod-security.kubernetes.io/warn": "restricted"}}}
-        self.assertEqual(ask("/api/v1/namespaces", space)[0], "201")
-
-        def create(one):
-            group = "/api/v1" if one["apiVersion"] == "v1" else f"/apis/{one['apiVersion']}"
-            return ask(f"{group}/namespaces/test/{one['kind'].lower()}s?fieldValidation=Strict&dryRun=All", one)
-
-        for name in ("cluster.yaml", "sidecar.yaml"):
-            for one in yaml.safe_load_all(read(FOLDER, name)):
-                code, reply = create(one)
-                self.assertEqual(code, "201", reply)
-                self.assertNotRegex(reply, r'(?im)^warning: .*"quorate\b')
-        mistyped = manifest(read(FOLDER, "sidecar.yaml").replace("restartPolicy", "restartPolice"), "Deployment")
-        self.assertEqual(create(mistyped)[0], "400")
-
-    def test_the_configuration_of_the_sidecar_is_valid(self):
-        text = manifest(read(FOLDER, "sidecar.yaml"), "ConfigMap")["data"]["quorate.toml"]
-        self.must(QUORATE, "check", self.write("quorate.toml", text))
+    def test_wrong_values_are_refused(self):
+        for values, word in {"shard=3": "shard", "proxies.count=2": "count", "pool.discovery=sentinel": "discovery",
+                             "protocol=memcached,consistency=all": "none or async",
+                             "existingServers.backends={a:1,b:1}": "a list for each shard"}.items():
+            self.assertRegex(self.helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{word}")
 
     @slow
-    def test_three_pods_found_a_cluster_and_a_pod_with_a_new_volume_joins_it(self):
-        root = self.pack("container/image")[0] + "/root"
-        hosts = [f"{HOST.rpartition('.')[0]}.{(int(HOST.rpartition('.')[2]) + step) % 254 + 1}" for step in range(3)]
-        names = "".join(f"{host} quorate-{number}.quorate-peers\n" for number, host in enumerate(hosts))
-        self.write("hosts", names + f"{HOST} redis-0.redis redis-1.redis redis-2.redis\n")
-        server = self.redis()
-        os.mkdir(self.path("secret"))
-        self.write("secret/secret", "s" * 32)
+    def test_the_api_server_and_the_program_accept_each_variant(self):
+        api = ControlPlane(self)
+        certificate = Authority(self.folder).issue(names=[f"shop-quorate-{one}" for one in (0, "job", "agent", "sidecar")])
+        files = {"tls.crt": certificate.certificate, "tls.key": certificate.key,
+                 "ca.crt": certificate.ca, "server-ca.crt": certificate.ca}
+        for name in "secret", "observer-secret", "server-password", "password", "mac-key":
+            files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
+        for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
+            self.assertEqual(api.create(one, "dryRun=All"), "")
+            for text in (text for name, text in one.get("data", {}).items() if name.endswith(".toml")):
+                text = re.sub(r"/run/secrets/\w+/([\w.-]+)", lambda found: files[found[1]], text)
+                self.must(QUORATE, "check", self.write("quorate.toml", text), env={"POD": "shop-quorate-0"})
+        for one in manifests(read(FOLDER, "cluster.yaml")) + manifests(read(FOLDER, "sidecar.yaml")):
+            self.assertNotIn('"quorate', api.create(one, "dryRun=All"))
+        with self.assertRaisesRegex(AssertionError, "unknown field"):
+            api.create(*manifests(read(FOLDER, "sidecar.yaml").replace("restartPolicy", "restartPolice")))
 
-        def pod(number, manifests):
-            text = manifest(manifests, "ConfigMap")["data"]["quorate.toml"]
-            text = text.replace("0.0.0.0", hosts[number]).replace(":6379", f":{server.port}")
-            for volume in ("config", "data"):
-                os.makedirs(self.path(f"{number}/{volume}"), exist_ok=True)
-            self.write(f"{number}/config/quorate.toml", text)
-            container, = manifest(manifests, "StatefulSet")["spec"]["template"]["spec"]["containers"]
-            binds = {one["mountPath"]: self.path("secret" if one["name"] == "secret" else f"{number}/{one['name']}")
-                     for one in container["volumeMounts"]}
-            command = jailed(root, "/usr/bin/quorate", "run", "--config", "/etc/quorate/quorate.toml",
-                             binds={**binds, "/etc/hosts": self.path("hosts")})
-            os.chown(self.path(f"{number}/data"), 0, USER)  # as fsGroup does
-            os.chmod(self.path(f"{number}/data"), 0o2775)
-            return self.spawn(command, self.path(f"{number}/log"),
-                              env={"POD": f"quorate-{number}", "XDG_RUNTIME_DIR": "/dev/shm"})
+    @slow
+    def test_the_values_for_scheduling_and_monitoring_reach_their_objects(self):
+        objects = self.render(VARIANTS[-1])
 
-        def check_cluster(pods):
-            for host, child in zip(hosts, pods):
-                self.check_serves(child, f"{host}:6380")
-                wait_until(lambda: run(QUORATE, "status", "--strict", "--admin", f"{host}:9180").returncode == 0,
-                           "all to be well", 60)
-            wait_until(lambda: len(re.findall(r"-peers:7400.*\s(voter|leader)\s", run(
-                QUORATE, "member", "list", "--admin", f"{hosts[0]}:9180").stdout)) == 3, "three voters", 60)
+        def specs(kind, labels=None):
+            return [one["spec"] for one in objects if one["kind"] == kind and has_labels(one, labels or {})]
 
-        pods = [pod(number, read(FOLDER, "cluster.yaml")) for number in range(3)]
-        check_cluster(pods)
-        pods[2].kill()
-        shutil.rmtree(self.path("2"))
-        pods[2] = pod(2, self.chart())
-        check_cluster(pods)
+        for spec in specs("StatefulSet"):
+            self.assertLess({"tolerations", "nodeSelector", "affinity", "imagePullSecrets"}, set(spec["template"]["spec"]))
+            self.assertEqual(spec["volumeClaimTemplates"][0]["spec"]["storageClassName"], "fast")
+        monitor, = specs("ServiceMonitor")
+        service, = specs("Service", monitor["selector"]["matchLabels"])
+        self.assertIn({"name": monitor["endpoints"][0]["port"], "port": 9180}, service["ports"])
+        self.assertEqual(specs("PrometheusRule"), manifests(read(CHART, "files/alerts.yml")))
+
+
+class LifeCycle(ChartTest):
+    @slow
+    def test_a_release_gets_a_shard_and_new_pods_under_load_and_keeps_every_key(self):
+        self.start_kubernetes()
+        self.install()
+        self.assertEqual([shard["copies"] for shard in self.pool()["shards"]], [2, 2])
+        for prefix, count in ("quorate", 3), ("quorate-shard-0", 2), ("quorate-shard-1", 2):
+            self.assertEqual(len({self.nodes.pod_objects[f"{prefix}-{n}"]["spec"]["nodeName"] for n in range(count)}), count)
+        self.assertIn("NOAUTH", run("redis-cli", "-h", self.nodes.pods["quorate-0"].address, "GET", "k").stdout)
+        self.start_writer()
+        sidecars = self.start_sidecars()
+        self.assertNotEqual(self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0)
+
+        self.nodes.renews_files = False  # a kubelet takes up to a minute
+        self.upgrade("shards=3")
+        self.assertGreater(self.pool()["last_migration"]["keys_copied"], 50)
+        self.check_keys()
+        self.nodes.renews_files = True
+        self.await_all_well()
+
+        first = {pod for name, pod in self.nodes.pods.items() if name.startswith("quorate") and pod.is_ready}
+        self.upgrade("servers.maxMemoryMiB=600")
+        self.check_keys()
+        self.assertEqual(self.pool()["failovers"]["count"], 0)
+
+        self.upgrade("proxies.workers=1", "--wait")
+        self.check_keys(allows_errors=True)  # a proxy that stops closes its connections
+        self.assertEqual((len(first), first & set(self.nodes.pods.values())), (9, set()))
+        self.check_sidecars(sidecars)
+        self.must_helm("test", "quorate")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,8 @@
 apiVersion: v2
 name: quorate
-description: A cluster of quorate, a Redis and memcached proxy with failover and replication
+description: A highly available Redis or memcached, with shards and replicas behind a cluster of quorate proxies
+type: application
+keywords: [redis, valkey, memcached, proxy]
+kubeVersion: ">=1.29.0-0"
 version: 0.3.0
 appVersion: 0.3.0

@@ -1,18 +1,172 @@
-image: quorate:0.3.0
-# 3 or 5. New pods join by themselves. To shrink a cluster, run `quorate member remove` first.
-replicas: 3
-# The Secret whose key `secret` authenticates the members. Its other keys become files in /run/secrets/quorate.
-secretName: quorate
-storage: 1Gi
-resources:
-  requests: {cpu: 500m, memory: 512Mi}
-  limits: {memory: 512Mi}  # max_memory is three quarters of this
-workers: 2
-# The ports of the Service: one for each `listen` in `pools`.
-ports:
-  cache: 6380
-pools: |
-  [pool.cache]
-  protocol = "redis"
-  listen = "0.0.0.0:6380"
-  backends = ["redis-0.redis:6379", "redis-1.redis:6379", "redis-2.redis:6379"]
+# docs/operating/kubernetes.md is the guide. A release has one pool, which is named "main".
+
+# redis or memcached. It cannot change.
+protocol: redis
+# The mode: none, async, all, quorum or byzantine. "" = all for Redis, and async for memcached.
+# An upgrade can change between the first three.
+consistency: ""
+# With none, async and all. When the number changes, the keys of Redis migrate.
+shards: 2
+# With async and all: the replicas of each primary, 1 to 3.
+replicasPerShard: 1
+# With quorum and byzantine: the number of servers. 0 = 3 for quorum, and 4 for byzantine.
+quorumServers: 0
+# Further keys of [pool.main], as in conf/quorate.toml: {busy_timeout: 2s, compress_prefixes: ["page:"]}.
+pool: {}
+
+existingServers:
+  # If this list is not empty, the chart creates no servers. It is `backends` of the pool:
+  # [["redis-0.redis:6379", "redis-1.redis:6379"]] is one shard; with none or quorum, the list is flat.
+  backends: []
+  user: ""
+  # A Secret with the key `password`.
+  passwordSecret: ""
+  # A Secret with the key `ca.crt`, if the servers speak TLS.
+  caSecret: ""
+
+image:
+  repository: quorate
+  tag: ""  # "" = the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []  # [{name: registry}]
+clusterDomain: cluster.local
+
+auth:
+  # Clients need a password. null = true for Redis, and false for memcached, whose clients often have no login.
+  enabled: null
+  # A Secret with the key `password`. "" = the chart generates one.
+  existingSecret: ""
+  # A Secret with the keys `secret`, `observer-secret`, `server-password` and `mac-key`, each from
+  # `openssl rand -base64 32`. Their values must never change. "" = the chart generates them.
+  existingClusterSecret: ""
+
+# The proxies, and the servers of each shard, are spread over zones and nodes. With DoNotSchedule, a pod
+# waits if that is not possible; all nodes then need the label topology.kubernetes.io/zone.
+spread:
+  zones: ScheduleAnyway
+  nodes: ScheduleAnyway
+
+proxies:
+  count: 3  # or 5
+  workers: 2
+  logLevel: info
+  electionTimeout: 1s
+  # A proxy that stops is unready, and serves for this time.
+  shutdownDelaySeconds: 5
+  # The pause between two proxies of a rolling update. Keep it above the time for which DNS caches a name.
+  minReadySeconds: 35
+  # A Secret whose keys become files in /run/secrets/extra, such as encryption keys.
+  extraSecret: ""
+  persistence:
+    size: 2Gi
+    storageClass: ""
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 512Mi}  # max_memory is three quarters of this
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: ""
+  nodeSelector: {}
+  affinity: {}
+  tolerations: []
+
+servers:
+  redisImage: redis:7.4.7
+  memcachedImage: memcached:1.6.38
+  # For the data of each server. Redis needs up to twice as much memory while it writes a snapshot.
+  maxMemoryMiB: 512
+  # Further lines of redis.conf, such as "maxmemory-policy allkeys-lru".
+  redisConfig: ""
+  memcachedArgs: []
+  # A server that has the last copy of some keys waits nearly so long for another copy.
+  terminationGracePeriodSeconds: 600
+  minReadySeconds: 5
+  # Redis keeps an append-only file on a volume. These three values cannot change.
+  persistence:
+    enabled: true
+    size: 4Gi
+    storageClass: ""
+  resources:
+    requests: {cpu: 100m, memory: 768Mi}
+    limits: {memory: 1280Mi}
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: ""
+  nodeSelector: {}
+  affinity: {}
+  tolerations: []
+
+# For the container beside each server, the Job of an upgrade, and `helm test`.
+agent:
+  resources:
+    requests: {cpu: 20m, memory: 64Mi}
+    limits: {memory: 256Mi}
+
+upgrade:
+  # Accepts changes that lose keys: another ring for memcached, and the restart of servers that keep no copy.
+  allowKeyLoss: false
+  # Accepts the end of an encryption.
+  allowPlaintext: false
+  # How long commands may wait at the end of a migration. 0 = 500; at most half of the pool's busy_timeout.
+  maxPauseMilliseconds: 0
+  # The Job that runs before the pods change. Without it, the keys of servers that leave do not migrate.
+  preUpgradeHook: true
+  deadlineSeconds: 21600
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+
+service:
+  type: ClusterIP
+  port: 0  # 0 = 6379 for Redis, and 11211 for memcached
+  annotations: {}
+
+podDisruptionBudget:
+  enabled: true
+
+# Each list has the `from` entries of a NetworkPolicy. The pods of the release are always allowed.
+networkPolicy:
+  enabled: true
+  clients:
+    - podSelector: {}  # all pods of this namespace
+  # These may read the admin port, with /metrics.
+  monitoring:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
+
+# TLS for clients, between the proxies, and to the chart's servers. `enabled` cannot change.
+tls:
+  enabled: false
+  # Clients must show a certificate: none, optional or required.
+  clients: none
+  certManager:
+    # With false, you create the three Secrets that the guide names.
+    enabled: true
+    # The issuer must fill `ca.crt`. {} = a new CA for this release.
+    issuerRef: {}
+    # Further names of the Service.
+    dnsNames: []
+
+# For the observers of conf/kubernetes/sidecar.yaml.
+sidecar:
+  # The output of `quorate member voter-key`, with which they verify the voters.
+  voterKey: ""
+
+# Both need the Prometheus Operator.
+metrics:
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}

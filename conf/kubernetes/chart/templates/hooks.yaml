@@ -1,0 +1,59 @@
+{{- $after := "post-install,post-upgrade,post-rollback" }}
+{{- $before := "pre-upgrade,pre-rollback" }}
+{{- $hooks := .Values.upgrade.preUpgradeHook | ternary (list $before $after) (list $after) -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "quorate.metadata" (list . "-apply" "apply") }}
+  annotations:
+    helm.sh/hook: {{ join "," $hooks }}
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  quorate.toml: |
+    {{- include "quorate.config" (list . "job") | nindent 4 }}
+{{- range $hooks }}
+---
+# Both Jobs have one name. So Helm first deletes a Job that still applies the values of an earlier upgrade.
+apiVersion: batch/v1
+kind: Job
+{{ include "quorate.metadata" (list $ "-apply" "apply") }}
+  annotations:
+    helm.sh/hook: {{ . }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: {{ eq . $before | ternary 0 2 }}
+  activeDeadlineSeconds: {{ int $.Values.upgrade.deadlineSeconds }}
+  template:
+    metadata:
+      labels:
+        {{- include "quorate.selector" (list $ "apply") | nindent 8 }}
+    spec:
+      {{- include "quorate.hookPodSettings" $ | nindent 6 }}
+      containers:
+        - name: apply
+          {{- include "quorate.container" (list $ "" $.Values.agent.resources) | nindent 10 }}
+          args:
+            - kubernetes
+            - apply
+            - /etc/quorate/quorate.toml
+            {{- if eq . $before }}
+            - --before
+            {{- end }}
+            {{- with int $.Values.upgrade.maxPauseMilliseconds }}
+            - --max-pause-ms={{ . }}
+            {{- end }}
+            {{- if $.Values.upgrade.allowKeyLoss }}
+            - --allow-hidden-keys
+            {{- if and (eq $.Values.protocol "memcached") (not $.Values.existingServers.backends) }}
+            - --delete-orphans  # or a later change would bring old values back
+            {{- end }}
+            {{- end }}
+            {{- if $.Values.upgrade.allowPlaintext }}
+            - --allow-plaintext
+            {{- end }}
+          volumeMounts:
+            {{- include "quorate.proxyMounts" $ | nindent 12 }}
+      volumes:
+        {{- include "quorate.proxyVolumes" (list $ "job") | nindent 8 }}
+{{- end }}

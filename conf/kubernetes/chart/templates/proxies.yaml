@@ -1,0 +1,94 @@
+{{- $name := include "quorate.name" . }}
+{{- $selector := include "quorate.selector" (list . "proxy") -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "quorate.metadata" (list . "" "proxy") }}
+data:
+  quorate.toml: |
+    {{- include "quorate.config" (list . "proxy") | nindent 4 }}
+---
+# conf/kubernetes/sidecar.yaml mounts this file.
+apiVersion: v1
+kind: ConfigMap
+{{ include "quorate.metadata" (list . "-sidecar" "sidecar") }}
+data:
+  quorate.toml: |
+    {{- include "quorate.config" (list . "sidecar") | nindent 4 }}
+---
+# Clients connect here.
+apiVersion: v1
+kind: Service
+{{ include "quorate.metadata" (list . "" "proxy") }}
+  {{- with .Values.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector:
+    {{- $selector | nindent 4 }}
+  ports:
+    - {name: tcp-client, port: {{ include "quorate.servicePort" . }}, targetPort: client}
+---
+# The members find each other by these names, also before they are ready.
+apiVersion: v1
+kind: Service
+{{ include "quorate.metadata" (list . "-peers" "peers") }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- $selector | nindent 4 }}
+  ports:
+    - {name: peer, port: 7400}
+    - {name: admin, port: 9180}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "quorate.metadata" (list . "" "proxy") }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.proxies.count }}
+  podManagementPolicy: Parallel  # the first start needs all members
+  minReadySeconds: {{ .Values.proxies.minReadySeconds }}
+  # A member that was removed can return only with an empty volume.
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Retain}
+  selector:
+    matchLabels:
+      {{- $selector | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (fromYaml $selector) .Values.proxies.podLabels | toYaml | nindent 8 }}
+      annotations:
+        {{- merge (dict "checksum/config" (include "quorate.processConfig" (list . "proxy") | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      {{- include "quorate.podSettings" (list . .Values.proxies) | nindent 6 }}
+      {{- include "quorate.spread" (list . $selector) | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.proxies.shutdownDelaySeconds 40 }}  # drain_timeout is 30 s
+      containers:
+        - name: quorate
+          {{- include "quorate.container" (list . "" .Values.proxies.resources) | nindent 10 }}
+          args: [run, --config, /etc/quorate/quorate.toml, --watch]
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          ports:
+            - {name: client, containerPort: {{ include "quorate.port" . }}}
+            - {name: peer, containerPort: 7400}
+            - {name: admin, containerPort: 9180}
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /livez, port: admin}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          volumeMounts:
+            {{- include "quorate.proxyMounts" . | nindent 12 }}
+            - {name: data, mountPath: /var/lib/quorate}
+      volumes:
+        {{- include "quorate.proxyVolumes" (list . "proxy") | nindent 8 }}
+  {{- include "quorate.volumeClaim" .Values.proxies.persistence | nindent 2 }}
+{{- include "quorate.disruptionBudget" (list . "" "proxy" $selector) }}

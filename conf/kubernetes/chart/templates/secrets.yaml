@@ -1,0 +1,21 @@
+{{- /* A value is generated once. The Secrets outlive the release, as its volumes do. */}}
+{{- $secrets := dict }}
+{{- if and (include "quorate.hasPassword" .) (not .Values.auth.existingSecret) }}
+{{- $_ := set $secrets "" (list "password") }}
+{{- end }}
+{{- if not .Values.auth.existingClusterSecret }}
+{{- $_ := set $secrets "-cluster" (list "secret" "observer-secret" "server-password" "mac-key") }}
+{{- end }}
+{{- range $suffix, $keys := $secrets }}
+{{- $stored := (lookup "v1" "Secret" $.Release.Namespace (print (include "quorate.name" $) $suffix)).data | default dict }}
+---
+apiVersion: v1
+kind: Secret
+{{ include "quorate.metadata" (list $ $suffix "proxy") }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  {{- range $keys }}
+  {{ . }}: {{ get $stored . | default (eq . "mac-key" | ternary (randBytes 32) (randAlphaNum 32) | b64enc) | quote }}
+  {{- end }}
+{{- end }}
