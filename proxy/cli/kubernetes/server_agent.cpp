@@ -16,6 +16,7 @@
 #include "proxy/cli/kubernetes/cluster_access.h"
 #include "proxy/cli/kubernetes/server_state.h"
 #include "proxy/client/blocking_client.h"
+#include "proxy/config/address.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
