@@ -13,6 +13,8 @@
 
 namespace quorate::link {
 
+inline constexpr uint32_t kLongestSlowLog = 10'000;
+
 struct PoolLimits {
   base::Duration connect_timeout = std::chrono::milliseconds(500);
   /// The longest time that a backend may be silent. Never zero.
@@ -36,6 +38,9 @@ struct PoolLimits {
   uint64_t max_split = 64 * limits::kMiB;
   uint64_t max_client_output = 64 * limits::kMiB;
   uint32_t sweep_rate = 20'000;  ///< keys per second and worker
+
+  base::Duration slowlog_log_slower_than = std::chrono::milliseconds(10);
+  uint32_t slowlog_max_len = 128;  ///< zero turns it off
 
   bool check_script_keys = true;
   uint32_t database = 0;  ///< the number that clients SELECT in a pool with only one database

@@ -76,8 +76,10 @@ class Counter:
     def _run_under_callgrind(self, peer, case, requests):
         out = os.path.join(self._folder, "callgrind.out")
         wrapper = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={out}"]
+        # Under callgrind, ordinary commands would enter the slow log.
+        more = {"settings": 'slowlog_log_slower_than = "1s"'} if peer == "quorate" else {}
         proxy = start_proxy(peer, self._folder, case.workload.protocol, self.servers(case),
-                            self._program, wrapper)
+                            self._program, wrapper, **more)
         run_load(case.workload, requests, self._memcached_load, proxy.port)
         # quorate collects its samples once a second, and a start has many. Both runs must count them.
         time.sleep(1.5)

@@ -102,6 +102,16 @@ void status_route(const Call& call) { call.pages.status(call.has_token(), call.s
 
 void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
 
+void slowlog(const Call& call) {
+  constexpr size_t kMaxSlowEntries = 1000;
+  const auto count =
+      base::parse_integer<size_t>(query_value(call.request.query, "count").value_or("128"));
+  if (!count) return call.respond(text(400, "count must be a number\n"));
+  const std::string pool = query_value(call.request.query, "pool").value_or("");
+  send_about_pool(call,
+                  call.pages.slowlog(pool, std::min(*count, kMaxSlowEntries), call.has_token()));
+}
+
 void agreed_pools(const Call& call) {
   auto toml = call.pages.agreed_pools(query_value(call.request.query, "pool").value_or(""));
   call.respond(toml ? text(200, std::move(*toml)) : text(404, "the cluster has no such pool\n"));
@@ -207,6 +217,7 @@ constexpr Route kRoutes[] = {
      .path = "/api/v1/drill/observations",
      .handle = observations,
      .takes_token = true},
+    {.method = "GET", .path = "/api/v1/slowlog", .handle = slowlog, .takes_token = true},
     {"GET", "/api/v1/export", agreed_pools},
     {.method = "GET",
      .path = "/api/v1/config",

@@ -14,6 +14,7 @@
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each node of the ring holds
 //   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
 //   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys
+//   GET  /api/v1/slowlog   ?pool=&count=: slow commands; with the token also their keys and clients
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
 //   GET  /api/v1/map       the encoded cluster map, for `quorate apply`; needs the token
@@ -80,6 +81,9 @@ class Pages {
   virtual std::string timeline(uint64_t since_ms) = 0;
   /// Returns nullopt if the pool is unknown. An empty `pool` means all pools.
   virtual std::optional<std::string> agreed_pools(std::string_view pool) = 0;
+  /// Takes `pool` in the same way.
+  virtual std::optional<std::string> slowlog(std::string_view pool, size_t count,
+                                             bool with_client_data) = 0;
   virtual std::string configuration() = 0;
   virtual std::string encoded_map() = 0;
   virtual std::string limits() = 0;

@@ -207,7 +207,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 71> kPoolKeys{{
+constexpr std::array<Key<P>, 73> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -279,6 +279,8 @@ constexpr std::array<Key<P>, 71> kPoolKeys{{
     {"max_value", &PoolLimits::max_value, live({1, 512 * kMebibyte})},
     {"max_split", &PoolLimits::max_split, live({kKibibyte, 4096 * kMebibyte})},
     {"max_client_output", &PoolLimits::max_client_output, live({64 * kKibibyte, 4096 * kMebibyte})},
+    {"slowlog_log_slower_than", &PoolLimits::slowlog_log_slower_than, live(between(0s, 24h))},
+    {"slowlog_max_len", &PoolLimits::slowlog_max_len, live({0, link::kLongestSlowLog})},
     {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.validator = acl_users, .secret = true}},
     {"check_script_keys", &PoolLimits::check_script_keys, {.only = Protocol::kRedis}},

@@ -35,7 +35,9 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
     case wire::MemcachedStatus::kIncomplete: return 0;
     case wire::MemcachedStatus::kLarge: {
       const size_t size = request_.size;
-      return {begin_large(session, begin), size};
+      return {relay_.tracer.trace(session, {begin, request_.size},
+                                  [&] { return begin_large(session, begin); }),
+              size};
     }
     case wire::MemcachedStatus::kAnswered: break;
   }
@@ -171,7 +173,9 @@ DispatchResult BinaryDialect::dispatch_slow_path(Session& session, const char* f
       if (pool.plan->nodes.size() == 1) {
         return to_one(session, relay_.backends[pool.plan->nodes.front()], frame);
       }
-      return broadcasts_.send(session, request_, forwarded_form(frame));
+      return relay_.tracer.trace(session, {frame, request_.size}, [&] {
+        return broadcasts_.send(session, request_, forwarded_form(frame));
+      });
     case BinaryOpcode::kSaslList:
     case BinaryOpcode::kSaslAuth:
     case BinaryOpcode::kSaslStep:

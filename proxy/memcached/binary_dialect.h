@@ -29,6 +29,9 @@ class BinaryDialect final : public CommonDialect {
   relay::CommandFacts describe(const Session&, uint64_t) const override {
     return facts_of_request(request_);
   }
+  relay::CommandText text_of(std::string_view start) const override {
+    return text_of_packet(start);
+  }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   DispatchResult step_held(Session& session) override;
   void on_gathered(link::Link& link, std::string_view request) override;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace quorate::memcached {
@@ -66,6 +67,43 @@ relay::CommandFacts facts_of_request(const wire::BinaryRequest& request) {
   const std::optional opcode = request.loud;
   return facts_of_known(std::ranges::find(kKnownRequests, opcode, &KnownRequest::opcode),
                         request.key, request.key.empty() ? 0 : 1);
+}
+
+relay::CommandText text_of_line(std::string_view start) {
+  const size_t line_end = start.find_first_of("\r\n");
+  std::string_view line = start.substr(0, line_end);
+  const auto take_word = [&line] {
+    line.remove_prefix(std::min(line.find_first_not_of(' '), line.size()));
+    const std::string_view word = line.substr(0, line.find(' '));
+    line.remove_prefix(word.size());
+    return word;
+  };
+  const KnownRequest* known = std::ranges::find(kKnownRequests, take_word(), &KnownRequest::name);
+  if (known == std::end(kKnownRequests)) return {.name = {"other"}};
+  relay::CommandText text{.name = {std::string(known->name)}};
+  if (known->command_class == kNeither) return text;
+  if (known->name.starts_with("gat")) take_word();  // the time to live
+  text.key = take_word();
+  if (line.empty() && line_end == std::string_view::npos) text.key->append("...");
+  return text;
+}
+
+relay::CommandText text_of_packet(std::string_view start) {
+  wire::BinaryRequest request;
+  static_cast<void>(
+      wire::frame_binary_request(start.data(), start.data() + start.size(), {}, request));
+  const KnownRequest* known =
+      std::ranges::find(kKnownRequests, std::optional(request.loud), &KnownRequest::opcode);
+  if (request.value_offset == 0 || request.closes || known == std::end(kKnownRequests))
+    return {.name = {"other"}};
+  relay::CommandText text{.name = {std::string(known->name)}};
+  if (known->command_class == kNeither) return text;
+  // Of an incomplete request, only the header has been read.
+  constexpr size_t kPlaceOfExtrasSize = 4;
+  const size_t offset = wire::kBinaryHeaderBytes + static_cast<uint8_t>(start[kPlaceOfExtrasSize]);
+  text.key = start.substr(std::min(offset, start.size()), request.value_offset - offset);
+  if (request.value_offset > start.size()) text.key->append("...");
+  return text;
 }
 
 }  // namespace quorate::memcached

@@ -40,7 +40,10 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
       }
       return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
-    case wire::MemcachedStatus::kLarge: return {begin_large(session, begin), request_.size};
+    case wire::MemcachedStatus::kLarge:
+      return {relay_.tracer.trace(session, {begin, request_.size},
+                                  [&] { return begin_large(session, begin); }),
+              request_.size};
     case wire::MemcachedStatus::kAnswered: break;
   }
   return reject(session, begin);
@@ -290,7 +293,8 @@ DispatchResult TextDialect::dispatch_slow_path(Session& session, const char* fra
       if (request_.keys.size() == 1) return to_owner(session, frame);
       text_.clear();
       wire::append_retrieval(request_, text_);
-      return multi_gets_.send(session, text_, request_.keys);
+      return relay_.tracer.trace(session, {frame, request_.size},
+                                 [&] { return multi_gets_.send(session, text_, request_.keys); });
     case TextVerb::kFlushAll:
     case TextVerb::kCrawler:
     case TextVerb::kVerbosity:
@@ -328,7 +332,8 @@ DispatchResult TextDialect::to_all(Session& session, const char* frame) {
   if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
   const bool has_one_backend = relay_.pools[session.pool].plan->nodes.size() == 1;
   if (has_one_backend && !TextBroadcasts::needs_fences(request_)) return to_any(session, frame);
-  return broadcasts_.send(session, request_, frame);
+  return relay_.tracer.trace(session, {frame, request_.size},
+                             [&] { return broadcasts_.send(session, request_, frame); });
 }
 
 DispatchResult TextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {

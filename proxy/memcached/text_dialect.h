@@ -32,6 +32,7 @@ class TextDialect final : public CommonDialect {
   relay::CommandFacts describe(const Session&, uint64_t choice) const override {
     return facts_of_request(request_, choice);
   }
+  relay::CommandText text_of(std::string_view start) const override { return text_of_line(start); }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   DispatchResult step_held(Session& session) override;
   void on_gathered(link::Link& link, std::string_view request) override;

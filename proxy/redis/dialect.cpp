@@ -115,11 +115,17 @@ relay::Consumed RedisDialect::step(Session& session, const char* begin, const ch
           static_cast<size_t>(end - begin) <= limits::kLearnedNameBytes) {
         return 0;
       }
-      return {large_.begin(session, request_, {begin, request_.size}, {begin + request_.size, end}),
-              request_.size};
+      return {begin_large(session, begin, end), request_.size};
     case wire::RequestStatus::kError: refuse_framing(session, request_.error); break;
   }
   return static_cast<size_t>(end - begin);
+}
+
+[[gnu::noinline]] DispatchResult RedisDialect::begin_large(Session& session, const char* begin,
+                                                           const char* end) {
+  return relay_.tracer.trace(session, {begin, end}, [&] {
+    return large_.begin(session, request_, {begin, request_.size}, {begin + request_.size, end});
+  });
 }
 
 relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin,
@@ -248,10 +254,11 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   if (sentinel_.is_needed()) [[unlikely]] {
     if (const Stop stop = sentinel_.run(session, lookup, request_.arguments)) return *stop;
   }
-  const DispatchResult progress =
-      lookup.error == wire::CommandError::kNone
-          ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})
-          : dispatcher_.dispatch_unlisted(session, lookup, request_.arguments, raw);
+  const DispatchResult progress = relay_.tracer.trace(session, raw, [&] {
+    return lookup.error == wire::CommandError::kNone
+               ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})
+               : dispatcher_.dispatch_unlisted(session, lookup, request_.arguments, raw);
+  });
   if (!progress.is_done()) return progress;
   drop_answers(session);
   if (session.tracking != nullptr) [[unlikely]]

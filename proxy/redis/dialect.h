@@ -112,6 +112,7 @@
 #include "proxy/redis/router.h"
 #include "proxy/redis/sentinel/sentinel_commands.h"
 #include "proxy/redis/shard_retries.h"
+#include "proxy/redis/slowlog/command_text.h"
 
 namespace quorate::redis {
 
@@ -122,6 +123,9 @@ class RedisDialect final : public relay::Dialect {
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t choice) const override {
     return facts_of_command(request_.arguments, choice);
+  }
+  relay::CommandText text_of(std::string_view start) const override {
+    return text_of_command(start);
   }
   link::CommandClass guess_class(const Session& session, uint32_t slot) const override {
     return guess_command_class(session, slot);
@@ -215,6 +219,7 @@ class RedisDialect final : public relay::Dialect {
                                 std::string_view raw);
   DispatchResult dispatch_slow_path(Session& session, const wire::CommandLookup& lookup,
                                     std::string_view raw);
+  DispatchResult begin_large(Session& session, const char* begin, const char* end);
   /// Encodes an inline command as an array and dispatches that, so that the families see only
   /// arrays.
   DispatchResult dispatch_inline(Session& session);

@@ -13,6 +13,7 @@
 #include "proxy/redis/prefixes/cross_pool_listings.h"
 #include "proxy/redis/quorum/quorum_data_commands.h"
 #include "proxy/redis/quorum/quorum_transactions.h"
+#include "proxy/redis/slowlog/slowlog_commands.h"
 
 namespace quorate::redis {
 
@@ -49,7 +50,8 @@ using wire::RedisCommand;
   }
 }
 
-[[gnu::always_inline]] inline void JoinedReplies::append_rewritten(const Join& join) {
+[[gnu::always_inline]] inline void JoinedReplies::append_rewritten(const Session& session,
+                                                                   const Join& join) {
   if (join.kind == JoinKind::kReceivers) {
     const std::string_view reply = join.memory.fragments[0].reply;
     const auto counted = base::parse_integer<int64_t>(reply.substr(1, reply.find("\r\n") - 1));
@@ -62,7 +64,8 @@ using wire::RedisCommand;
         relay_.backends[join.memory.fragments[0].backend].pool(), join.memory.keys, is_shard);
     wire::append_integer(text_, base::saturating_add(*counted, static_cast<int64_t>(unseen)));
   } else if (join.kind == JoinKind::kSettings) {
-    text_ = without_secrets(join.memory.fragments[0].reply);
+    text_ = without_secrets(join.memory.fragments[0].reply,
+                            slowlog_settings(relay_.facts.slow_log, session.listener_pool));
   } else if (join.kind == JoinKind::kScan && !join.first_error()) {
     scans_.render(join, text_);
   }
@@ -84,7 +87,7 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
       break;
     default:
       append_failure(join);
-      if (text_.empty()) append_rewritten(join);
+      if (text_.empty()) append_rewritten(session, join);
       if (!text_.empty()) break;
       if (join.render(relay_.chunks, out)) return;
       wire::append_error(text_, "ERR the backends' replies do not fit together");

@@ -24,7 +24,7 @@ class JoinedReplies {
   void append_failure(const Join& join);
   /// Appends the reply to text_ if the proxy changes the backend's reply: PUBLISH, CONFIG GET,
   /// SCAN.
-  void append_rewritten(const Join& join);
+  void append_rewritten(const Session& session, const Join& join);
 
   Core& relay_;
   Scans& scans_;

@@ -47,12 +47,13 @@ struct Core {
 
   // The two sides.
   Backends backends{chunks, random, turn, pools};
-  Clients clients{chunks, dialects, turn, pools, meter};
+  Tracer tracer{facts.slow_log, dialects, turn, pools, backends};
+  Clients clients{chunks, dialects, turn, pools, meter, tracer};
   Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
   Primaries primaries{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
-  Output output{chunks, turn, pools, meter, backends, clients, memory};
+  Output output{chunks, turn, pools, meter, tracer, backends, clients, memory};
   Values values{facts, pools, memory};
 
   // The start of a request.

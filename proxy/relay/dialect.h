@@ -20,6 +20,7 @@
 #include "proxy/relay/dispatch_result.h"
 #include "proxy/relay/shared/sample.h"
 #include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/shared/slow_log.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -81,6 +82,8 @@ class Dialect {
   virtual Consumed step(Session& session, const char* begin, const char* end) = 0;
   /// Describes the command that step() has just consumed. `choice` selects one of several keys.
   virtual CommandFacts describe(const Session& session, uint64_t choice) const = 0;
+  /// Reads a command for the slow log. `start` may end before or behind the end of the command.
+  virtual CommandText text_of(std::string_view start) const = 0;
   /// Returns the likely class of the command in `slot`, which has not been described.
   virtual link::CommandClass guess_class(const Session& session, uint32_t slot) const {
     const bool has_written = session.has_written && session.last_write_slot == slot;

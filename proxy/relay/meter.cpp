@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "proxy/relay/tracer.h"
+
 namespace quorate::relay {
 
 using link::CommandClass;
@@ -130,6 +132,7 @@ void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
 
 void Meter::count_failure(Session& session, uint32_t slot, Failure failure) {
   ++pools_[session.listener_pool].counters.failures[static_cast<size_t>(failure)];
+  Tracer::on_failure(session, slot, failure);
   if (session.hooks != nullptr) session.hooks->report_failure(slot, failure);
   if (Stopwatch* stopwatch = find_stopwatch(session, slot)) {
     stopwatch->failure = failure;

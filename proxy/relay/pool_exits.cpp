@@ -48,6 +48,7 @@ void PoolExits::forget(cluster::PoolId pool) {
   for (link::Link* link : links) core_.losses.drop(*link, LinkLoss::kUnwanted);
   core_.pauses.end(pool);
   core_.pools.forget(pool);
+  core_.facts.slow_log.forget(pool);
   forgotten_.push_back(pool);
   core_.turn.wake_at(core_.turn.now());
 }

@@ -38,8 +38,8 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
       disconnects_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
                    core_.pauses, core_.joins, core_.losses, core_.uploads),
       client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
-                     core_.clients, core_.memory, core_.pauses, core_.output, core_.delivery,
-                     core_.uploads, core_.unfinished, disconnects_),
+                     core_.tracer, core_.clients, core_.memory, core_.pauses, core_.output,
+                     core_.delivery, core_.uploads, core_.unfinished, disconnects_),
       recovery_(core_.turn, core_.backends, core_.clients, core_.losses, core_.primaries,
                 core_.dialects, core_.receivers),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
@@ -120,6 +120,8 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
   const auto before = core_.pools.update(id);
   const PoolPlan& plan = *core_.pools[id].plan;
   core_.primaries.adopt(before.get(), plan, changes);
+  core_.facts.slow_log.adopt(id,
+                             {plan.limits.slowlog_log_slower_than, plan.limits.slowlog_max_len});
   if (before != nullptr && plan.limits.max_pipeline < before->limits.max_pipeline) {
     core_.clients.for_each([&](Session& session) {
       if (session.listener_pool == id) session.pacing.limit_window(plan.limits.max_pipeline);

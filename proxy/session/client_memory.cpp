@@ -8,7 +8,7 @@ namespace {
 constexpr size_t kBytesOfHeldSlot = base::ChunkPool::kChunkBytes[0];
 
 size_t command_bytes(const Session& session) {
-  size_t bytes = session.carry.size() + session.backlog_bytes();
+  size_t bytes = session.carry.size() + session.backlog_bytes() + session.traces.held_bytes();
   if (session.large != nullptr) {
     bytes += session.large->held.size() + session.large->reservation.bytes();
   }

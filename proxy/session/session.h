@@ -29,6 +29,7 @@
 #include "proxy/session/blocked_command.h"
 #include "proxy/session/client_filter.h"
 #include "proxy/session/client_routing.h"
+#include "proxy/session/command_traces.h"
 #include "proxy/session/dump.h"
 #include "proxy/session/pacing.h"
 #include "proxy/session/postponed_reads.h"
@@ -241,6 +242,7 @@ struct Session : link::Channel, SlowPathFlags {
   Pacing pacing;
   Traffic traffic;
   Timing timing;
+  CommandTraces traces;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
   size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for replicas
   size_t expected_reply = 0;  ///< quorum pools: the size of recent replies; 0 before the first

@@ -1,5 +1,4 @@
-// Timing: a session's share of the measurement of latencies. relay::Meter explains the method, and
-// is the only user.
+// Timing: a session's share of the measurement of latencies. relay::Meter explains the method.
 #pragma once
 
 #include <cstdint>

@@ -9,7 +9,7 @@ import redis
 from cluster import SECRET, ClusterTest
 from harness import QUORATE, connect, main, run, wait_until
 
-PARTS = {"README.txt", "readyz.txt", "status.json", "members.json", "timeline.json", "top.json", "history.json",
+PARTS = {"README.txt", "readyz.txt", "status.json", "members.json", "timeline.json", "top.json", "history.json", "slowlog.json",
          "metrics.txt", "ring.json", "pools.toml", "config.toml", "limits.txt"}
 
 

@@ -135,6 +135,21 @@ class PageTest(ClusterTest):
         tab.wait_for("#keys-view", server.address, 'near_cache_prefixes = ["n:", "', "up to 10s old")
         self.check_sound(tab)
 
+    @slow
+    def test_the_slow_log_shows_keys_and_clients_only_with_the_token(self):
+        proxy, (server,) = self.redis_pool(1, slowlog_log_slower_than="0s")
+        with Resp(proxy.address()) as client:
+            client.ask_all([("CLIENT", "SETNAME", "checkout"), ("STRLEN", MARKUP + "W" * 200)])
+        tab = self.page(proxy)
+        tab.wait_for("#slowlog", "strlen", "server ", server.address, f"only of proxy {proxy.admin}")
+        self.assertNotRegex(tab.text("#slowlog"), "checkout|onerror")
+        tab.tab_to("#keys-view button")
+        tab.press("Enter")
+        tab.type("#token", proxy.token())
+        tab.press("Enter")
+        tab.wait_for("#slowlog", "checkout", "onerror")
+        self.check_sound(tab)
+
     def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
         proxy, servers = self.redis_pool(3, on_eject="rehash", hash_tag="{}")
         tab = self.page(proxy)

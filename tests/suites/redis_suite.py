@@ -31,12 +31,12 @@ replybufsize cluster-scripting""".split()
 BACKENDS = {"direct": 0, "one": 1, "three": 3}
 
 # Tests to skip with several backends. The first four wait for -BUSY in reply to PING, which the
-# proxy answers itself; their script then runs for ever and blocks later tests. The next two send
+# proxy answers itself; their script then runs for ever and blocks later tests. The next three send
 # DEBUG and FLUSHDB inside MULTI, are refused, and leave the transaction open. The last test expects
 # the number of invalidations that a single server sends.
 NOT_OVER_SEVERAL = ["/script timeout", "/^Timedout", "/test function kill$", "/kill not working on",
                     "/notification of lazy expired keys", "/flushdb tracking invalidation",
-                    "/able to evacuate enough keys"]
+                    "/EXEC is not logged", "/able to evacuate enough keys"]
 
 LINE = re.compile(r"^\[(ok|err|exception|TIMEOUT)\]: (.*)$")
 COLOR = re.compile(r"\x1b\[[0-9;]*m")

@@ -22,6 +22,9 @@ const feed = new Feed(3000, async () => {
   }
 });
 
+/** Other views send the token only then, because the proxy logs each wrong one. */
+export const isTokenAccepted = () => Boolean(token.get() && feed.value);
+
 function close() {
   byId('lock').open = false;
   byId('lock-state').focus();

@@ -9,6 +9,7 @@ import {showMoves} from './moves.js';
 import {showPools} from './pools.js';
 import {Feed, ask} from './proxy.js';
 import {showRing} from './ring.js';
+import {showSlowLog} from './slowlog.js';
 import {askTimeline, showTimeline} from './timeline.js';
 
 const status = new Feed(1000, () => ask('status'));
@@ -32,6 +33,7 @@ function draw() {
   showMoves(now, status.heardMs);
   showDrills(now, drills);
   showKeys();
+  showSlowLog();
 }
 
 // Answers that come together cause one drawing.

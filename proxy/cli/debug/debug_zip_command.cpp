@@ -85,6 +85,7 @@ constexpr DebugPart kDebugParts[] = {
     {"timeline.json", "/api/v1/timeline", "what has happened, in order"},
     {"top.json", "/api/v1/top", "rates, errors and latency by backend and command"},
     {"history.json", "/api/v1/history", "requests, errors and p99 of the last ten minutes"},
+    {"slowlog.json", "/api/v1/slowlog", "the latest slow commands, without keys and clients"},
     {"metrics.txt", "/metrics", "all metrics"},
     {"ring.json", "/api/v1/ring", "the placement of each pool"},
     {"pools.toml", "/api/v1/export", "the agreed pools"},

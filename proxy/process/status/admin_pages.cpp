@@ -12,6 +12,7 @@
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
+#include "proxy/control/metrics/slowlog_page.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
 #include "proxy/control/metrics/value_counts.h"
@@ -245,6 +246,12 @@ std::string AdminPages::history() {
 std::string AdminPages::top(bool with_keys) {
   return control::top_json(from_.topology.plan(), from_.stats.recent(), from_.stats.top(),
                            with_keys);
+}
+
+std::optional<std::string> AdminPages::slowlog(std::string_view pool, size_t count,
+                                               bool with_client_data) {
+  if (!pool.empty() && served_pool(pool) == nullptr) return std::nullopt;
+  return control::slowlog_json(from_.topology.plan(), from_.facts, pool, count, with_client_data);
 }
 
 std::string AdminPages::ring() { return ring_json(from_.topology.map()); }

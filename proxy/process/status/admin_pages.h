@@ -77,6 +77,8 @@ class AdminPages final : public admin::Pages, public control::Component {
   std::optional<std::string> shares(std::string_view pool) override;
   std::string timeline(uint64_t since_ms) override;
   std::optional<std::string> agreed_pools(std::string_view pool) override;
+  std::optional<std::string> slowlog(std::string_view pool, size_t count,
+                                     bool with_client_data) override;
   std::string configuration() override;
   std::string encoded_map() override;
   std::string limits() override;

@@ -11,6 +11,7 @@
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
+#include "proxy/redis/slowlog/slowlog_commands.h"
 
 namespace quorate::redis {
 
@@ -90,6 +91,7 @@ bool ExecReplies::send_kept(Session& session) {
   const Exec kept = std::move(*found);
   execs_.erase(session);
   if (session.tracking != nullptr) session.tracking->keeps_exec = false;
+  relay::Tracer::skip_next(session);
   send(session, kept.reply, kept.own);
   return true;
 }
@@ -120,7 +122,10 @@ void ExecReplies::send(Session& session, std::string_view reply,
     }
     if (next->kind != kCommand) {
       const std::string_view element = reply.substr(0, size_of_first(reply));
-      text.append(next->kind == kSettings ? without_secrets(element) : with_zero_counts(element));
+      text.append(next->kind == kSettings
+                      ? without_secrets(
+                            element, slowlog_settings(relay_.facts.slow_log, session.listener_pool))
+                      : with_zero_counts(element));
       reply.remove_prefix(element.size());
       ++next;
       continue;

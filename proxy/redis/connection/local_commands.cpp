@@ -4,6 +4,7 @@
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/connection/listed_proxies.h"
+#include "proxy/redis/slowlog/slowlog_commands.h"
 
 namespace quorate::redis {
 
@@ -28,6 +29,13 @@ void append_role(std::string& out, const relay::ClusterNode* primary) {
 
 }  // namespace
 
+Stop LocalCommands::prepare(const Command& command) {
+  // The log must have the client's earlier commands.
+  if (command.spec.container == RedisCommand::kSlowlog && command.session.slots.in_flight() != 0)
+    return Wait::kAnswered;
+  return client_.prepare(command);
+}
+
 DispatchResult LocalCommands::run(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
@@ -51,6 +59,10 @@ DispatchResult LocalCommands::run(const Command& command) {
     case RedisCommand::kRole:
       append_role(text_, emulated_primary(session, *relay_.pools[session.listener_pool].plan));
       break;
+    case RedisCommand::kSlowlogGet:
+    case RedisCommand::kSlowlogHelp:
+    case RedisCommand::kSlowlogLen:
+    case RedisCommand::kSlowlogReset: run_slowlog(relay_.facts, command, text_); break;
     case RedisCommand::kHello: return connection_.hello(command);
     case RedisCommand::kAuth: return connection_.auth(command);
     case RedisCommand::kSelect: return databases_.select(command);

@@ -40,7 +40,7 @@ class LocalCommands {
 
   /// Returns nothing if the command may run, or be queued for EXEC. Otherwise the command waits, or
   /// is refused.
-  Stop prepare(const Command& command) { return client_.prepare(command); }
+  Stop prepare(const Command& command);
   DispatchResult run(const Command& command);
 
  private:

@@ -22,6 +22,7 @@ constexpr std::string_view kDefault = "default";
 
 void Users::begin(Session& session) {
   session.user = find(session, kDefault);
+  session.traces.login_slot = session.slots.next();
   session.authenticated = password_matches(session, kDefault, "");
   session.reads_replicas = relay_.pools[session.listener_pool].plan->reads_from_replicas;
   session.restrict_commands();
@@ -76,6 +77,7 @@ bool Users::authenticate(Session& session, std::string_view user, std::string_vi
   session.authenticated = true;
   session.restrict_commands();
   session.own_details().user = user;
+  session.traces.login_slot = session.slots.next();
   return true;
 }
 

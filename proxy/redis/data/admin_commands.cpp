@@ -9,6 +9,7 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/slowlog/slowlog_commands.h"
 
 namespace quorate::redis {
 
@@ -45,6 +46,10 @@ DispatchResult AdminCommands::send(const Command& command) {
     // A new password would lock the proxy out of its backends.
     if (!base::equal_ignoring_case(arguments[i], "requirepass")) continue;
     return replies_.refuse(session, "ERR CONFIG SET requirepass is not possible through quorate");
+  }
+  if (spec.id == RedisCommand::kConfigSet) {
+    if (const auto reply = configure_slowlog(relay_.facts.slow_log, command))
+      return replies_.send(session, *reply);
   }
   PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, arguments);

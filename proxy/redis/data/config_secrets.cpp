@@ -18,7 +18,7 @@ bool names_secret(std::string_view setting) {
 
 }  // namespace
 
-std::string without_secrets(std::string_view reply) {
+std::string without_secrets(std::string_view reply, const OwnSettings& own) {
   constexpr const char* kMalformed = "-ERR the backend's reply to CONFIG GET is malformed\r\n";
   wire::RespCursor cursor(reply);
   wire::RespElement head;
@@ -36,6 +36,8 @@ std::string without_secrets(std::string_view reply) {
     wire::append_bulk(masked, name.text);
     if (value.is_nil()) {
       wire::append_null(masked, is_map);
+    } else if (const auto found = own.find(base::lower(name.text)); found != own.end()) {
+      wire::append_bulk(masked, found->second);
     } else {
       const bool is_secret = !value.text.empty() && names_secret(name.text);
       wire::append_bulk(masked, is_secret ? "******" : value.text);

@@ -73,6 +73,7 @@ void Delivery::retry_postponed(Session& session) {
 void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
                              const ReplyPiece& piece) {
   if (piece.first) {
+    output_.tracer().recover_front(session, link);
     note_large_reply(session, link.framer.announced() != SIZE_MAX ? link.framer.announced()
                                                                   : limits::kHeldReplyBytes);
     const bool is_too_large = link.framer.announced() > limits::kHeldReplyBytes;
@@ -129,6 +130,7 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
                                      .request = {},
                                      .fence = {}};
   if (!backends_.is_outdated(link)) read.fence = link.redis.fence;
+  output_.tracer().recover_front(session, link);
   requests_.copy_front(link, pending, read.request);
   if (session.postponed == nullptr) session.postponed = std::make_unique<session::PostponedReads>();
   session.postponed->add(std::move(read));

@@ -110,11 +110,15 @@ class Delivery {
     return deliver_large(link, pending, *session, piece);
   if (session->bulky > 0 && postpone_whole(link, pending, *session, piece.size)) [[unlikely]]
     return;
-  if (pending.shape == kAsIs) [[likely]] {
+  if (pending.shape == kAsIs && turn_.now() < session->traces.due) [[likely]] {
     if (!piece.is_plain) meter_.judge(*session, pending.slot, piece.view(), pending.runs_script);
-    output_.fill_slot(*session, pending.slot, piece.bytes, piece.size, true);
-  } else if (!may_repeat(pending.shape) ||
-             !dialects_.of(*session).repeat(*session, link, pending, piece.view())) {
+    return output_.fill_untraced(*session, pending.slot, piece.bytes, piece.size, true);
+  }
+  Tracer& tracer = output_.tracer();
+  if (tracer.is_due(*session) && tracer.may_be_logged(*session, pending)) [[unlikely]]
+    tracer.recover_front(*session, link);
+  if (!may_repeat(pending.shape) ||
+      !dialects_.of(*session).repeat(*session, link, pending, piece.view())) {
     fill_shaped(*session, pending, piece);
   }
 }

@@ -54,6 +54,7 @@ HeldRequest HeldRequests::copy_front(Link& link, std::string_view answer) {
 void HeldRequests::hold(Session& session, HeldRequest held) {
   const base::Duration limit = backends_[held.backend].limits().wait_limit();
   const size_t size = held.bytes.size();
+  output_.tracer().recover(session, held.pending, held.bytes, 0, size);
   const uint16_t tick = tick_of(turn_.now());
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
   const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
@@ -157,6 +158,7 @@ bool HeldRequests::substitute_reply(const Pending& pending) {
 bool HeldRequests::send_again(Session& session, Backend& backend, Pending pending,
                               base::ByteChain& bytes, bool asking) {
   if (!backend.available()) return false;
+  output_.tracer().recover(session, pending, bytes, 0, bytes.size());
   Link* link = nullptr;
   if (pending.is_blocking) {
     const auto pin = links_.pin(session, backend, session.slots.in_flight());
@@ -316,7 +318,10 @@ void HeldRequests::sort_by_slots() {
 
 void HeldRequests::give_up(HeldRequest& held) {
   held.bytes.clear(chunks_);
+  held.pending.arrival = turn_.now();  // for the slow log: all its time was spent in the queue
   const Pending& pending = held.pending;
+  if (Session* client = joins_.session_of(pending))
+    output_.tracer().on_request(*client, *joins_.slot_of(pending), held.backend, pending.arrival);
   if (!held.is_lost) return answer(pending, held.answer);
   Backend& backend = backends_[held.backend];
   ++backend.counters.unavailable;

@@ -15,6 +15,7 @@ using link::PendingKind;
 
 void Losses::drop(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
+  clients_.recover_traces(link);
   receivers_.notify(&Receiver::take_requests, link, loss);
   receivers_.notify(&Receiver::on_link_closing, link, loss);
   Backend& backend = backends_.of(link);
@@ -106,6 +107,7 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   }
   Session* session = clients_.find_live(pending.owner);
   if (session == nullptr) return;
+  output_.tracer().on_request(*session, pending.slot, backend.number(), pending.arrival);
   ++pools_[session->pool].counters.own_errors;
   const bool is_silent = pending.shape == kSilent;
   if (!is_silent && !blocks(pending) && clients_.hang_up(*session)) return;

@@ -79,6 +79,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       backend.on_timeout();
       return losses_.drop(link, LinkLoss::kStuck);
     }
+    if (!expired) clients_.recover_traces(link);
     expired = true;
     const bool sent = pending.end <= link.requests().sent();
     all_sent = all_sent && sent;

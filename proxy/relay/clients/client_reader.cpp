@@ -16,6 +16,7 @@ void ClientReader::read(Session& session, const char* begin, const char* end) {
       session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {
     consume_slow_path(session, begin, end, fresh);
   } else {
+    tracer_.on_arrival(session);
     meter_.on_arrival(session);
     consume(session, begin, end);
   }
@@ -105,6 +106,7 @@ void ClientReader::begin_wait(Session& session, Wait wait) {
 }
 
 Consumed ClientReader::continue_upload(Session& session, const char* begin, const char* end) {
+  tracer_.on_upload(session);
   const Consumed used = uploads_.consume(session, begin, end);
   meter_.on_upload(session, used.bytes);
   return used;
@@ -142,6 +144,7 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
       }
     }
     begin_wait(session, wait);
+    if (session.timing.is_held && session.large == nullptr) tracer_.on_command(session, {p, end});
     break;
   }
   return session.closing ? end : p;
@@ -188,12 +191,15 @@ void ClientReader::resume(Session& session) {
   if (session.postponed != nullptr && !session.dead) delivery_.retry_postponed(session);
   if (session.wait != Wait::kNone) return;
   meter_.on_resumed(session);
+  tracer_.before_resuming(session);
+  const uint32_t first = session.slots.next();
   if (session.backlog != nullptr) [[unlikely]] {
     dispatch_backlog(session);
     unfinished_.watch(session);
   } else {
     consume(session, session.carry.data(), session.carry.data() + session.carry.size());
   }
+  tracer_.after_resuming(session, first);
   clients_.decide_on_reading(session);
   if (session.input_ended && session.wait == Wait::kNone) disconnects_.end_input(session);
   turn_.attend(session);

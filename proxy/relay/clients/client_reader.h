@@ -13,6 +13,7 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/meter.h"
+#include "proxy/relay/tracer.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -20,13 +21,15 @@ namespace quorate::relay {
 class ClientReader {
  public:
   ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
-               Clients& clients, Memory& memory, Pauses& pauses, Output& output, Delivery& delivery,
-               Uploads& uploads, Unfinished& unfinished, Disconnects& disconnects)
+               Tracer& tracer, Clients& clients, Memory& memory, Pauses& pauses, Output& output,
+               Delivery& delivery, Uploads& uploads, Unfinished& unfinished,
+               Disconnects& disconnects)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
         pools_(pools),
         meter_(meter),
+        tracer_(tracer),
         clients_(clients),
         memory_(memory),
         pauses_(pauses),
@@ -63,6 +66,7 @@ class ClientReader {
   Turn& turn_;
   Pools& pools_;
   Meter& meter_;
+  Tracer& tracer_;
   Clients& clients_;
   Memory& memory_;
   Pauses& pauses_;

@@ -49,6 +49,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
 void Clients::erase(Session& session) {
   count_blocked(session, false);
   meter_.forget(session);
+  tracer_.on_closing(session);
   release_buffers(session);
   dialects_.of(session).forget(session);
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
@@ -211,6 +212,7 @@ void Clients::kill(Session& session) {
   session.closing = true;
   session.wants_reading = false;
   meter_.on_closing(session);
+  tracer_.on_closing(session);
   session.slots.clear(chunks_);
   // The output stays until the socket is closed, because a write may still use it.
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
@@ -248,6 +250,7 @@ void Clients::end_unanswered(Session& session) {
   decide_on_reading(session);
   if (session.has_lent) check_stalls_soon();
   meter_.on_closing(session);
+  tracer_.on_closing(session);
   session.slots.clear(chunks_);
   turn_.attend(session);
 }

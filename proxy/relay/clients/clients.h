@@ -18,14 +18,21 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
+#include "proxy/relay/tracer.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
 
 class Clients {
  public:
-  Clients(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter)
-      : chunks_(chunks), dialects_(dialects), turn_(turn), pools_(pools), meter_(meter) {}
+  Clients(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
+          Tracer& tracer)
+      : chunks_(chunks),
+        dialects_(dialects),
+        turn_(turn),
+        pools_(pools),
+        meter_(meter),
+        tracer_(tracer) {}
   ~Clients();
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -108,6 +115,10 @@ class Clients {
   /// Queues the borrowed bytes behind the first `taken`, which the socket has taken. The io layer
   /// calls it before Relay::on_client_sent() or Relay::on_link_sent().
   void keep_rest(const BorrowedBytes& borrowed, size_t taken);
+  /// Keeps what the slow log needs of the link's requests, which are about to leave it.
+  void recover_traces(link::Link& link) {
+    tracer_.recover_all(link, [this](base::SlabId id) { return find_live(id); });
+  }
 
  private:
   void close_idle();
@@ -119,6 +130,7 @@ class Clients {
   Turn& turn_;
   Pools& pools_;
   Meter& meter_;
+  Tracer& tracer_;
   base::Slab<Session> sessions_;
   std::vector<base::SlabId> runnable_;
   base::Instant next_idle_sweep_ = base::kNever;

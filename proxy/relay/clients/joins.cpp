@@ -109,6 +109,8 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
     Session* session = clients_.find_live(join->session);
+    if (session != nullptr)
+      output_.tracer().on_request(*session, join->slot, link.backend(), pending.arrival);
     // A read is retried if its connection ends, even in the middle of a large reply.
     if (piece.first) fragment.reply.clear();
     hold(session, *join, fragment, piece.view());
@@ -231,9 +233,11 @@ void Joins::finish(Join& join) {
   free_join_memory_.push_back(std::move(memory));
 }
 
-void Joins::on_no_reply(Backend&, const Pending& pending, RequestEnd end) {
+void Joins::on_no_reply(Backend& backend, const Pending& pending, RequestEnd end) {
   Join* join = open_.find(pending.owner);
   if (join == nullptr) return;
+  if (Session* session = clients_.find_live(join->session))
+    output_.tracer().on_request(*session, join->slot, backend.number(), pending.arrival);
   Fragment& fragment = join->fragments()[pending.slot];
   fragment.reply.clear();
   fragment.end = end == RequestEnd::kNotExecuted ? FragmentEnd::kNotExecuted

@@ -54,6 +54,7 @@ void Output::stream(Link& link, Session& session, uint32_t slot, std::string_vie
     turn_.borrow(
         {.session = &session, .link = nullptr, .bytes = bytes.data(), .size = bytes.size()});
     if (last) {
+      tracer_.on_reply(session, slot);
       if (session.slots.holds_any()) clients_.copy_borrowed();  // buffered replies follow
       session.slots.advance(chunks_, session.output);
     } else {
@@ -104,6 +105,7 @@ void Output::end_session(base::SlabId id, std::string_view error) {
   session->closing = true;
   clients_.decide_on_reading(*session);
   meter_.on_resumed(*session);  // the error answers no command, so nobody has waited for it
+  Tracer::skip_next(*session);
   fill_slot(*session, session->slots.open(), error.data(), error.size(), true);
 }
 
@@ -212,6 +214,7 @@ char Output::type_of_push(const Session& session, std::string_view message) {
 void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held,
                          bool is_silent) {
   meter_.judge(session, slot, reply.first_piece());
+  tracer_.on_reply(session, slot);
   if (is_silent) reply.clear(chunks_);
   if (session.hooks != nullptr && session.hooks->find(slot) != nullptr) {
     do {

@@ -17,6 +17,7 @@
 #include "proxy/relay/memory.h"
 #include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
+#include "proxy/relay/tracer.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -27,15 +28,19 @@ std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const 
 
 class Output {
  public:
-  Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Meter& meter, Backends& backends,
-         Clients& clients, Memory& memory)
+  Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Meter& meter, Tracer& tracer,
+         Backends& backends, Clients& clients, Memory& memory)
       : chunks_(chunks),
         turn_(turn),
         pools_(pools),
         meter_(meter),
+        tracer_(tracer),
         backends_(backends),
         clients_(clients),
         memory_(memory) {}
+
+  /// The parts that fill a slot first tell the tracer where the reply comes from.
+  Tracer& tracer() { return tracer_; }
 
   /// Answers a command without a backend. The reply leaves behind all earlier replies.
   void reply(Session& session, std::string_view bytes);
@@ -53,6 +58,8 @@ class Output {
   void answer_slot(base::SlabId id, uint32_t slot, std::string_view reply, bool is_silent = false);
   /// Appends bytes to a slot, and counts no failure. `last` completes the slot.
   void fill_slot(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
+  /// Like fill_slot(), but does not tell the tracer. That is right unless Tracer::is_due().
+  void fill_untraced(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
   /// Like answer(), for a joined reply, which was made from `held` bytes.
   void fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held,
                    bool is_silent);
@@ -114,6 +121,7 @@ class Output {
   Turn& turn_;
   Pools& pools_;
   Meter& meter_;
+  Tracer& tracer_;
   Backends& backends_;
   Clients& clients_;
   Memory& memory_;
@@ -121,6 +129,13 @@ class Output {
 
 [[gnu::always_inline]] inline void Output::fill_slot(Session& session, uint32_t slot,
                                                      const char* bytes, size_t count, bool last) {
+  if (last) tracer_.on_reply(session, slot);
+  fill_untraced(session, slot, bytes, count, last);
+}
+
+[[gnu::always_inline]] inline void Output::fill_untraced(Session& session, uint32_t slot,
+                                                         const char* bytes, size_t count,
+                                                         bool last) {
   if (session.hooks != nullptr) [[unlikely]]
     return fill_hooked(session, slot, {bytes, count}, last);
   put(session, slot, bytes, count, last);
@@ -136,6 +151,7 @@ class Output {
 
 [[gnu::always_inline]] inline void Output::on_sent(Session& session, size_t count) {
   session.output.consume(chunks_, count);
+  tracer_.on_output_sent(session);
   if (session.wait != Wait::kNone || session.has_lent || session.hooks != nullptr) [[unlikely]]
     on_sent_slow_path(session, count);
 }

@@ -39,6 +39,7 @@ void InDoubtRequests::add(InDoubtRequest request) {
 
 void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& markers) {
   if (requests_.size() >= limits::kHeldRequests) return;
+  core_.clients.recover_traces(link);
   const link::PoolLimits& limits = core_.backends.of(link).limits();
   const base::Instant suspects_until = end_of_suspects(link, loss);
   const link::RequestQueue& queue = link.requests();

@@ -134,14 +134,21 @@ void WaitingReplies::update_back_pressure() {
 
 // --- releasing ---
 
-WaitingReplies::Entry WaitingReplies::take() {
+WaitingReplies::Entry WaitingReplies::take(bool is_acked) {
   const Entry entry = entries_.front();
   entries_.pop_front();
   --primary_->counters.waiting_replies;
   cost_ -= entry.cost;
-  if (entry.reply_size != 0) {
-    if (Session* session = core_.clients.find_live(entry.pending.owner))
-      session->joined_bytes -= entry.reply_size;
+  const Pending& pending = entry.pending;
+  Session* session = entry.reply_size != 0 ? core_.clients.find_live(pending.owner)
+                                           : core_.joins.session_of(pending);
+  if (session == nullptr) return entry;
+  session->joined_bytes -= entry.reply_size;
+  if (!is_acked || (core_.tracer.is_due(*session) && core_.tracer.may_be_logged(*session, pending)))
+      [[unlikely]] {
+    core_.tracer.recover(*session, pending, bytes_, entry.reply_size, entry.request_size);
+    core_.tracer.on_awaited_acks(*session, *core_.joins.slot_of(pending), primary_->number(),
+                                 pending.arrival, entry.since);
   }
   return entry;
 }
@@ -159,7 +166,7 @@ void WaitingReplies::release(Round round) {
   if (empty() || entries_.front().place.round > round) return;
   core_.turn.allow_borrowing(false);  // the bytes are freed before the io layer could write them
   do {
-    const Entry entry = take();
+    const Entry entry = take(true);
     if (entry.gated != nullptr) {
       open_gate(entry);
     } else {
@@ -218,7 +225,7 @@ void WaitingReplies::expire(base::Duration grace) {
 }
 
 void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out) {
-  const Entry entry = take();
+  const Entry entry = take(false);
   if (entry.gated != nullptr) {
     if (entry.gated->opening() != entry.place.connection || !entry.gated->is_gated) return;
     entry.gated->pendings().front().is_timed_out = is_timed_out;  // so that nobody asks again

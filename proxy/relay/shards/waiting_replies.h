@@ -80,7 +80,7 @@ class WaitingReplies {
   /// Appends an entry for the link's oldest request, and the bytes of `reply`.
   Entry& add(link::Link& link, const link::ReplyPiece& piece, std::string_view reply, Round round);
   /// Removes the oldest entry. The caller must consume its bytes.
-  Entry take();
+  Entry take(bool is_acked);
   /// Returns the first `size` bytes of `chain` in one piece.
   std::string_view front_bytes(const base::ByteChain& chain, size_t size);
   void open_gate(const Entry& entry);

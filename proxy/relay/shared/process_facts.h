@@ -19,6 +19,7 @@
 #include "proxy/relay/shared/pop_order.h"
 #include "proxy/relay/shared/script_cache.h"
 #include "proxy/relay/shared/shard_facts.h"
+#include "proxy/relay/shared/slow_log.h"
 #include "proxy/relay/shared/subscriber_counts.h"
 
 namespace quorate::relay {
@@ -88,6 +89,7 @@ struct ProcessFacts {
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
   PopOrder pop_order;
+  SlowLog slow_log;
   const std::shared_ptr<KeptDeletes> kept_deletes = make_kept_deletes();  ///< has its own lock
   const std::shared_ptr<WriteCounters> writes = make_write_counters();    ///< for the near cache
 

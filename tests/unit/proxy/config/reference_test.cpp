@@ -177,7 +177,7 @@ TEST_CASE("ranges that the reference file states are those that are checked") {
   CHECK(seen == std::set<std::string>{"workers", "backlog", "connections", "side_connections",
                                       "pinned_connections", "max_pipeline", "moving_slots",
                                       "sweep_rate", "max_handshakes", "near_cache_admit_after",
-                                      "database"});
+                                      "database", "slowlog_max_len"});
 }
 
 }  // namespace quorate::config::testing
