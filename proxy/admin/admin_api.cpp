@@ -100,7 +100,19 @@ void metrics_route(const Call& call) {
 
 void status_route(const Call& call) { call.pages.status(call.has_token(), call.send_as(kJson)); }
 
-void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
+void top(const Call& call) {
+  call.pages.top(call.has_token(), query_value(call.request.query, "scope") == "local",
+                 call.send_as(kJson));
+}
+
+void server_route(const Call& call) {
+  const auto pool = query_value(call.request.query, "pool");
+  const auto backend = query_value(call.request.query, "backend");
+  if (!pool || !backend) return call.respond(text(400, "needs ?pool=NAME&backend=ADDRESS\n"));
+  call.pages.server(*pool, *backend, [send = call.respond](std::string body) {
+    send(body.empty() ? text(404, "there is no such backend\n") : json(200, std::move(body)));
+  });
+}
 
 void agreed_pools(const Call& call) {
   auto toml = call.pages.agreed_pools(query_value(call.request.query, "pool").value_or(""));
@@ -200,8 +212,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
-    {"GET", "/api/v1/history",
-     [](const Call& call) { call.respond(json(200, call.pages.history())); }},
+    {"GET", "/api/v1/server", server_route},
+    {"GET", "/api/v1/history", [](const Call& call) { call.pages.history(call.send_as(kJson)); }},
     {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
     {.method = "GET",
      .path = "/api/v1/drill/observations",

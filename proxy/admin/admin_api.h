@@ -13,7 +13,9 @@
 //   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each node of the ring holds
 //   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
-//   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys
+//   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys.
+//                          Stats are those of all proxies; ?scope=local has only this one
+//   GET  /api/v1/server    ?pool=&backend=: a server's memory, keys, replication and history
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
 //   GET  /api/v1/map       the encoded cluster map, for `quorate apply`; needs the token
@@ -72,8 +74,11 @@ class Pages {
   virtual void status(bool names_clients, std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
-  virtual std::string history() = 0;
-  virtual std::string top(bool with_keys) = 0;
+  virtual void history(std::function<void(std::string json)> answer) = 0;
+  virtual void top(bool with_keys, bool is_local, std::function<void(std::string json)> answer) = 0;
+  /// Answers "" if the pool has no backend with this name or address.
+  virtual void server(const std::string& pool, const std::string& backend,
+                      std::function<void(std::string json)> answer) = 0;
   /// These two return nullopt if the pool is unknown.
   virtual std::optional<std::string> where(std::string_view pool, std::string_view key) = 0;
   virtual std::optional<std::string> shares(std::string_view pool) = 0;

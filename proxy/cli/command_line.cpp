@@ -513,7 +513,8 @@ void add_unpause_command(CLI::App& pool, UnpauseOptions& options, int& result) {
 }
 
 void add_top_command(CLI::App& app, TopOptions& options, std::string& form, int& result) {
-  auto* top = app.add_subcommand("top", "show rates, errors, latency and hot keys of one proxy");
+  auto* top = app.add_subcommand("top", "show rates, errors, latency and hot keys of all proxies");
+  top->add_flag("--local", options.is_local, "only the traffic of the proxy that is asked");
   top->add_option("-p,--pool", options.pool, "only this pool");
   auto* count = top->add_option("-n,--count", options.count,
                                 "end after so many frames, one each second; 0 for no end\n"

@@ -241,6 +241,9 @@ Upcalls LocalMember::upcalls_for(Part& part) {
     // Both parts apply the same changes, and a new Voter first repeats its whole log.
     if (!observer_.runs() || &part == &front()) upcalls_.on_events(events);
   };
+  upcalls.on_stats = [this, &part](const StatsPeer& from, std::string_view bytes) {
+    if (&part == &front() && upcalls_.on_stats) upcalls_.on_stats(from, bytes);
+  };
   upcalls.on_forward = [this](uint64_t link, std::string_view bytes, Pieces more) {
     ++received_forwards_;
     return upcalls_.on_forward(uint64_t{voters_started_} << kLinkBits | link, bytes,

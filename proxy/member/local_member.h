@@ -104,6 +104,12 @@ class LocalMember final : public Membership {
   bool is_restricted(uint64_t reply_to) const override;
   void flush_forwards() override;
   std::map<std::string_view, uint64_t> refusals() const override;
+  std::vector<StatsPeer> stats_peers() const override {
+    return front().runs() ? front().membership->stats_peers() : std::vector<StatsPeer>();
+  }
+  void send_stats(uint64_t link, std::string_view bytes) override {
+    front().membership->send_stats(link, bytes);
+  }
   void keep_drill_links(std::set<std::string> addresses) override;
   void send_drill_message(DrillMessage note) override;
   void inject(PeerFaults faults) override;

@@ -22,6 +22,7 @@
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
 #include "proxy/member/peers/drill_message.h"
+#include "proxy/member/peers/stats_peer.h"
 
 namespace quorate::member {
 
@@ -61,6 +62,7 @@ struct Upcalls {
   std::function<void(const DrillMessage&)> on_drill_message{};
   /// Called when a line for drill messages to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_link{};
+  std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats{};
   /// Returns why this proxy would send the server no password, or an empty text.
   std::function<std::string(const NewServer&)> refusal_for_login = [](const NewServer&) {
     return "";
@@ -175,6 +177,11 @@ class Membership {
   virtual void flush_forwards() {}
   /// Returns how often peers were refused, by reason.
   virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
+
+  /// Returns a member's observers and the members that it has dialed, or an observer's voter.
+  virtual std::vector<StatsPeer> stats_peers() const { return {}; }
+  /// Drops the message if the link is gone, is congested, or has a StatsPeer::problem.
+  virtual void send_stats(uint64_t /*link*/, std::string_view) {}
 
   /// Dials the members at these addresses for drill messages. Must be called again and again.
   virtual void keep_drill_links(std::set<std::string>) {}

@@ -73,6 +73,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.after = [this] { pump(); };
   port.on_drill_message = upcalls_.on_drill_message;
   port.on_drill_link = upcalls_.on_drill_link;
+  port.on_stats = upcalls_.on_stats;
   port.clock_sync = upcalls_.clock_sync;
   port.max_memory = upcalls_.max_memory;
   port.on_received = upcalls_.on_received;

@@ -42,6 +42,10 @@ class Observer final : public Membership {
   std::map<std::string_view, uint64_t> refusals() const override {
     return port_->refusals().counts();
   }
+  std::vector<StatsPeer> stats_peers() const override { return port_->stats_peers(); }
+  void send_stats(uint64_t link, std::string_view bytes) override {
+    port_->send_stats(link, bytes);
+  }
   void keep_drill_links(std::set<std::string> addresses) override {
     port_->keep_drill_links(std::move(addresses));
   }

@@ -197,6 +197,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.after = [this] { pump(); };
   upcalls.on_drill_message = upcalls_.on_drill_message;
   upcalls.on_drill_link = upcalls_.on_drill_link;
+  upcalls.on_stats = upcalls_.on_stats;
   upcalls.clock_sync = upcalls_.clock_sync;
   upcalls.max_memory = upcalls_.max_memory;
   upcalls.on_received = upcalls_.on_received;

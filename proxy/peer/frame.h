@@ -31,6 +31,7 @@ enum class FrameKind : uint8_t {
   kAskTime = 23,       ///< asks a member for its clocks (proxy/member/clock_sync.h)
   kTime = 24,          ///< the reply to kAskTime
   kDrillMessage = 25,  ///< only on a drill link (proxy/member/peers/drill_links.h)
+  kStats = 26,         ///< proxy/control/fleet/stats_messages.h; may be lost
 };
 
 inline constexpr size_t kFrameHeaderBytes = 5;

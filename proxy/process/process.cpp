@@ -89,7 +89,7 @@ Process::Process(RunOptions options)
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
       resolver_(&loop_, settings_, topology_),
       incident_tracker_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
-                         quorum_controller_, faults_.active(), timeline_},
+                         quorum_controller_, faults_.active(), timeline_, fleet_},
                         [this](cluster::PoolSerial pool, uint64_t number) {
                           return shards_.watch().losses().lost_keys(pool, number);
                         }),
@@ -108,7 +108,7 @@ Process::Process(RunOptions options)
       pages_({phase_, settings_, facts_, topology_, fault_distributor_, health_checker_.health(),
               discoverer_, quorum_controller_.admission(), quorum_controller_.copy_alarms(),
               incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
-              listeners_, membership_.clock_sync()},
+              fleet_, listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
       commands_(topology_, queries_, changes_, drills_, reloader_, upgrader_),
       admin_port_(&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
@@ -132,6 +132,7 @@ Process::Process(RunOptions options)
       signals_([this](int number) { on_signal(number); }) {
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
+    fleet_.on_second();
     if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
   });
   list_components();
@@ -169,6 +170,7 @@ void Process::list_components() {
   components_.add(changes_);        // ends a sweep before a worker has another ring
   components_.add(worker_driver_);  // has each plan first; the threads end before the rest closes
   components_.add(memory_monitor_);
+  components_.add(fleet_);
   components_.add(membership_);  // once it is closed, no map and no answer reaches the rest
   components_.add(pages_);
   components_.add(drills_);
@@ -233,6 +235,8 @@ member::Upcalls Process::membership_upcalls() {
           },
       .on_drill_message = [this](const member::DrillMessage& note) { drills_.on_message(note); },
       .on_drill_link = [this](const std::string& proxy) { drills_.agent().on_link(proxy); },
+      .on_stats = [this](const member::StatsPeer& from,
+                         std::string_view bytes) { fleet_.on_message(from, bytes); },
       .refusal_for_login =
           [this](const member::NewServer& server) {
             return control::withheld_password(settings_, server.pool, server.name, server.address);

@@ -28,6 +28,7 @@
 #include "proxy/control/discovery/io/resolver.h"
 #include "proxy/control/faults/io/fault_distributor.h"
 #include "proxy/control/faults/io/fault_tracker.h"
+#include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/health/io/health_checker.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/component.h"
@@ -130,6 +131,7 @@ class Process {
   WorkerDriver worker_driver_;
   MemoryMonitor memory_monitor_;
   control::StatsCollector stats_;
+  control::FleetMonitor fleet_{&loop_, buffer_, facts_, topology_, stats_};
   control::FaultTracker faults_;
   control::FaultDistributor fault_distributor_;
   control::Discoverer discoverer_;

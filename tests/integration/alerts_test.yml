@@ -169,6 +169,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="slow"}', values: 0 1 1 0 1 1 0 1 1 0}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="slow"}', values: 0x6 1 0 0}
+    alert_rule_test:
+      - {alertname: QuoratePoolSlow, eval_time: 4m, exp_alerts: []}
+      - alertname: QuoratePoolSlow
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p has a p99 of a second or more (proxies: 1)'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuoratePoolSlow.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="fewer_copies"}', values: 0 1x15}
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="one_copy"}', values: 1x5 0x10}
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="silent"}', values: 1x15}

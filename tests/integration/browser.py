@@ -21,7 +21,7 @@ OPTIONS = ["--headless", "--remote-debugging-pipe", "--no-sandbox", "--no-zygote
            "--disable-background-networking", "--disable-component-update", "--disable-breakpad",
            "--disable-crash-reporter", "--password-store=basic", "--hide-scrollbars",
            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*", "--proxy-server=127.0.0.1:1"]
-KEY_CODES = {"Tab": 9, "Enter": 13, "ArrowDown": 40}
+KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowDown": 40}
 
 
 class Browser:
@@ -135,6 +135,17 @@ class Tab:
         event = {"key": key, "windowsVirtualKeyCode": KEY_CODES[key]}
         self.call("Input.dispatchKeyEvent", type="keyDown", text="\r" if key == "Enter" else "", **event)
         self.call("Input.dispatchKeyEvent", type="keyUp", **event)
+
+    def click(self, selector):
+        """Moves the mouse to the middle of the first element that matches, and clicks."""
+        x, y = self.run(f"""{{
+            const element = document.querySelector({json.dumps(selector)});
+            element.scrollIntoView({{block: 'nearest'}});
+            const box = element.getBoundingClientRect();
+            [box.x + box.width / 2, box.y + box.height / 2]}}""")
+        self.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+        for step in ("mousePressed", "mouseReleased"):
+            self.call("Input.dispatchMouseEvent", type=step, x=x, y=y, button="left", clickCount=1)
 
     def tab_to(self, selector):
         """Presses Tab until an element that matches has the focus."""

@@ -128,6 +128,22 @@ class Servers(HintsTest):
         servers[0].thaw()
         self.assert_repaired(proxy)
 
+    @slow
+    @covers("slow")
+    def test_top_shows_the_slow_command(self):
+        proxy, (server,) = self.redis_pool(1, request_timeout="1m", busy_timeout="1m")
+        self.fill(proxy)
+
+        def is_slow():
+            ask(server, "CLIENT", "PAUSE", 1200, "WRITE")
+            self.answers(proxy, [("DEL", "other")] * 5)
+            return proxy.metric("quorate_pool_incident", kind="slow")
+        wait_until(is_slow, "the incident")
+        incident = self.hint(proxy, "slow:p", "find the slow")
+        self.assertEqual(incident["backend"], server.address)
+        self.assertRegex(self.ok(self.follow(incident)), r"(?m)^del +p .* \d{4,}ms$")
+        self.assert_repaired(proxy)
+
     @covers("deletes_kept")
     def test_a_server_that_has_refused_a_delete_accepts_writes_again(self):
         proxy, (server,) = self.redis_pool(1, lease_prefixes=["u:"])

@@ -75,6 +75,9 @@ class PageTest(ClusterTest):
         tab.wait_for("#backends-view", "zone-0", "zone-2", "in use")
         client = Resp(members[0].proxy.address())
         wait_until(lambda: client.ask_all([["GET", "k"]] * 100) and tab.texts("#pools .highest"), "a curve")
+        tab.wait_for("#pools-span", "all 3 proxies")
+        self.assertRegex(tab.texts("#pools .y-axis")[0], r"^[\d.K]+\s+[\d.K]+\s+0$")
+        self.assertRegex(tab.text("#pools .x-axis"), r"\d\d:\d\d")
         wait_until(lambda: tab.texts("#cluster td:last-child") == [str(members[0].member_status()["epoch"])] * 3,
                    "all members at one epoch")
         self.check_sound(tab)
@@ -90,6 +93,9 @@ class PageTest(ClusterTest):
         tab.wait_for("#timeline", servers[0].address)
         members[2].kill()
         tab.wait_for("#cluster .state.down", "down")
+        tab.wait_for("#pools-span", "2 of 3 proxies; missing: c")
+        tab.run("document.querySelector('.backend').click()")
+        tab.wait_for("#server", "each key to 3 servers", "No numbers from the server")
         self.check_sound(tab)
 
     @slow
@@ -106,6 +112,25 @@ class PageTest(ClusterTest):
         self.assertTrue(tab.run("document.getElementById('old').hidden"))
         again.freeze()
         tab.wait_for("#health", "The proxy does not answer", "no answer within")
+
+    @slow
+    def test_a_click_on_a_server_shows_its_memory_keys_evictions_replication_and_history(self):
+        primary, replica = (self.redis("--maxmemory", "64mb", "--repl-diskless-sync-delay", "0", "--dir", self.folder,
+                                       "--dbfilename", name) for name in "ab")
+        (member,) = self.found("a", {"consistency": "async", "backends": [[primary.address, replica.address]]})
+        tab = self.page(member)
+        wait_until(lambda: tab.click(".backend") or tab.run("location.hash"), "a click that hits the server")
+        tab.wait_for("#server .facts", "of 64 MiB", "Keys", "policy noeviction")
+        tab.wait_for("#server .replication", "replica, in sync", "primary of")
+        self.assertEqual(len(tab.texts("#server .x-axis")), 6)
+        tab.click("#server .canvas")
+        tab.wait_for("#server .highest", "at ")
+        self.check_sound(tab)
+        tab.tab_to("#server .replication a")
+        tab.press("Enter")
+        tab.wait_for("#server .replication", f"replica of {primary.address}, link up")
+        tab.press("Escape")
+        wait_until(lambda: tab.run("!document.getElementById('server').open && !location.hash"), "the view to close")
 
     def test_a_pool_with_lists_shows_the_bytes_saved_and_the_decode_errors(self):
         server = self.redis()
@@ -234,7 +259,7 @@ class PageTest(ClusterTest):
             servers[0].kill()
             tab.type("#key", "k")
             for part in ("identity", "incidents", "running", "pools-view", "backends-view", "where", "ring-view",
-                         "cluster-view", "timeline-view", "drills-view"):
+                         "proxies-view", "cluster-view", "timeline-view", "drills-view"):
                 tab.wait_for(f"#{part}", MARKUP)
             self.check_sound(tab)
 

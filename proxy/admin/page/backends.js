@@ -2,6 +2,7 @@
 // work of an update does not grow with the number of backends that are well.
 import {byId, h, show} from './dom.js';
 import {Limit, note, state} from './pieces.js';
+import {linkTo} from './server.js';
 import {count, counted, latency, length, time} from './words.js';
 
 const RANKS = {down: 0, degraded: 1, well: 2, idle: 2};
@@ -55,12 +56,17 @@ function roleOf({name, address, shard, role, stands_in_for: place}) {
   return words.filter(Boolean).join(' · ');
 }
 
-function tile({backend, level, word, why}, nowMs) {
+function tile({backend, pool, level, word, why}, nowMs) {
   const {rate, error_rate: errors, p99_us: p99} = backend.stats ?? {};
   const since = backend.since_ms > 0 && word !== 'slow' && backend.since_ms;
   const isSick = RANKS[level] < RANKS.well;
-  return h('li.backend', {key: backend.name, class: level},
-    h('p.name', h('code', backend.address), state(level, word)),
+  const href = linkTo(pool, backend);
+  // A click that ends a selection opens nothing.
+  const onclick = ({target}) => {
+    if (getSelection().isCollapsed && !target.closest('a')) location.hash = href;
+  };
+  return h('li.backend', {key: backend.name, class: level, onclick},
+    h('p.name', h('a', {href, draggable: 'false'}, h('code', backend.address)), state(level, word)),
     h('p.soft.small', roleOf(backend)),
     h('p.name.small',
       h('span', `${count(rate)}/s · `, h(word === 'slow' ? 'b' : 'span', `p99 ${latency(p99)}`),

@@ -4,11 +4,13 @@ import {describeBackends, showBackends} from './backends.js';
 import {showCluster} from './cluster.js';
 import {byId, show} from './dom.js';
 import {showDrills} from './drills.js';
+import {showFleet} from './fleet.js';
 import {showKeys, watchToken} from './keys.js';
 import {showMoves} from './moves.js';
 import {showPools} from './pools.js';
 import {Feed, ask} from './proxy.js';
 import {showRing} from './ring.js';
+import {showServer, watchServer} from './server.js';
 import {askTimeline, showTimeline} from './timeline.js';
 
 const status = new Feed(1000, () => ask('status'));
@@ -26,6 +28,8 @@ function draw() {
   const backends = now.pools.flatMap(pool => describeBackends(pool, now.incidents.active));
   showPools(now, history.value);
   showBackends(backends, now.incidents.now_ms);
+  showServer(now, backends, timeline.value);
+  showFleet(now);
   showRing(now, backends);
   showCluster(now, members);
   showTimeline(timeline.value);
@@ -46,4 +50,5 @@ function redraw() {
 addEventListener('redraw', redraw);
 addEventListener('input', redraw);
 watchToken();
+watchServer();
 for (const feed of [status, timeline, history, members, drills]) feed.refresh();

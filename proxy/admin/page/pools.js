@@ -1,46 +1,18 @@
 // The pools, each with its requests, errors and p99 over ten minutes.
 import {byId, h, show} from './dom.js';
+import {scopeOf} from './fleet.js';
 import {Limit, note, state} from './pieces.js';
-import {bytes, count, counted, latency, percent} from './words.js';
+import {partialLegend, spanOf, trafficPlots} from './plot.js';
+import {bytes, count, counted, percent} from './words.js';
 
+const SERIES = {rate: 'requests', error_rate: 'errors', p99_us: 'p99_us'};
 const limit = new Limit(12);
 
-/** Draws the newest value at the right edge. A null is a gap. `width` is that of a value, in %. */
-function sparkline(values, width) {
-  const top = Math.max(...values) || 1;
-  let line = '';
-  let area = '';
-  let run = [];
-  const endRun = () => {
-    if (run.length === 0) return;
-    const steps = run.map(({x, y}) => `V${y}H${(x + width).toFixed(2)}`).join('');
-    const x = run[0].x.toFixed(2);
-    line += `M${x} ${run[0].y}${steps}`;
-    area += `M${x} 100${steps}V100z`;
-    run = [];
-  };
-  values.forEach((value, i) => {
-    if (value == null) return endRun();
-    run.push({x: 100 - (values.length - i) * width, y: (100 - 96 * value / top).toFixed(1)});
-  });
-  endRun();
-  return h('svg.spark', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
-    h('path.area', {d: area}), h('path.line', {d: line}));
-}
-
-function stat(label, now, format, values = [], width) {
-  const highest = Math.max(0, ...values);
-  const tone = label === 'errors/s' ? (highest > 0 ? 'bad' : 'quiet') : null;
-  return h('div.stat', {class: tone},
-    h('p', h('b', format(now)), h('span.soft.small', label),
-      highest > 0 && h('span.soft.small.highest', `max ${format(highest)}`)),
-    sparkline(values, width));
-}
-
-function conditionOf(pool, incidents) {
-  const own = incidents.filter(one => one.pool === pool.name);
+function conditionOf(pool, {incidents, fleet}) {
+  const own = incidents.active.filter(one => one.pool === pool.name);
   if (own.some(one => one.severity === 'down')) return ['down', 'down'];
   if (own.length > 0) return ['degraded', 'degraded'];
+  if (fleet.proxies.some(one => one.slow_pool === pool.name)) return ['degraded', 'slow'];
   return pool.healthy ? ['well', 'well'] : ['idle', 'not healthy yet'];
 }
 
@@ -68,34 +40,35 @@ function nearCacheOf({hit_rate: now, hits, misses, bytes: size}) {
   return h('p.soft.small.near-cache', `near cache: hit rate ${rates.filter(Boolean).join(', ') || '–'}; ${bytes(size)}`);
 }
 
-/** Returns the minutes that the curves span: fewer than ten while the proxy is young. */
-function minutesOf(history) {
-  const steps = Math.max(0, ...Object.values(history.pools).map(pool => pool.requests.length));
-  return [1, 2, 5].find(minutes => steps * history.step_ms <= minutes * 60_000) ?? 10;
+/** All series of the history end at the same time. */
+function pointsOf(history, pool, name) {
+  const values = history && Object.hasOwn(history.pools, pool) ? history.pools[pool][SERIES[name]] : [];
+  return values.map((value, i) => ({
+    ms: history.end_ms - (values.length - 1 - i) * history.step_ms, value, missing: history.missing.at(i - values.length)}));
 }
 
 export function showPools(status, history) {
-  const minutes = history ? minutesOf(history) : 1;
-  const width = 100 * history?.step_ms / (minutes * 60_000);
-  show(byId('pools-span'), `the last ${minutes === 1 ? 'minute' : `${minutes} minutes`}, at this proxy`);
-  let pools = status.pools.map(pool => [pool, conditionOf(pool, status.incidents.active)]);
+  const endMs = history?.end_ms ?? status.incidents.now_ms;
+  const span = spanOf(history ? endMs - history.missing.length * history.step_ms : endMs, endMs);
+  show(byId('pools-span'), `${span.words} · `, scopeOf(status.fleet), history?.missing.some(Boolean) && partialLegend());
+  let pools = status.pools.map(pool => [pool, conditionOf(pool, status)]);
   if (pools.length > limit.first) {
     pools = pools.sort(([, [a]], [, [b]]) => (a === 'well') - (b === 'well'));
   }
   const rows = limit.take(pools).map(([pool, condition]) => {
-    const past = history && Object.hasOwn(history.pools, pool.name) ? history.pools[pool.name] : {};
-    const {rate, error_rate: errors, p99_us: p99} = pool.stats ?? {};
+    const {clients} = status.fleet.pools.find(one => one.name === pool.name) ?? pool;
+    const hasOwnCounts = status.cluster.role !== 'alone' && Boolean(pool.values || pool.leases || pool.near_cache);
     return h('li.pool', {key: pool.name},
       h('div',
         h('div.name', h('h3', pool.name), state(...condition)),
-        h('p.soft.small', `${pool.protocol} · ${kindOf(pool)} · ${counted(pool.clients, 'client')}`),
+        h('p.soft.small', `${pool.protocol} · ${kindOf(pool)}`),
+        h('p.soft.small', counted(clients, 'client')),
         h('p.soft.small', (pool.listen ?? []).join(' ')),
+        hasOwnCounts && h('p.small', 'At this proxy:'),
         pool.values && valuesOf(pool.values),
         pool.leases && leasesOf(pool.leases),
         pool.near_cache && nearCacheOf(pool.near_cache)),
-      stat('requests/s', rate, count, past.requests, width),
-      stat('errors/s', errors, count, past.errors, width),
-      stat('p99', p99, latency, past.p99_us, width));
+      trafficPlots(pool.stats, name => pointsOf(history, pool.name, name), span));
   });
   show(byId('pools-view'), rows.length > 0 ? h('ul', rows) : note('This proxy has no pool.'),
     limit.button(pools.length - limit.most));

@@ -18,14 +18,18 @@ export async function askTimeline(last) {
   return {now_ms, events: older.concat(events).slice(-MAX_EVENTS)};
 }
 
+export function eventList(events) {
+  return h('ol', events.map(one => h('li.event', {key: `${one.time_ms} ${one.text}`},
+    h('span.soft.small', time(one.time_ms)),
+    mark(GOOD_NEWS.has(one.kind) ? 'well' : LEVELS[one.level]),
+    h('span', one.text))));
+}
+
 export function showTimeline(timeline) {
   if (!timeline) return;
   const events = [...timeline.events].reverse();
   show(byId('timeline-view'),
     events.length === 0 && note('Nothing has happened since this proxy started.'),
-    h('ol', limit.take(events).map(one => h('li.event', {key: `${one.time_ms} ${one.text}`},
-      h('span.soft.small', time(one.time_ms)),
-      mark(GOOD_NEWS.has(one.kind) ? 'well' : LEVELS[one.level]),
-      h('span', one.text)))),
+    eventList(limit.take(events)),
     limit.button(events.length - limit.most));
 }

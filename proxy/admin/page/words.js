@@ -25,6 +25,7 @@ export function length(milliseconds) {
 }
 
 export function bytes(value) {
+  if (value == null) return NONE;
   if (value < 1024) return `${value} B`;
   if (value < 2 ** 20) return `${count(value / 1024)} KiB`;
   return value < 2 ** 30 ? `${count(value / 2 ** 20)} MiB` : `${count(value / 2 ** 30)} GiB`;

@@ -17,6 +17,7 @@
 #include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/status/incident_text.h"
 #include "proxy/cli/status/shard_tables.h"
+#include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/control/incidents/phrases.h"
@@ -193,6 +194,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
              at(cluster, "epoch"), at(status, "version"), at(cluster, "cluster_version")});
   table.write(kForm, out);
   out << "\n";
+  if (status.contains("fleet")) write_traffic(status.at("fleet"), out);
   write_backend_table(status, out);
   write_shards(reply, kForm, out);
   write_replication(reply, kForm, out);

@@ -18,16 +18,15 @@ namespace quorate::cli {
 
 namespace {
 
-constexpr const char* kTopPath = "/api/v1/top";
-
 /// Asks with the token until that fails once: the proxy logs each wrong token.
-AdminAnswer ask_for_top(const std::string& admin, bool& may_have_token, std::ostream& err) {
+AdminAnswer ask_for_top(const TopOptions& options, bool& may_have_token, std::ostream& err) {
+  const char* path = options.is_local ? "/api/v1/top?scope=local" : "/api/v1/top";
   if (may_have_token) {
     std::ostringstream unheard;
-    AdminAnswer answer = admin_get_with_token(admin, kTopPath, unheard);
+    AdminAnswer answer = admin_get_with_token(options.admin, path, unheard);
     if (answer.status == 200) return answer;
   }
-  AdminAnswer answer = admin_get(admin, kTopPath, err);
+  AdminAnswer answer = admin_get(options.admin, path, err);
   may_have_token = answer.exit_code != kExitOk;  // a proxy that starts again has a new token
   return answer;
 }
@@ -65,7 +64,7 @@ void draw_screen(const std::string& text, std::ostream& out) {
 /// Returns the exit code. Writes one frame to `out`, which has `rows` lines; 0 for any number.
 int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std::ostream& out,
               std::ostream& err) {
-  AdminAnswer answer = ask_for_top(options.admin, may_have_token, err);
+  AdminAnswer answer = ask_for_top(options, may_have_token, err);
   if (const int problem = problem_with(answer, options.admin, err)) return problem;
   try {
     if (!options.pool.empty() && !keep_only_pool(answer.body, options.pool)) {

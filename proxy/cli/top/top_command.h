@@ -1,4 +1,4 @@
-// `quorate top`: the busiest, slowest and failing backends, commands and keys of one proxy.
+// `quorate top`: the busiest, slowest and failing backends, commands and keys of all proxies.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@ struct TopOptions {
   /// The number of frames, one each second; 0 for no end. Without it, a terminal is drawn again
   /// and again, and other outputs get one frame.
   std::optional<uint64_t> count;
+  bool is_local = false;  ///< only the traffic of the proxy that is asked
 };
 
 /// Returns the exit code.

@@ -11,6 +11,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
@@ -40,21 +41,6 @@ std::string name_in(const TopJson& object, const char* key) {
 
 double number_in(const TopJson& object, const char* key) {
   return object.at(key).is_null() ? 0 : object.at(key).get<double>();
-}
-
-std::vector<std::string> with_stat_headings(std::vector<std::string> heading) {
-  heading.insert(heading.end(), {"RATE", "ERRORS/S", "CLIENT-ERRORS/S", "P50", "P99"});
-  return heading;
-}
-
-std::vector<std::string> with_stats(std::vector<std::string> cells, const TopJson& stats) {
-  for (const char* rate : {"rate", "error_rate", "client_error_rate"}) {
-    cells.push_back(control::rate_text(number_in(stats, rate)));
-  }
-  for (const char* time : {"p50_us", "p99_us"}) {
-    cells.push_back(stats.at(time).is_null() ? "-" : control::latency_text(number_in(stats, time)));
-  }
-  return cells;
 }
 
 std::vector<TopSection> sections_of(const TopJson& top) {
@@ -92,7 +78,9 @@ std::vector<TopSection> sections_of(const TopJson& top) {
     }
   }
   std::vector<TopSection> sections = {pools};
-  for (const CountsTable& counts : counts_tables(top.at("pools"))) {
+  std::vector<CountsTable> tables = counts_tables(top.at("pools"));
+  if (top.contains("fleet")) tables.insert(tables.begin(), proxy_table(top.at("fleet")));
+  for (const CountsTable& counts : tables) {
     TopSection& section = sections.emplace_back(TopSection{counts.heading});
     for (const std::vector<std::string>& row : counts.rows) section.rows.push_back({{}, row});
   }
@@ -135,10 +123,12 @@ void share_rows(std::vector<TopSection>& sections, size_t rows) {
 }  // namespace
 
 std::string top_frame(const TopJson& top, size_t rows) {
+  // A proxy of an older release tells only its own traffic.
+  const std::string heading = top.contains("fleet") ? traffic_heading(top.at("fleet")) : "";
   const std::string footer = footer_of(top);
-  const auto footer_rows = static_cast<size_t>(std::ranges::count(footer, '\n'));
+  const auto text_rows = static_cast<size_t>(std::ranges::count(heading + footer, '\n'));
   std::vector<TopSection> sections = sections_of(top);
-  share_rows(sections, rows > footer_rows ? rows - footer_rows : rows);
+  share_rows(sections, rows > text_rows ? rows - text_rows : rows);
   std::ostringstream out;
   for (TopSection& section : sections) {
     std::ranges::stable_sort(section.rows, std::greater(), &TopSection::Row::rank);
@@ -149,7 +139,7 @@ std::string top_frame(const TopJson& top, size_t rows) {
     if (left_out != 0) out << "(" << left_out << " more)";
     if (left_out != 0 || !footer.empty() || &section != &sections.back()) out << "\n";
   }
-  return out.str() + footer;
+  return heading + out.str() + footer;
 }
 
 }  // namespace quorate::cli

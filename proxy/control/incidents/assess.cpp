@@ -452,6 +452,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   for (const auto& pool : situation.plan.pools) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
   }
+  assess_slow_pools(situation, findings);
   if (!situation.cluster.has_leader) withhold_changes(findings);
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
@@ -461,6 +462,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   if (situation.is_overloaded) findings.push_back(overload());
   if (situation.lacks_descriptors) findings.push_back(descriptor_shortage());
   assess_fleet(situation, findings);
+  assess_slow_proxy(situation, findings);
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;
     if (incident.drill == 0) continue;

@@ -30,6 +30,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"script_refused", "script is refused", "scripts are allowed again"},
     {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
     {"commands_fail", "commands fail", "commands succeed again"},
+    {"slow", "pool is slow", "pool is no longer slow"},
     {"migration", "migration is stuck", "migration is no longer stuck"},
     {"deletes_kept", "deletes are kept for a server", "no more deletes are kept"},
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},

@@ -34,6 +34,7 @@ enum class IncidentKind : uint8_t {
   kScriptRefused,         ///< scripts have kept servers busy, and are refused
   kOwnerUnreachable,      ///< this proxy has no link to the owners of some slots
   kCommandsFail,          ///< commands keep failing, and no other incident says so
+  kSlow,                  ///< the p99 of the pool or of a backend is a second or more
   kMigration,             ///< a migration does not advance
   kDeletesKept,           ///< servers have missed deletes, which this proxy keeps for them
   kOrphans,               ///< a change of the ring has left keys on servers that do not own them

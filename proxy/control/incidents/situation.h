@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
+#include "proxy/control/fleet/slow_pools.h"
 #include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/fault_targets.h"
@@ -58,6 +60,8 @@ struct Situation {
   std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
   /// By Migration::epoch and Rollout::epoch: when this proxy has first seen it.
   std::map<uint64_t, uint64_t> epoch_seen_ms{};
+  std::vector<SlowPool> slow_pools{};  ///< at this proxy
+  std::optional<SlowProxy> slow_proxy{};
   bool is_overloaded = false;
   bool lacks_descriptors = false;
   FaultTargets injected{};

@@ -36,10 +36,10 @@ bool may_add_to_near_cache(const relay::PoolPlan& pool, const std::string& key) 
 }  // namespace
 
 std::optional<std::string> backend_of_hot_key(const relay::ServingPlan& plan,
-                                              const relay::PoolPlan& pool, const Top::HotKey& hot) {
-  const relay::PoolPlan* holder = pool_with_key(plan, pool, hot.start);
-  if (!hot.is_whole || holder == nullptr || holder->is_quorum()) return std::nullopt;
-  const auto node = holder->placement.explain(hot.start).node;
+                                              const relay::PoolPlan& pool, std::string_view key) {
+  const relay::PoolPlan* holder = pool_with_key(plan, pool, key);
+  if (holder == nullptr || holder->is_quorum()) return std::nullopt;
+  const auto node = holder->placement.explain(key).node;
   if (!node) return std::nullopt;
   const relay::BackendPlan& backend = *plan.backends[holder->nodes[*node]];
   return backend.is_placeholder() ? std::nullopt : std::optional(backend.label);

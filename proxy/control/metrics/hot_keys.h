@@ -11,10 +11,10 @@
 
 namespace quorate::control {
 
-/// `pool` is the pool that the clients connected to. Returns nullopt if the key was cut, or has not
-/// exactly one backend.
+/// `pool` is the pool that the clients connected to. Returns nullopt if the key has not exactly one
+/// backend.
 std::optional<std::string> backend_of_hot_key(const relay::ServingPlan& plan,
-                                              const relay::PoolPlan& pool, const Top::HotKey& hot);
+                                              const relay::PoolPlan& pool, std::string_view key);
 
 struct NearCacheAdvice {
   std::string pool;   ///< has the keys

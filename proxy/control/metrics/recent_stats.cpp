@@ -3,31 +3,20 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 namespace quorate::control {
 
 namespace {
 
 template <class Reading>
-auto latency_between(const Reading& first, const Reading& last) {
+TrafficCounts counts_between(const Reading& first, const Reading& last) {
+  const auto growth_of = [&](uint64_t Reading::*count) {
+    return last.*count - std::min(first.*count, last.*count);
+  };
   auto latency = last.latency;
   latency -= first.latency;
-  return latency;
-}
-
-template <class Reading>
-Stats stats_between(const Reading& first, const Reading& last) {
-  const double seconds = std::chrono::duration<double>(last.time - first.time).count();
-  if (seconds <= 0) return {};
-  const auto rate_of = [&](uint64_t Reading::*count) {
-    return static_cast<double>(last.*count - std::min(first.*count, last.*count)) / seconds;
-  };
-  Stats stats{.rate = rate_of(&Reading::commands),
-              .error_rate = rate_of(&Reading::errors),
-              .client_error_rate = rate_of(&Reading::client_errors)};
-  stats.set_latency(latency_between(first, last));
-  return stats;
+  return TrafficCounts::within(std::chrono::duration<double>(last.time - first.time).count(),
+                               growth_of(&Reading::commands), growth_of(&Reading::errors),
+                               growth_of(&Reading::client_errors), latency);
 }
 
 template <class Reading>
@@ -51,6 +40,7 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
     for (const relay::WorkerReport::Pool& pool : report.pools) {
       if (pool.id >= sums.size()) continue;
       PoolReading& sum = sums[pool.id];
+      sum.clients += pool.counters.clients;
       sum.commands += pool.counters.commands;
       for (size_t i = 0; i < pool.counters.failures.size(); ++i) {
         const bool is_clients = link::is_clients_own(static_cast<link::Failure>(i));
@@ -60,23 +50,11 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
     }
   }
 
-  // Late reports fill several steps with their average, so that the steps stay on the clock.
-  const base::Instant end = history_end_.value_or(now);
-  const int64_t steps = (now - end + kStep / 2) / kStep;
-  history_end_ = end + steps * kStep;
-
   std::map<std::string, Pool> kept;
   for (const auto& planned : plan.pools) {
     if (planned == nullptr) continue;
     Pool& pool = kept[planned->name] = std::move(pools_[planned->name]);
-    const PoolReading& reading = sums[planned->id];
-    if (!pool.readings.empty()) {
-      const Stats step = stats_between(pool.readings.back(), reading);
-      pool.history.insert(pool.history.end(), std::min(static_cast<size_t>(steps), kHistorySteps),
-                          {step.rate, step.error_rate, step.p99_us});
-      while (pool.history.size() > kHistorySteps) pool.history.pop_front();
-    }
-    keep_reading(pool.readings, reading);
+    keep_reading(pool.readings, sums[planned->id]);
     if (planned->has_codec()) pool.values = value_counts_of(reports, planned->id);
     if (planned->has_policies()) pool.caches = cache_counts_of(reports, planned->id);
     keep_reading(pool.near_cache_readings, pool.caches.near_cache);
@@ -113,10 +91,28 @@ void RecentStats::read_backends(const relay::ServingPlan& plan,
   }
 }
 
-Stats RecentStats::of_pool(const std::string& name) const {
-  const auto pool = pools_.find(name);
-  if (pool == pools_.end()) return {};
-  return stats_between(pool->second.readings.front(), pool->second.readings.back());
+Traffic RecentStats::traffic(const relay::ServingPlan& plan) const {
+  Traffic all;
+  for (const auto& [name, pool] : pools_) {
+    const PoolReading& last = pool.readings.back();
+    const PoolReading& previous = pool.readings[std::max<size_t>(pool.readings.size(), 2) - 2];
+    all.entries[{Traffic::Kind::kLastSecond, name}] = counts_between(previous, last);
+    TrafficCounts& recent = all.entries[{Traffic::Kind::kPool, name}];
+    recent = counts_between(pool.readings.front(), last);
+    recent.clients = last.clients;
+  }
+  for (size_t id = 0; id < std::min(backends_.size(), plan.backends.size()); ++id) {
+    const auto& planned = plan.backends[id];
+    const auto& [serial, readings] = backends_[id];
+    if (planned == nullptr || planned->is_placeholder() || planned->serial != serial) continue;
+    TrafficCounts counts = counts_between(readings.front(), readings.back());
+    const auto& pool = plan.pools[planned->pool];
+    if (pool == nullptr || (counts.commands == 0 && counts.errors == 0 && counts.latency.empty()))
+      continue;
+    all.entries[{Traffic::Kind::kBackend, pool->name, planned->name, planned->label}] =
+        std::move(counts);
+  }
+  return all;
 }
 
 ValueCounts RecentStats::values_of(const std::string& pool) const {
@@ -138,45 +134,6 @@ std::optional<double> RecentStats::hit_rate_of(const std::string& pool) const {
   const uint64_t reads = hits + last.misses - std::min(first.misses, last.misses);
   if (reads == 0) return std::nullopt;
   return static_cast<double>(hits) / static_cast<double>(reads);
-}
-
-Stats RecentStats::of_backend(const relay::BackendPlan& backend) const {
-  if (backend.id >= backends_.size() || backends_[backend.id].serial != backend.serial) return {};
-  const std::vector<BackendReading>& readings = backends_[backend.id].readings;
-  if (readings.empty()) return {};
-  Stats stats = stats_between(readings.front(), readings.back());
-  if (!stats.p50_us || !stats.p99_us) return stats;
-  // A backend's buckets are wide. Within the median's bucket, the mean is the better estimate.
-  const link::LatencyHistogram latency = latency_between(readings.front(), readings.back());
-  const uint64_t mean_us = latency.sum_us / latency.count();
-  if (link::DoublingScale::bucket_of(mean_us) == link::DoublingScale::bucket_of(*stats.p50_us)) {
-    stats.p50_us = mean_us;
-    stats.p99_us = std::max(*stats.p99_us, mean_us);
-  }
-  return stats;
-}
-
-std::string RecentStats::history_json(base::Instant now, uint64_t now_ms) const {
-  using Json = nlohmann::ordered_json;
-  using std::chrono::milliseconds;
-  const auto age = std::chrono::floor<milliseconds>(now - history_end_.value_or(now));
-  Json json = {{"step_ms", std::chrono::floor<milliseconds>(kStep).count()},
-               {"end_ms", static_cast<int64_t>(now_ms) - age.count()},
-               {"pools", Json::object()}};
-  for (const auto& [name, pool] : pools_) {
-    Json requests = Json::array();
-    Json errors = Json::array();
-    Json p99_us = Json::array();
-    for (const Point& point : pool.history) {
-      requests.push_back(rounded_rate(point.rate));
-      errors.push_back(rounded_rate(point.error_rate));
-      p99_us.push_back(point.p99_us ? Json(*point.p99_us) : Json());
-    }
-    json["pools"][name] = {{"requests", std::move(requests)},
-                           {"errors", std::move(errors)},
-                           {"p99_us", std::move(p99_us)}};
-  }
-  return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
 }  // namespace quorate::control

@@ -1,20 +1,19 @@
-// RecentStats: turns the workers' counters, read about once a second, into the stats of the last
-// five seconds, and into ten minutes of history for each pool. Pure.
+// RecentStats: turns the workers' counters, read about once a second, into the traffic of the last
+// five seconds. Pure.
 //
-// A backend costs 1.5 KiB and a pool 30 KiB. Both are forgotten when they leave the plan.
+// A backend costs 1.5 KiB and a pool 10 KiB. Both are forgotten when they leave the plan.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "proxy/control/metrics/cache_counts.h"
-#include "proxy/control/metrics/stats.h"
+#include "proxy/control/metrics/traffic.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
@@ -25,22 +24,18 @@ class RecentStats {
  public:
   static constexpr base::Duration kStep = std::chrono::seconds(1);
   static constexpr size_t kRecentSteps = 5;
-  static constexpr size_t kHistorySteps = 600;
 
   /// `reports` holds one report of each worker.
   void on_reports(const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
                   base::Instant now);
 
-  /// These two return empty stats until two reports have come.
-  Stats of_pool(const std::string& name) const;
-  Stats of_backend(const relay::BackendPlan& backend) const;
+  /// Returns the pools and the backends. They have no commands until two reports have come.
+  Traffic traffic(const relay::ServingPlan& plan) const;
   /// These two return the counts of the last report.
   ValueCounts values_of(const std::string& pool) const;
   CacheCounts cache_counts_of_pool(const std::string& pool) const;
   /// Returns the near cache's share of the reads of listed keys, or nullopt without such reads.
   std::optional<double> hit_rate_of(const std::string& pool) const;
-  /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
-  std::string history_json(base::Instant now, uint64_t now_ms) const;
   /// Drops the stats of a pool, because a later pool with its name counts from zero.
   void forget(const std::string& pool) { pools_.erase(pool); }
 
@@ -49,6 +44,7 @@ class RecentStats {
   template <class Histogram>
   struct Reading {
     base::Instant time{};
+    uint64_t clients = 0;
     uint64_t commands = 0;
     uint64_t errors = 0;
     uint64_t client_errors = 0;
@@ -57,14 +53,8 @@ class RecentStats {
   using PoolReading = Reading<link::FineHistogram>;
   using BackendReading = Reading<link::LatencyHistogram>;
 
-  struct Point {
-    double rate;
-    double error_rate;
-    std::optional<uint64_t> p99_us;
-  };
   struct Pool {
     std::vector<PoolReading> readings;  ///< the oldest first
-    std::deque<Point> history;
     ValueCounts values;
     CacheCounts caches;
     std::vector<link::NearCacheCounters> near_cache_readings;  ///< the oldest first
@@ -81,7 +71,6 @@ class RecentStats {
 
   std::map<std::string, Pool> pools_;
   std::vector<Backend> backends_;  ///< by BackendId
-  std::optional<base::Instant> history_end_;
 };
 
 }  // namespace quorate::control

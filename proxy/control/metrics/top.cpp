@@ -124,7 +124,7 @@ void Top::forget(cluster::PoolId pool) {
   }
 }
 
-std::vector<Top::Command> Top::commands(cluster::PoolId pool) const {
+void Top::add_commands(cluster::PoolId pool, const std::string& name, Traffic& traffic) const {
   const size_t first = periods_.size() - std::min(periods_.size(), kCommandPeriods);
   std::map<std::string_view, CommandCount> sums;
   for (size_t i = first; i < periods_.size(); ++i) {
@@ -137,17 +137,25 @@ std::vector<Top::Command> Top::commands(cluster::PoolId pool) const {
       sum.latency += count.latency;
     }
   }
-  std::vector<Command> all;
-  for (const auto& [name, sum] : sums) {
-    const double seconds = seconds_from(first);
-    Stats stats{.rate = static_cast<double>(sum.latency.count()) / seconds,
-                .error_rate = static_cast<double>(sum.errors) / seconds,
-                .client_error_rate = static_cast<double>(sum.client_errors) / seconds};
-    stats.set_latency(sum.latency);
-    all.push_back({name, sum.command_class, stats});
+  for (const auto& [command, sum] : sums) {
+    const TrafficKey key{Traffic::Kind::kCommand, name, std::string(command), "",
+                         static_cast<uint64_t>(sum.command_class)};
+    traffic.entries[key] = TrafficCounts::within(seconds_from(first), sum.latency.count(),
+                                                 sum.errors, sum.client_errors, sum.latency);
   }
-  keep_highest(all, all.size(), [](const Command& command) { return command.stats.rate; });
-  return all;
+}
+
+void Top::add_keys(cluster::PoolId pool, const std::string& name, Traffic& traffic) const {
+  const auto all_uses = static_cast<double>(key_uses_of(pool));
+  if (all_uses == 0) return;
+  const auto put = [&traffic](const TrafficKey& key, double rate) {
+    traffic.entries[key].commands = static_cast<uint64_t>(rate * TrafficCounts::kSeconds);
+  };
+  put({Traffic::Kind::kAllKeys, name}, all_uses / seconds_from(0));
+  for (const HotKey& hot : hot_keys(pool))
+    put({Traffic::Kind::kHotKey, name, hot.key, hot.is_whole ? hot.start : ""}, hot.rate);
+  for (const LargeKey& large : large_keys(pool))
+    put({Traffic::Kind::kLargeKey, name, large.key, std::string(large.command), large.bytes}, 0);
 }
 
 std::map<std::string, Top::KeyCount> Top::keys_of(cluster::PoolId pool) const {
@@ -161,12 +169,17 @@ std::map<std::string, Top::KeyCount> Top::keys_of(cluster::PoolId pool) const {
   return sums;
 }
 
-std::vector<Top::HotKey> Top::hot_keys(cluster::PoolId pool) const {
+uint64_t Top::key_uses_of(cluster::PoolId pool) const {
   uint64_t all_uses = 0;
   for (const Period& period : periods_) {
     const auto uses = period.key_uses.find(pool);
     if (uses != period.key_uses.end()) all_uses += uses->second;
   }
+  return all_uses;
+}
+
+std::vector<Top::HotKey> Top::hot_keys(cluster::PoolId pool) const {
+  const uint64_t all_uses = key_uses_of(pool);
   std::vector<HotKey> hot;
   for (const auto& [key, count] : keys_of(pool)) {
     if (count.samples < kSamplesOfHotKey && count.uses != count.samples) continue;

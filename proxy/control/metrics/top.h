@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/control/metrics/stats.h"
+#include "proxy/control/metrics/traffic.h"
 #include "proxy/relay/shared/sample.h"
 
 namespace quorate::control {
@@ -26,11 +26,6 @@ class Top {
   static constexpr size_t kMaxKeys = 1024;
   static constexpr size_t kShownKeys = 20;
 
-  struct Command {
-    std::string_view name;
-    link::CommandClass command_class;
-    Stats stats;
-  };
   // A `key` below is plain ASCII: other bytes are \xHH, and a long key ends in "\...".
   struct HotKey {
     std::string key;
@@ -52,8 +47,11 @@ class Top {
   void on_samples(const std::vector<relay::Sample>& samples, base::Instant now);
   void forget(cluster::PoolId pool);
 
+  /// These two add the entries of the pool, whose name is `name`, to `traffic`.
+  void add_commands(cluster::PoolId pool, const std::string& name, Traffic& traffic) const;
+  void add_keys(cluster::PoolId pool, const std::string& name, Traffic& traffic) const;
+
   /// Each list begins with its highest entry.
-  std::vector<Command> commands(cluster::PoolId pool) const;
   std::vector<HotKey> hot_keys(cluster::PoolId pool) const;
   std::vector<LargeKey> large_keys(cluster::PoolId pool) const;
 
@@ -89,6 +87,7 @@ class Top {
   static void add(Period& period, const relay::Sample& sample);
   static void thin_out_keys(Period& period);
   std::map<std::string, KeyCount> keys_of(cluster::PoolId pool) const;
+  uint64_t key_uses_of(cluster::PoolId pool) const;
   /// Returns the length of the periods from `first` on, and at least one second.
   double seconds_from(size_t first) const;
 

@@ -1,5 +1,6 @@
 #include "proxy/control/metrics/top_page.h"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 #include <vector>
@@ -14,58 +15,96 @@ namespace {
 
 using TopJson = nlohmann::ordered_json;
 
-void add_keys(const relay::ServingPlan& plan, const relay::PoolPlan& pool, const Top& top,
+void add_keys(const relay::ServingPlan& plan, const std::string& pool, const Traffic& traffic,
               TopJson& json) {
+  const relay::PoolPlan* served = plan.pool_named(pool);
+  const double all_uses = traffic.of({Traffic::Kind::kAllKeys, pool}).rate();
   json["hot_keys"] = TopJson::array();
-  const std::vector<Top::HotKey> hot_keys = top.hot_keys(pool.id);
-  for (const Top::HotKey& hot : hot_keys) {
-    const auto backend = backend_of_hot_key(plan, pool, hot);
-    json["hot_keys"].push_back({{"key", hot.key},
-                                {"rate", rounded_rate(hot.rate)},
-                                {"share", std::round(hot.share * 1e4) / 1e4},
+  for (const auto* hot : traffic.top_keys(Traffic::Kind::kHotKey, pool, Top::kShownKeys)) {
+    const auto& [key, counts] = *hot;
+    const double share = counts.rate() < all_uses ? counts.rate() / all_uses : 1;
+    const auto backend = served != nullptr && !key.detail.empty()
+                             ? backend_of_hot_key(plan, *served, key.detail)
+                             : std::nullopt;
+    json["hot_keys"].push_back({{"key", key.name},
+                                {"rate", rounded_rate(counts.rate())},
+                                {"share", std::round(share * 1e4) / 1e4},
                                 {"backend", backend ? TopJson(*backend) : TopJson()}});
   }
-  for (const NearCacheAdvice& one : advise_on_near_cache(plan, pool, hot_keys)) {
-    json["near_cache_advice"].push_back(
-        {{"pool", one.pool}, {"line", one.line}, {"price", one.price}});
-  }
   json["large_keys"] = TopJson::array();
-  for (const Top::LargeKey& large : top.large_keys(pool.id)) {
+  for (const auto* large : traffic.top_keys(Traffic::Kind::kLargeKey, pool, Top::kShownKeys)) {
+    const TrafficKey& key = large->first;
     json["large_keys"].push_back(
-        {{"key", large.key}, {"bytes", large.bytes}, {"command", large.command}});
+        {{"key", key.name}, {"bytes", key.number}, {"command", key.detail}});
   }
+}
+
+TopJson top_commands_json(const std::string& pool, const Traffic& traffic) {
+  std::vector<std::pair<TrafficKey, TrafficCounts>> commands;
+  for (const auto* command : traffic.all(Traffic::Kind::kCommand, pool)) {
+    // A command such as XREAD may block at one proxy and not at another.
+    if (!commands.empty() && commands.back().first.name == command->first.name) {
+      commands.back().second.add(command->second);
+    } else {
+      commands.emplace_back(*command);
+    }
+  }
+  std::ranges::stable_sort(commands, std::greater(),
+                           [](const auto& command) { return command.second.commands; });
+  TopJson json = TopJson::array();
+  for (const auto& [key, counts] : commands) {
+    json.push_back({{"name", key.name},
+                    {"class", link::kCommandClassNames.at(key.number)},
+                    {"stats", json_of(counts.stats())}});
+  }
+  return json;
+}
+
+TopJson top_pool_json(const relay::ServingPlan& plan, const std::string& pool,
+                      const Traffic& traffic, bool with_keys) {
+  TopJson json = {{"name", pool},
+                  {"stats", json_of(traffic.of_pool(pool))},
+                  {"backends", TopJson::array()},
+                  {"commands", top_commands_json(pool, traffic)}};
+  const auto add_backend = [&](const std::string& name, const std::string& address) {
+    json["backends"].push_back(
+        {{"address", address}, {"stats", json_of(traffic.of_backend(pool, name, address))}});
+  };
+  if (const relay::PoolPlan* served = plan.pool_named(pool)) {
+    for (const auto& backend : plan.backends) {
+      if (backend != nullptr && backend->pool == served->id && !backend->is_placeholder())
+        add_backend(backend->name, backend->label);
+    }
+  } else {
+    for (const auto* backend : traffic.all(Traffic::Kind::kBackend, pool))
+      add_backend(backend->first.name, backend->first.detail);
+  }
+  if (with_keys) add_keys(plan, pool, traffic, json);
+  return json;
 }
 
 }  // namespace
 
-std::string top_json(const relay::ServingPlan& plan, const RecentStats& recent, const Top& top,
-                     bool with_keys) {
+TopJson top_pools_json(const relay::ServingPlan& plan, const Traffic& traffic,
+                       const RecentStats& recent, const Top& top, bool with_keys) {
   TopJson pools = TopJson::array();
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
-    TopJson json = {{"name", pool->name},
-                    {"stats", json_of(recent.of_pool(pool->name))},
-                    {"backends", TopJson::array()},
-                    {"commands", TopJson::array()}};
-    for (const auto& backend : plan.backends) {
-      if (backend == nullptr || backend->pool != pool->id || backend->is_placeholder()) continue;
-      json["backends"].push_back(
-          {{"address", backend->label}, {"stats", json_of(recent.of_backend(*backend))}});
-    }
-    for (const Top::Command& command : top.commands(pool->id)) {
-      json["commands"].push_back(
-          {{"name", command.name},
-           {"class", link::kCommandClassNames[static_cast<size_t>(command.command_class)]},
-           {"stats", json_of(command.stats)}});
-    }
+    TopJson& json = pools.emplace_back(top_pool_json(plan, pool->name, traffic, with_keys));
     if (pool->has_codec()) json["values"] = json_of(recent.values_of(pool->name));
     add_cache_counts(*pool, recent.cache_counts_of_pool(pool->name), recent.hit_rate_of(pool->name),
                      json);
-    if (with_keys) add_keys(plan, *pool, top, json);
-    pools.push_back(std::move(json));
+    if (!with_keys) continue;
+    for (const NearCacheAdvice& one : advise_on_near_cache(plan, *pool, top.hot_keys(pool->id))) {
+      json["near_cache_advice"].push_back(
+          {{"pool", one.pool}, {"line", one.line}, {"price", one.price}});
+    }
   }
-  const TopJson json = {{"keys_shown", with_keys}, {"pools", std::move(pools)}};
-  return json.dump(-1, ' ', false, TopJson::error_handler_t::replace) + "\n";
+  for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
+    if (plan.pool_named(pool->first.pool) == nullptr)
+      pools.push_back(top_pool_json(plan, pool->first.pool, traffic, with_keys));
+  }
+  return pools;
 }
 
 }  // namespace quorate::control

@@ -1,7 +1,7 @@
-// Formats /api/v1/top. Pure.
+// Formats the pools of /api/v1/top. Pure.
 #pragma once
 
-#include <string>
+#include <nlohmann/json_fwd.hpp>
 
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/metrics/top.h"
@@ -9,8 +9,10 @@
 
 namespace quorate::control {
 
-/// The names of keys are left out unless `with_keys` is set.
-std::string top_json(const relay::ServingPlan& plan, const RecentStats& recent, const Top& top,
-                     bool with_keys);
+/// Returns the pools of the plan, and then those that only other proxies in `traffic` serve. The
+/// counts since the start and the advice come from `recent` and `top`, which are this proxy's. The
+/// names of keys are left out unless `with_keys` is set.
+nlohmann::ordered_json top_pools_json(const relay::ServingPlan& plan, const Traffic& traffic,
+                                      const RecentStats& recent, const Top& top, bool with_keys);
 
 }  // namespace quorate::control

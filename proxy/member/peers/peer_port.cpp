@@ -176,7 +176,8 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
         frame->kind == peer::FrameKind::kForward || frame->kind == peer::FrameKind::kForwardReply;
     const bool is_time =
         frame->kind == peer::FrameKind::kAskTime || frame->kind == peer::FrameKind::kTime;
-    if (!is_time) (is_forward ? taken.forwards : taken.others) = true;
+    if (!is_time && frame->kind != peer::FrameKind::kStats)
+      (is_forward ? taken.forwards : taken.others) = true;
     if (!dispatch(*link, *frame)) {
       if (PeerLink* still = links_.find(id)) expel(*still, "message", "sent an invalid message");
       break;
@@ -264,6 +265,10 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
       if (PeerLink* still = links_.find(id)) lose(*still, "answered");
       return true;
     }
+    case peer::FrameKind::kStats:
+      if (const auto from = stats_peer_of(link); from && upcalls_.on_stats)
+        upcalls_.on_stats(*from, frame.payload);
+      return true;
     case peer::FrameKind::kAskTime:
     case peer::FrameKind::kTime: return link.on_time_frame(frame, upcalls_.clock_sync);
     default: return false;

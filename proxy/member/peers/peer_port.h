@@ -73,6 +73,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void()> after;  ///< called after the other events
     std::function<void(const DrillMessage&)> on_drill_message;
     std::function<void(const std::string& proxy)> on_drill_link;
+    std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats;
     std::function<std::string(raft::MemberId member)> name_of;  ///< for the log
     ClockSync* clock_sync = nullptr;
     std::function<size_t()> max_memory = [] { return SIZE_MAX; };
@@ -129,6 +130,8 @@ class PeerPort final : private io::Stream::Listener {
   void ask(const std::string& address, const std::string& question, PeerLink::OnAnswer done);
 
   /// See the methods of Membership with these names.
+  std::vector<StatsPeer> stats_peers() const;
+  void send_stats(uint64_t id, std::string_view bytes);
   void keep_drill_links(std::set<std::string> addresses);
   void inject(PeerFaults faults);
   DrillLinks& drill_links() { return drill_links_; }
@@ -152,6 +155,7 @@ class PeerPort final : private io::Stream::Listener {
   Taken take_frames(uint64_t id);
   bool dispatch(PeerLink& link, peer::Frame& frame);
   void on_established(PeerLink& link);
+  std::optional<StatsPeer> stats_peer_of(const PeerLink& link) const;
   PeerFault fault_on(const PeerLink& link) const;
   bool survives_faults(PeerLink& link);
   void lose(PeerLink& link, const std::string& why);

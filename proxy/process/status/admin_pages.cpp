@@ -2,13 +2,15 @@
 
 #include <utility>
 
+#include <nlohmann/json.hpp>
+
 #include "backends/tls/tally.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/admin/deprecated_names.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/print.h"
 #include "proxy/control/apply/drift.h"
-#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
@@ -171,6 +173,11 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
 }
 
 void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {
+  from_.fleet.refresh(
+      [this, names_clients, answer = std::move(answer)] { gather_status(names_clients, answer); });
+}
+
+void AdminPages::gather_status(bool names_clients, std::function<void(std::string)> answer) {
   queries_.gather_reports([this, names_clients, answer = std::move(answer)](
                               const std::vector<relay::WorkerReport>& reports) {
     StatusPage page{
@@ -190,6 +197,7 @@ void AdminPages::status(bool names_clients, std::function<void(std::string)> ans
         .drills = from_.drills,
         .reports = reports,
         .recent = from_.stats.recent(),
+        .fleet = from_.fleet.fleet(),
         .motions = motions(),
         .refusals = {},
         .listen = listen_addresses_,
@@ -237,14 +245,26 @@ std::string AdminPages::encoded_map() { return cluster::encode(from_.topology.ma
 
 std::string AdminPages::limits() { return control::read_limits(); }
 
-std::string AdminPages::history() {
-  return from_.stats.recent().history_json(common::monotonic_now(),
-                                           control::cluster_time_ms(from_.facts));
+void AdminPages::history(std::function<void(std::string)> answer) {
+  from_.fleet.page({control::StatsQuestion::Topic::kHistory}, std::move(answer));
 }
 
-std::string AdminPages::top(bool with_keys) {
-  return control::top_json(from_.topology.plan(), from_.stats.recent(), from_.stats.top(),
-                           with_keys);
+void AdminPages::server(const std::string& pool, const std::string& backend,
+                        std::function<void(std::string)> answer) {
+  from_.fleet.page({control::StatsQuestion::Topic::kServer, pool, backend}, std::move(answer));
+}
+
+void AdminPages::top(bool with_keys, bool is_local, std::function<void(std::string)> answer) {
+  if (with_keys) from_.fleet.refresh_keys();
+  from_.fleet.refresh([this, with_keys, is_local, answer = std::move(answer)] {
+    const control::FleetStats& shown = is_local ? from_.fleet.own() : from_.fleet.fleet();
+    const nlohmann::ordered_json body = {
+        {"keys_shown", with_keys},
+        {"fleet", control::json_of(shown)},
+        {"pools", control::top_pools_json(from_.topology.plan(), shown.traffic,
+                                          from_.stats.recent(), from_.stats.top(), with_keys)}};
+    answer(body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+  });
 }
 
 std::string AdminPages::ring() { return ring_json(from_.topology.map()); }

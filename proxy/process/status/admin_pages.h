@@ -47,6 +47,7 @@ class AdminPages final : public admin::Pages, public control::Component {
     const admin::AccessControl& access;
     const drill::DrillAgent& drills;
     const control::StatsCollector& stats;
+    control::FleetMonitor& fleet;
     const Listeners& listeners;
     const std::optional<member::ClockSync>& clock_sync;  ///< only in a cluster
   };
@@ -71,8 +72,10 @@ class AdminPages final : public admin::Pages, public control::Component {
   void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
-  std::string history() override;
-  std::string top(bool with_keys) override;
+  void history(std::function<void(std::string)> answer) override;
+  void top(bool with_keys, bool is_local, std::function<void(std::string)> answer) override;
+  void server(const std::string& pool, const std::string& backend,
+              std::function<void(std::string)> answer) override;
   std::optional<std::string> where(std::string_view pool, std::string_view key) override;
   std::optional<std::string> shares(std::string_view pool) override;
   std::string timeline(uint64_t since_ms) override;
@@ -84,6 +87,7 @@ class AdminPages final : public admin::Pages, public control::Component {
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
+  void gather_status(bool names_clients, std::function<void(std::string)> answer);
   bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;

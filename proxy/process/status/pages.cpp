@@ -193,7 +193,8 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   }
   json["connections"] = connections;
   json["requests"] = requests;
-  json["stats"] = control::json_of(page.recent.of_backend(plan));
+  json["stats"] = control::json_of(
+      page.fleet.traffic.of_backend(page.plan.pools[plan.pool]->name, plan.name, plan.label));
   return json;
 }
 
@@ -312,7 +313,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   }
   json["clients"] = clients;
   describe_timeouts(page, pool, json);
-  json["stats"] = control::json_of(page.recent.of_pool(pool.name));
+  json["stats"] = control::json_of(page.fleet.traffic.of_pool(pool.name));
   if (pool.has_codec())
     json["values"] = control::json_of(control::value_counts_of(page.reports, pool.id));
   control::add_cache_counts(pool, control::cache_counts_of(page.reports, pool.id),
@@ -378,6 +379,7 @@ std::string StatusPage::json() const {
   body["phase"] = phase;
   body["memory"] = memory_json(*this);
   body["cluster"] = group_json(*this);
+  body["fleet"] = control::json_of(fleet);
   if (!settings.tls.empty()) body["certificates"] = certificates_json(settings);
   drills.describe(body);
   body["pools"] = Json::array();

@@ -8,6 +8,7 @@
 
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/config/settings.h"
+#include "proxy/control/fleet/fleet_stats.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/quorum/copy_alarms.h"
@@ -39,6 +40,7 @@ struct StatusPage {
   const drill::DrillAgent& drills;
   const std::vector<relay::WorkerReport>& reports;
   const control::RecentStats& recent;
+  const control::FleetStats& fleet;
   std::map<cluster::PoolSerial, cluster::RebalanceStatus> motions;  ///< quorum pools only
   std::map<cluster::BackendSerial, std::string> refusals;           ///< reasons against admission
   std::map<cluster::PoolId, ListenTexts> listen;

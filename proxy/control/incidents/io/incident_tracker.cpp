@@ -14,6 +14,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/control/apply/drift.h"
+#include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/plan/seed.h"
@@ -340,6 +341,8 @@ const IncidentList& IncidentTracker::fresh_incidents() {
           from_.facts.kept_deletes->summaries(common::monotonic_now() - std::chrono::seconds(1)),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
       .epoch_seen_ms = epoch_seen_ms_,
+      .slow_pools = from_.fleet.own_slow_pools(),
+      .slow_proxy = from_.fleet.slow_proxy(),
       .is_overloaded =
           local_health_.is_overloaded(common::monotonic_now()) || host_load_.is_overloaded(),
       .lacks_descriptors = common::monotonic_now() < lacks_descriptors_until_,

@@ -34,6 +34,8 @@
 
 namespace quorate::control {
 
+class FleetMonitor;
+
 class IncidentTracker final : public Component {
  public:
   /// All must outlive the tracker, which uses none of them before set_membership().
@@ -47,6 +49,7 @@ class IncidentTracker final : public Component {
     QuorumController& quorum_controller;
     const ActiveFaults& faults;
     Timeline& timeline;
+    const FleetMonitor& fleet;
   };
 
   IncidentTracker(const Sources& sources, MapChangeReporter::LostKeys lost_keys)

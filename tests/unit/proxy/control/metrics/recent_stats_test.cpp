@@ -4,8 +4,6 @@
 
 #include <memory>
 
-#include <nlohmann/json.hpp>
-
 namespace quorate::control {
 
 namespace {
@@ -37,7 +35,8 @@ struct CountingProxy {
     now += std::chrono::milliseconds(ms);
     recent.on_reports(plan, {report, report}, now);
   }
-  nlohmann::json history() const { return nlohmann::json::parse(recent.history_json(now, 9000)); }
+  Stats of_pool() const { return recent.traffic(plan).of_pool("p"); }
+  Stats of_backend() const { return recent.traffic(plan).of_backend("p", "", ""); }
 };
 
 }  // namespace
@@ -52,20 +51,20 @@ TEST_CASE("the stats tell the last five seconds, and keep the client's faults ap
   proxy.backend().count_error(link::ErrorCode::kMoved);
   proxy.backend().latency.record(std::chrono::milliseconds(60));
   proxy.pass(1000);
-  const Stats pool = proxy.recent.of_pool("p");
+  const Stats pool = proxy.of_pool();
   CHECK(pool.rate == 200);
   CHECK(pool.error_rate == 6);
   CHECK(pool.client_error_rate == 8);
-  const Stats backend = proxy.recent.of_backend(*proxy.plan.backends[0]);
+  const Stats backend = proxy.of_backend();
   CHECK(backend.error_rate == 2);
   CHECK(backend.client_error_rate == 2);
   CHECK(backend.p50_us == 60'000U);
 
   for (int i = 0; i < 4; ++i) proxy.pass(1000);
-  CHECK(proxy.recent.of_pool("p").rate == 40);
+  CHECK(proxy.of_pool().rate == 40);
   proxy.pass(1000);
-  CHECK(proxy.recent.of_pool("p").rate == 0);
-  CHECK(!proxy.recent.of_backend(*proxy.plan.backends[0]).p50_us);
+  CHECK(proxy.of_pool().rate == 0);
+  CHECK(!proxy.of_backend().p50_us);
 }
 
 TEST_CASE("a backend does not inherit the stats of the backend that had its id") {
@@ -73,23 +72,17 @@ TEST_CASE("a backend does not inherit the stats of the backend that had its id")
   proxy.backend().requests = 100;
   proxy.pass(1000);
   proxy.set_backend(2);
-  CHECK(proxy.recent.of_backend(*proxy.plan.backends[0]).rate == 0);
+  CHECK(proxy.of_backend().rate == 0);
   proxy.pass(1000);
-  CHECK(proxy.recent.of_backend(*proxy.plan.backends[0]).rate == 0);
+  CHECK(proxy.of_backend().rate == 0);
 }
 
-TEST_CASE("the history stays on the clock when reports are late, and ends after ten minutes") {
+TEST_CASE("a backend whose commands take 0.6 s has no p99 of a second") {
   CountingProxy proxy;
-  proxy.pool().commands = 16;
-  proxy.pass(3200);
-  CHECK(proxy.history()["pools"]["p"]["requests"] == nlohmann::json{10, 10, 10});
-  CHECK(proxy.history()["pools"]["p"]["p99_us"][0].is_null());
-  CHECK(proxy.history()["end_ms"] == 8800);
-  proxy.pass(3'600'000);
-  CHECK(proxy.history()["pools"]["p"]["errors"].size() == RecentStats::kHistorySteps);
-  proxy.plan = {};
+  proxy.pool().latency.record(std::chrono::milliseconds(600));
+  proxy.backend().latency.record(std::chrono::milliseconds(600));
   proxy.pass(1000);
-  CHECK(proxy.history()["pools"].empty());
+  CHECK(proxy.of_backend().p99_us.value_or(0) / 100'000 == 6);
 }
 
 }  // namespace quorate::control

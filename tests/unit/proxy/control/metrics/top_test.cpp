@@ -45,11 +45,16 @@ TEST_CASE("commands are forgotten after 15 seconds, and keys after a minute") {
   relay::Sample failed = sample_of_get("k");
   failed.failure = link::Failure::kOom;
   top.on_samples({failed, sample_of_get("k")}, at_second(1));
-  CHECK(top.commands(0).at(0).stats.rate == 2);
-  CHECK(top.commands(0).at(0).stats.error_rate == 1);
+  const auto gets = [&top] {
+    Traffic traffic;
+    top.add_commands(0, "p", traffic);
+    return traffic.of({Traffic::Kind::kCommand, "p", "get"}).stats();
+  };
+  CHECK(gets().rate == 2);
+  CHECK(gets().error_rate == 1);
   for (int second = 2; second <= 70; ++second) {
     top.on_samples({}, at_second(second));
-    CHECK(top.commands(0).empty() == (second > 15));
+    CHECK((gets().rate == 0) == (second > 15));
     CHECK(top.hot_keys(0).empty() == (second >= 65));
   }
 }

@@ -1,0 +1,44 @@
+// FleetStats: the traffic of some proxies, and which proxies it includes. Pure.
+// docs/internals/cluster.md shows how the stats travel.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/control/metrics/traffic.h"
+
+namespace quorate::control {
+
+/// One proxy, with all its pools together.
+struct ProxyStats {
+  std::string name{};  ///< two processes have one name during an upgrade
+  bool is_observer = false;
+  bool has_ended = false;  ///< it was stopped, so it will not be missing
+  TrafficCounts counts{};  ///< without the histogram
+  std::optional<uint64_t> p50_us{};
+  std::optional<uint64_t> p99_us{};
+  std::string slow_pool{};  ///< one of slow_pools(), or empty
+};
+
+struct MissingProxy {
+  std::string name;
+  std::string why;
+};
+
+struct FleetStats {
+  std::vector<ProxyStats> proxies{};    ///< those in `traffic`
+  std::vector<MissingProxy> missing{};  ///< those whose traffic is not known
+  Traffic traffic{};
+};
+
+/// `traffic` is that of one proxy.
+ProxyStats proxy_stats_of(std::string name, const Traffic& traffic);
+
+/// Returns "fleet" of /api/v1/status and /api/v1/top: "proxies", "missing" and "pools".
+nlohmann::ordered_json json_of(const FleetStats& fleet);
+
+}  // namespace quorate::control

@@ -1,0 +1,90 @@
+// FleetMonitor: shares this proxy's traffic with the other proxies, and knows that of the fleet.
+//
+//   observer ── its report ──► its voter ◄── the sum of a member and its observers ──► each member
+//
+// So each member has the whole sum and its history. An observer asks its voter while somebody reads
+// its admin port, and shows only itself without an answer. Runs on the control loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "proxy/control/fleet/io/server_poller.h"
+#include "proxy/control/fleet/slow_pools.h"
+#include "proxy/control/fleet/stats_reporter.h"
+#include "proxy/control/fleet/stats_table.h"
+#include "proxy/control/fleet/traffic_history.h"
+#include "proxy/control/fleet/voter_answers.h"
+#include "proxy/control/metrics/io/stats_collector.h"
+
+namespace quorate::control {
+
+class FleetMonitor final : public Component {
+ public:
+  /// The arguments must outlive the monitor.
+  FleetMonitor(uv_loop_t* loop, io::ReadBuffer& buffer, const relay::ProcessFacts& facts,
+               const Topology& topology, const StatsCollector& stats)
+      : facts_(facts), topology_(topology), stats_(stats), servers_(loop, buffer, facts) {}
+
+  void set_membership(member::Membership& membership) override { membership_ = &membership; }
+  void on_tick(const Tick& tick) override;
+  /// Tells the voter that this proxy ends. REQUIRES: the membership is still open.
+  void close() override;
+  /// Called each second, when the StatsCollector has new numbers.
+  void on_second();
+  void on_message(const member::StatsPeer& from, std::string_view bytes);
+
+  /// Calls `done` when fleet() is recent: at once, or within VoterAnswers::kTimeout.
+  void refresh(std::function<void()> done);
+  /// Brings this proxy's keys up to date. They are otherwise a few seconds old.
+  void refresh_keys();
+  const FleetStats& fleet() const { return from_voter_ ? *from_voter_ : sum_; }
+  /// Returns the stats of this proxy alone.
+  const FleetStats& own() const { return own_; }
+  /// Calls `reader` with the body of a route, as refresh() calls `done`. The body is "" for an
+  /// unknown server. REQUIRES: the topic is not kFleet.
+  void page(const StatsQuestion& question, VoterAnswers::Reader reader);
+
+  const std::vector<SlowPool>& own_slow_pools() const { return slow_pools_; }
+  /// Returns a proxy of fleet() that has a slow pool.
+  std::optional<SlowProxy> slow_proxy() const;
+
+ private:
+  void read_keys();
+  /// Renews `own_` and `sum_`, and returns the part of this proxy and its observers.
+  FleetStats add_up();
+  std::optional<uint64_t> link_to_voter() const;
+  void ask_voter(const StatsQuestion& question, VoterAnswers::Reader reader);
+  void on_observer_message(const member::StatsPeer& from, StatsMessage message);
+  void on_voter_message(StatsMessage message);
+  std::string answer_to(const StatsQuestion& question, bool with_keys);
+
+  const relay::ProcessFacts& facts_;
+  const Topology& topology_;
+  const StatsCollector& stats_;
+  member::Membership* membership_ = nullptr;  ///< nullptr again after close()
+
+  Traffic keys_;
+  uint32_t age_of_keys_ = 0;  ///< in seconds
+  FleetStats own_;
+  std::vector<SlowPool> slow_pools_;
+  StatsTable table_;
+  FleetStats sum_;
+  TrafficHistory history_;
+  ServerPoller servers_;
+  /// The encoded answers of this second, by question and by whether the asker is restricted.
+  std::map<std::pair<StatsQuestion, bool>, std::string> given_answers_;
+  size_t answered_bytes_ = 0;  ///< in this second
+
+  // Only of an observer.
+  StatsReporter reporter_;
+  VoterAnswers answers_;
+  std::optional<FleetStats> from_voter_;
+  base::Instant voter_heard_{};
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,56 @@
+// ServerPoller: sends INFO or `stats` to the servers, and keeps a ServerHistory for each one.
+//
+// A reading has a short connection of its own, so it delays no client and no health check. Called
+// by FleetMonitor, on the control loop.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <tuple>
+
+#include "proxy/client/async_client.h"
+#include "proxy/control/fleet/fleet_stats.h"
+#include "proxy/control/fleet/server_history.h"
+#include "proxy/relay/shared/process_facts.h"
+
+namespace quorate::control {
+
+class ServerPoller {
+ public:
+  /// `facts` must outlive the poller.
+  ServerPoller(uv_loop_t* loop, io::ReadBuffer& buffer, const relay::ProcessFacts& facts)
+      : client_(loop, buffer), facts_(facts) {}
+
+  /// Called each second. Without `polls_all`, only json() makes the poller read a server.
+  void on_second(const relay::ServingPlan& plan, const FleetStats& fleet, bool polls_all);
+  /// Returns the body of /api/v1/server, or "" if the pool has no backend with that name or
+  /// address. Begins a new reading for the next call, unless the last one is recent.
+  std::string json(const relay::ServingPlan& plan, const std::string& pool,
+                   const std::string& backend);
+  void close() { client_.close(); }
+
+ private:
+  using Key = std::tuple<std::string, std::string, std::string>;  ///< pool, name, address
+  struct Server {
+    std::shared_ptr<const relay::BackendPlan> plan;
+    bool is_redis = true;
+    bool speaks_binary = false;
+    base::Instant asked{};  ///< or when it was first seen
+    client::ConnectionId connection{};
+    ServerHistory history;
+  };
+
+  Server& server_of(const relay::PoolPlan& pool, std::shared_ptr<const relay::BackendPlan> backend);
+  void follow(const relay::ServingPlan& plan, bool adds_servers);
+  void read(Server& server);
+  void finish(Server& server, ServerReading reading);
+
+  client::AsyncClient client_;
+  const relay::ProcessFacts& facts_;
+  std::map<Key, Server> servers_;  ///< a server's connection ends before it is erased
+  uint64_t seconds_ = 0;
+  size_t readings_left_ = 1;  ///< that json() may still begin in this second
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,154 @@
+#include "proxy/control/fleet/server_history.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "backends/memcached/own_requests.h"
+#include "backends/redis/info.h"
+#include "consensus/base/format.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint64_t kServerHistoryMs = 600'000;
+constexpr size_t kMaxServerPoints = 300;
+constexpr size_t kMaxShownReplicas = 16;
+
+struct ServerNumber {
+  std::string_view name;
+  std::string_view in_redis;
+  std::string_view in_memcached;
+};
+constexpr ServerNumber kServerNumbers[] = {
+    {"uptime_seconds", "uptime_in_seconds", "uptime"},
+    {"memory_bytes", "used_memory", "bytes"},
+    {"max_memory_bytes", "maxmemory", "limit_maxbytes"},
+    {"evictions", "evicted_keys", "evictions"},
+    {"hits", "keyspace_hits", "get_hits"},
+    {"misses", "keyspace_misses", "get_misses"},
+    {"connections", "connected_clients", "curr_connections"},
+};
+
+std::string server_text(std::string_view bytes) {
+  constexpr size_t kMaxBytes = 160;
+  return base::printable(bytes.substr(0, bytes.find('\r')), kMaxBytes);
+}
+
+void read_replication(const redis::Info& fields, ServerInfo& info) {
+  if (fields["role"] == "master") info.texts["role"] = "primary";
+  if (fields["role"] == "slave") {
+    info.texts["role"] = "replica";
+    info.texts["primary"] =
+        server_text(fields["master_host"]) + ":" + server_text(fields["master_port"]);
+    info.texts["link"] = fields.number("master_sync_in_progress") != 0
+                             ? "syncing"
+                             : server_text(fields["master_link_status"]);
+  }
+  const uint64_t offset = fields.number("master_repl_offset");
+  for (size_t i = 0; i < kMaxShownReplicas; ++i) {
+    const std::string_view line = fields["slave" + std::to_string(i)];
+    if (line.empty()) break;
+    const auto part = [line](auto name) { return server_text(redis::info_attribute(line, name)); };
+    info.replicas.push_back({part("ip") + ":" + part("port"), part("state"),
+                             offset - std::min(offset, redis::info_number(part("offset")))});
+  }
+}
+
+std::optional<uint64_t> server_number(const ServerInfo& info, std::string_view name) {
+  const auto found = info.numbers.find(name);
+  return found != info.numbers.end() ? std::optional(found->second) : std::nullopt;
+}
+
+template <class Point>
+void keep_server_point(std::deque<Point>& points, const Point& point) {
+  // The clock may have been set back.
+  while (!points.empty() && points.back().time_ms >= point.time_ms) points.pop_back();
+  points.push_back(point);
+  while (points.size() > kMaxServerPoints ||
+         point.time_ms - points.front().time_ms > kServerHistoryMs) {
+    points.pop_front();
+  }
+}
+
+}  // namespace
+
+ServerReading read_redis_info(std::string_view reply) {
+  if (!reply.starts_with('$')) return base::Failure{"INFO: " + server_text(reply)};
+  const redis::Info fields(reply);
+  ServerInfo info;
+  for (const ServerNumber& one : kServerNumbers) {
+    if (!fields[one.in_redis].empty()) info.numbers[one.name] = fields.number(one.in_redis);
+  }
+  if (fields.fields().contains("# Keyspace")) info.numbers["keys"] = fields.keys();
+  if (const std::string_view policy = fields["maxmemory_policy"]; !policy.empty())
+    info.texts["eviction_policy"] = server_text(policy);
+  read_replication(fields, info);
+  return info;
+}
+
+ServerReading read_memcached_stats(std::string_view reply) {
+  ServerInfo info;
+  for (const ServerNumber& one : kServerNumbers) {
+    if (const auto value = memcached::stat_in(reply, one.in_memcached))
+      info.numbers[one.name] = *value;
+  }
+  if (const auto keys = memcached::stat_in(reply, "curr_items")) info.numbers["keys"] = *keys;
+  if (info.numbers.empty()) return base::Failure{"stats: " + server_text(reply)};
+  return info;
+}
+
+void ServerHistory::add_reading(ServerReading reading, uint64_t now_ms) {
+  InfoPoint point{.time_ms = now_ms};
+  problem_ = reading ? "" : reading.error();
+  if (reading) {
+    const auto before = server_number(info_, "evictions");
+    info_ = std::move(reading).value();
+    const auto evictions = server_number(info_, "evictions");
+    point.memory_bytes = server_number(info_, "memory_bytes");
+    point.keys = server_number(info_, "keys");
+    // A restart begins the count again.
+    if (before && evictions && *evictions >= *before && now_ms > read_ms_) {
+      point.eviction_rate = rounded_rate(1000 * static_cast<double>(*evictions - *before) /
+                                         static_cast<double>(now_ms - read_ms_));
+    }
+    read_ms_ = now_ms;
+  }
+  keep_server_point(readings_, point);
+}
+
+void ServerHistory::add_traffic(const Stats& stats, size_t missing, uint64_t now_ms) {
+  keep_server_point(traffic_, {now_ms, stats.rate, stats.error_rate, stats.p99_us, missing});
+}
+
+std::string ServerHistory::json(uint64_t now_ms) const {
+  using Json = nlohmann::ordered_json;
+  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
+  Json body = {{"now_ms", now_ms},          {"read_ms", read_ms_ != 0 ? Json(read_ms_) : Json()},
+               {"problem", problem_},       {"info", Json::object()},
+               {"readings", Json::array()}, {"traffic", Json::array()}};
+  for (const auto& [name, number] : info_.numbers) body["info"][std::string(name)] = number;
+  for (const auto& [name, text] : info_.texts) body["info"][std::string(name)] = text;
+  for (const ServerInfo::Replica& one : info_.replicas) {
+    body["info"]["replicas"].push_back(
+        {{"address", one.address}, {"state", one.state}, {"lag_bytes", one.lag_bytes}});
+  }
+  for (const InfoPoint& point : readings_) {
+    body["readings"].push_back({{"time_ms", point.time_ms},
+                                {"memory_bytes", or_null(point.memory_bytes)},
+                                {"keys", or_null(point.keys)},
+                                {"eviction_rate", or_null(point.eviction_rate)}});
+  }
+  for (const TrafficPoint& point : traffic_) {
+    body["traffic"].push_back({{"time_ms", point.time_ms},
+                               {"rate", rounded_rate(point.rate)},
+                               {"error_rate", rounded_rate(point.error_rate)},
+                               {"p99_us", or_null(point.p99_us)},
+                               {"missing", point.missing}});
+  }
+  return body.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace quorate::control

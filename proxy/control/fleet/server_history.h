@@ -1,0 +1,69 @@
+// What a server says about itself, and ten minutes of that and of its traffic. The server's bytes
+// are hostile. Nothing is decided by them. Pure.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "proxy/control/metrics/stats.h"
+
+namespace quorate::control {
+
+/// Both protocols use the names of /api/v1/server. What the server does not tell is left out.
+struct ServerInfo {
+  struct Replica {
+    std::string address;
+    std::string state;
+    uint64_t lag_bytes = 0;
+  };
+
+  std::map<std::string_view, uint64_t> numbers;
+  std::map<std::string_view, std::string> texts;
+  std::vector<Replica> replicas;
+};
+
+/// The server's answer, or why there is none.
+using ServerReading = base::Result<ServerInfo, std::string>;
+
+/// These two take the reply to INFO, and to memcached::append_stats().
+ServerReading read_redis_info(std::string_view reply);
+ServerReading read_memcached_stats(std::string_view reply);
+
+/// Times are in ms since 1970. A server costs 10 KiB, and 25 KiB while somebody looks at it.
+class ServerHistory {
+ public:
+  void add_reading(ServerReading reading, uint64_t now_ms);
+  /// `missing` is the number of proxies that `stats` lacks.
+  void add_traffic(const Stats& stats, size_t missing, uint64_t now_ms);
+  /// Returns the body of /api/v1/server. After a failure, "info" is the last answer before it.
+  std::string json(uint64_t now_ms) const;
+
+ private:
+  struct InfoPoint {
+    uint64_t time_ms = 0;
+    std::optional<uint64_t> memory_bytes{};
+    std::optional<uint64_t> keys{};
+    std::optional<double> eviction_rate{};
+  };
+  struct TrafficPoint {
+    uint64_t time_ms;
+    double rate;
+    double error_rate;
+    std::optional<uint64_t> p99_us;
+    size_t missing;
+  };
+
+  ServerInfo info_;
+  uint64_t read_ms_ = 0;  ///< of `info_`; 0 before the first answer
+  std::string problem_;
+  std::deque<InfoPoint> readings_;
+  std::deque<TrafficPoint> traffic_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,101 @@
+#include "proxy/control/fleet/stats_messages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/fields.h"
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Top shows each of a key's 128 bytes with at most four.
+constexpr size_t kMaxTrafficNameBytes = 520;
+
+bool is_one_word(std::string_view name) {
+  return name.size() <= cluster::kMaxNameBytes &&
+         std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+struct StatsFormat {
+  static void fields(auto& io, base::Is<TrafficKey> auto& m) {
+    io.choice(m.kind, TrafficKey::Kind::kLargeKey);
+    io(m.pool, m.name, m.detail, m.number);
+    io.require(!m.pool.empty() && is_one_word(m.pool));
+    io.require(std::max(m.name.size(), m.detail.size()) <= kMaxTrafficNameBytes);
+    io.require(m.kind != TrafficKey::Kind::kCommand || m.number < link::kCommandClassNames.size());
+    const bool is_of_whole_pool =
+        m.kind <= TrafficKey::Kind::kLastSecond || m.kind == TrafficKey::Kind::kAllKeys;
+    io.require(!is_of_whole_pool || (m.name.empty() && m.detail.empty() && m.number == 0));
+  }
+  static void fields(auto& io, base::Is<TrafficCounts::Bucket> auto& m) {
+    io.unbounded(m.index, m.count);
+  }
+  static void fields(auto& io, base::Is<TrafficCounts> auto& m) {
+    io.unbounded(m.proxies, m.clients, m.commands, m.errors, m.client_errors, m.sum_us);
+    io(m.latency);
+    for (size_t i = 1; i < m.latency.size(); ++i)
+      io.require(m.latency[i - 1].index < m.latency[i].index);
+  }
+  template <class Format>
+  static void fields(base::FieldWriter<Format>& io, const Traffic& m) {
+    io(static_cast<uint32_t>(m.entries.size()));
+    for (const auto& [key, counts] : m.entries) io(key, counts);
+  }
+  template <class Format>
+  static void fields(base::FieldReader<Format>& io, Traffic& m) {
+    for (uint32_t left = io.count(1); left > 0 && !io.bad(); --left) {
+      TrafficKey key;
+      TrafficCounts counts;
+      io(key, counts);
+      m.entries.emplace_hint(m.entries.end(), std::move(key), std::move(counts));
+    }
+  }
+  static void fields(auto& io, base::Is<ProxyStats> auto& m) {
+    io(m.name, m.is_observer, m.has_ended, m.counts, m.p50_us, m.p99_us, m.slow_pool);
+    io.require(is_one_word(m.slow_pool) && m.counts.latency.empty());
+  }
+  static void fields(auto& io, base::Is<MissingProxy> auto& m) { io(m.name, m.why); }
+  static void fields(auto& io, base::Is<FleetStats> auto& m) {
+    io(m.proxies, m.missing, m.traffic);
+  }
+  static void fields(auto& io, base::Is<StatsReport> auto& m) { io(m.proxy, m.pools, m.details); }
+  static void fields(auto& io, base::Is<ObserverCount> auto& m) {
+    io(m.count);
+    io.require(m.count != 0);
+  }
+  static void fields(auto& io, base::Is<StatsQuestion> auto& m) {
+    io.choice(m.topic, StatsQuestion::Topic::kServer);
+    io(m.pool, m.backend);
+    io.require(std::max(m.pool.size(), m.backend.size()) <= kMaxTrafficNameBytes);
+  }
+  static void fields(auto& io, base::Is<StatsAnswer> auto& m) { io(m.question, m.body); }
+};
+
+template <class Value>
+std::optional<Value> decode_in_stats_format(std::string_view bytes) {
+  auto decoded = base::decode_fields<StatsFormat, Value>(bytes);
+  if (!decoded) return std::nullopt;
+  return std::move(decoded).value();
+}
+
+}  // namespace
+
+std::string encode_stats(const StatsMessage& message) {
+  return base::encode_fields<StatsFormat>(message);
+}
+
+std::string encode_traffic(const Traffic& traffic) {
+  return base::encode_fields<StatsFormat>(traffic);
+}
+
+std::optional<StatsMessage> decode_stats(std::string_view bytes) {
+  return decode_in_stats_format<StatsMessage>(bytes);
+}
+
+std::optional<Traffic> decode_traffic(std::string_view bytes) {
+  return decode_in_stats_format<Traffic>(bytes);
+}
+
+}  // namespace quorate::control

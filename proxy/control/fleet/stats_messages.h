@@ -1,0 +1,63 @@
+// The messages with which proxies share their stats. Any of them may be lost. An observer's bytes
+// are hostile. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <variant>
+
+#include "proxy/control/fleet/fleet_stats.h"
+
+namespace quorate::control {
+
+/// From an observer to its voter, each second. Both texts are encoded Traffic.
+struct StatsReport {
+  static constexpr size_t kMaxBytes = size_t{1} << 20;
+
+  ProxyStats proxy{};
+  std::string pools{};
+  std::optional<std::string> details{};  ///< backends, commands and keys; else the last ones stay
+};
+
+/// The voter's reply to a report with details. The more observers, the rarer their details.
+struct ObserverCount {
+  uint32_t count = 1;
+};
+
+/// From an observer to its voter, only while somebody reads the observer's admin port.
+struct StatsQuestion {
+  enum class Topic : uint8_t {
+    kFleet,    ///< the answer is the encoded message FleetStats, of all proxies
+    kHistory,  ///< the answer is the body of /api/v1/history
+    kServer,   ///< the answer is the body of /api/v1/server
+  };
+
+  Topic topic{};
+  std::string pool{};
+  std::string backend{};
+
+  bool operator<(const StatsQuestion& other) const {
+    return std::tie(topic, pool, backend) < std::tie(other.topic, other.pool, other.backend);
+  }
+};
+
+struct StatsAnswer {
+  StatsQuestion question{};
+  std::string body{};  ///< empty if the voter does not know
+};
+
+/// FleetStats goes from each member to all others each second, with the member and its observers.
+using StatsMessage =
+    std::variant<StatsReport, ObserverCount, FleetStats, StatsQuestion, StatsAnswer>;
+
+std::string encode_stats(const StatsMessage& message);
+std::string encode_traffic(const Traffic& traffic);
+/// These two return nullopt for malformed bytes.
+std::optional<StatsMessage> decode_stats(std::string_view bytes);
+std::optional<Traffic> decode_traffic(std::string_view bytes);
+
+}  // namespace quorate::control

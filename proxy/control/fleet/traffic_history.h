@@ -1,0 +1,40 @@
+// TrafficHistory: ten minutes of the fleet's requests, errors and p99, for each pool. Pure.
+//
+// A pool costs 20 KiB, and is forgotten when no proxy has it.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proxy/control/fleet/fleet_stats.h"
+
+namespace quorate::control {
+
+class TrafficHistory {
+ public:
+  static constexpr std::chrono::milliseconds kStep{1000};
+  static constexpr size_t kSteps = 600;
+
+  /// Called about once in kStep.
+  void add(const FleetStats& fleet, base::Instant now);
+  /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
+  std::string json(base::Instant now, uint64_t now_ms) const;
+
+ private:
+  struct Point {
+    double rate;
+    double error_rate;
+    std::optional<uint64_t> p99_us;
+  };
+
+  std::map<std::string, std::deque<Point>> pools_;
+  std::deque<size_t> missing_;  ///< how many proxies each step lacks
+  std::optional<base::Instant> end_;
+};
+
+}  // namespace quorate::control
