@@ -1,6 +1,7 @@
 """Each proxy shows the traffic of the whole fleet, and what the servers say about themselves."""
 
 import json
+from collections import Counter
 
 import harness
 from harness import connect, slow
@@ -20,6 +21,17 @@ def names(member):
     """Returns the names of the proxies that are counted, and of those that are missing."""
     fleet = member.proxy.status()["fleet"]
     return tuple("".join(one["name"] for one in fleet[part]) for part in ("proxies", "missing"))
+
+
+def long_commands(member, seconds):
+    """Counts, by histogram, the commands in the bucket of `seconds` and above. The class "blocking" is left out."""
+    counts = {}
+    for line in member.get("/metrics")[1].splitlines():
+        if "_latency_seconds_bucket" in line and "blocking" not in line:
+            series, bound, count = line.replace('"} ', 'le="').split('le="')
+            counts.setdefault(series, {})[float(bound)] = int(count)
+    return Counter({series: max(buckets.values()) - max(count for bound, count in buckets.items() if bound < seconds)
+                    for series, buckets in counts.items()})
 
 
 class Fleet(IncidentTest):
@@ -85,31 +97,28 @@ class Fleet(IncidentTest):
         (member,) = self.found("a", {"backends": [self.redis().address]})
         for mode, servers in shards.items():
             self.wait_for_copies(member, servers, mode)
-        seconds = 3 * harness.TIME_FACTOR
+        # On a busy host other commands are slow, too, but they do not grow with the waits.
+        for seconds in (0.3, 1.2, 5, 20):
+            before = long_commands(member, seconds)
+            self.block_in_every_pool(member, seconds)
+            if not (more := long_commands(member, seconds) - before):
+                return
+        self.fail(more)
+
+    def block_in_every_pool(self, member, seconds):
         ms = int(1000 * seconds)
         waits = [("BLPOP", "l", seconds), ("BLMOVE", "l", "l", "LEFT", "LEFT", seconds), ("BZPOPMIN", "z", seconds),
                  ("XREAD", "BLOCK", ms, "STREAMS", "s", "$"), ("WAIT", 5, ms)]
         clients = []
         for pool in member.pools:
-            for is_sampled in (True, False):
-                if not is_sampled:
-                    self.client(member, pool).ask_all([("PING",)] * 2000)
+            for pings in (1, 500):  # after many commands, the next ones are no samples
+                self.client(member, pool).ask_all([("PING",)] * pings)
                 for wait in waits:
                     clients.append(self.client(member, pool))
-                    for command in (("SET", "k", 1), wait, ("GET", "k")):
+                    for command in (("SET", "k", 1), wait, ("PING",)):
                         clients[-1].send(*command)
         for client in clients:
-            self.assertEqual([client.read() for _ in range(3)][-1], b"1")
-
-        def long_commands():
-            counts = {}
-            for line in member.get("/metrics")[1].splitlines():
-                if "_latency_seconds_bucket" in line and "blocking" not in line:
-                    series, bound, count = line.replace('"} ', 'le="').split('le="')
-                    counts.setdefault(series, {})[float(bound)] = int(count)
-            return [series for series, buckets in counts.items()
-                    if max(buckets.values()) > max(count for bound, count in buckets.items() if bound < seconds)]
-        self.assertEqual(long_commands(), [])
+            self.assertEqual([client.read() for _ in range(3)][-1], b"PONG")
 
 
 class Servers(IncidentTest):

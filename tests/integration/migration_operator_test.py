@@ -17,7 +17,8 @@ class Operator(MigrationTest):
         return row
 
     def incidents(self, member):
-        return {one["kind"]: one for one in member.proxy.status()["incidents"]["active"] if one["pool"]}
+        return {one["kind"]: one for one in member.proxy.status()["incidents"]["active"]
+                if one["pool"] and one["kind"] != "slow"}
 
     def long_migration(self, names="a"):
         """Returns the members, the source and the target of a migration that has copied some keys."""

@@ -4,6 +4,8 @@ Run it on a quiet machine, or the page reports an overloaded host."""
 import json
 import os
 import signal
+import time
+import urllib.request
 
 from browser import Browser, Tab
 from guides import DOCS
@@ -41,6 +43,10 @@ class Screenshots(Test):
         self.addCleanup(self.browser.close)
         self.shoot(self.open("file://" + self.path("drill-1.html")), "drill-report.png", "figure")
 
+        def seconds_of_history():
+            with urllib.request.urlopen(admin.rstrip("/") + "/api/v1/history") as answer:
+                return len(json.load(answer)["missing"])
+        wait_until(lambda: time.sleep(1) or seconds_of_history() >= 50, "the plots to fill", 90)
         os.kill(server["pid"], signal.SIGKILL)
         page = self.open(admin)
         page.wait_for(".backend.down", server["address"])

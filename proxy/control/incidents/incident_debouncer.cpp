@@ -87,9 +87,13 @@ void IncidentDebouncer::on_findings(std::vector<Finding> findings, bool is_histo
   for (Finding& finding : findings) note(std::move(finding), is_history, now_ms, batch);
   std::ranges::stable_sort(incidents_.active, {}, [](const Incident& one) {
     // The cause comes first. Without a leader nothing fails over, and the map may be old. An owner
-    // stays unreachable only while the cluster cannot move its slots.
+    // stays unreachable only while the cluster cannot move its slots. A pool is often slow
+    // because of an incident of the cluster.
+    const IncidentKind rank =
+        one.kind == IncidentKind::kSlow ? IncidentKind::kProxyImpaired : one.kind;
     return std::tuple(one.severity != Severity::kDown, one.kind != IncidentKind::kNoLeader,
-                      one.kind == IncidentKind::kOwnerUnreachable, one.pool.empty(), one.kind);
+                      one.kind == IncidentKind::kOwnerUnreachable,
+                      one.pool.empty() || rank != one.kind, rank);
   });
 }
 
