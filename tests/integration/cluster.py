@@ -158,7 +158,7 @@ class ClusterTest(Test):
         if not observer:
             settings = {"listen": f"{HOST}:{free_port()}", "data_dir": self.path(f"data-{member_name}"),
                         **settings}
-        return Member(self, member_name, settings, {"p": pool, **self.other_pools})
+        return Member(self, member_name, settings, self.other_pools if pool is None else {"p": pool, **self.other_pools})
 
     def found(self, names, pool, links=None, **cluster):
         """Returns the founders of a new cluster, running and ready. If `links` is given, all
