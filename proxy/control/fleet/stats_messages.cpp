@@ -26,7 +26,7 @@ struct StatsFormat {
     io.require(std::max(m.name.size(), m.detail.size()) <= kMaxTrafficNameBytes);
     io.require(m.kind != TrafficKey::Kind::kCommand || m.number < link::kCommandClassNames.size());
     const bool is_of_whole_pool =
-        m.kind <= TrafficKey::Kind::kLastSecond || m.kind == TrafficKey::Kind::kAllKeys;
+        m.kind == TrafficKey::Kind::kPool || m.kind == TrafficKey::Kind::kAllKeys;
     io.require(!is_of_whole_pool || (m.name.empty() && m.detail.empty() && m.number == 0));
   }
   static void fields(auto& io, base::Is<TrafficCounts::Bucket> auto& m) {

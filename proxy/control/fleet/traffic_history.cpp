@@ -20,9 +20,9 @@ void TrafficHistory::add(const FleetStats& fleet, base::Instant now) {
   };
   extend(missing_, fleet.missing.size());
   std::erase_if(pools_, [&fleet](const auto& pool) {
-    return !fleet.traffic.entries.contains({Traffic::Kind::kLastSecond, pool.first});
+    return !fleet.traffic.entries.contains({Traffic::Kind::kPool, pool.first});
   });
-  for (const auto* pool : fleet.traffic.all(Traffic::Kind::kLastSecond)) {
+  for (const auto* pool : fleet.traffic.all(Traffic::Kind::kPool)) {
     if (pools_.size() >= cluster::kMaxPools && !pools_.contains(pool->first.pool)) continue;
     const Stats stats = pool->second.stats();
     extend(pools_[pool->first.pool], Point{stats.rate, stats.error_rate, stats.p99_us});

@@ -1,5 +1,6 @@
 // TrafficHistory: ten minutes of the fleet's requests, errors and p99, for each pool. Pure.
 //
+// A step has the five seconds before it, so a report that is lost or overtaken hides no error.
 // A pool costs 20 KiB, and is forgotten when no proxy has it.
 #pragma once
 

@@ -95,8 +95,6 @@ Traffic RecentStats::traffic(const relay::ServingPlan& plan) const {
   Traffic all;
   for (const auto& [name, pool] : pools_) {
     const PoolReading& last = pool.readings.back();
-    const PoolReading& previous = pool.readings[std::max<size_t>(pool.readings.size(), 2) - 2];
-    all.entries[{Traffic::Kind::kLastSecond, name}] = counts_between(previous, last);
     TrafficCounts& recent = all.entries[{Traffic::Kind::kPool, name}];
     recent = counts_between(pool.readings.front(), last);
     recent.clients = last.clients;

@@ -18,13 +18,12 @@ namespace quorate::control {
 /// What is counted.
 struct TrafficKey {
   enum class Kind : uint8_t {
-    kPool,        ///< in the last five seconds
-    kLastSecond,  ///< of the pool
-    kBackend,     ///< `detail` is its address
-    kCommand,     ///< `number` is its link::CommandClass
-    kAllKeys,     ///< the uses of all keys of the pool
-    kHotKey,      ///< `name` is as Top shows it; `detail` has its own bytes, unless it was cut
-    kLargeKey,    ///< `number` is the size in bytes, and `detail` the command
+    kPool,      ///< in the last five seconds
+    kBackend,   ///< `detail` is its address
+    kCommand,   ///< `number` is its link::CommandClass
+    kAllKeys,   ///< the uses of all keys of the pool
+    kHotKey,    ///< `name` is as Top shows it; `detail` has its own bytes, unless it was cut
+    kLargeKey,  ///< `number` is the size in bytes, and `detail` the command
   };
 
   Kind kind{};

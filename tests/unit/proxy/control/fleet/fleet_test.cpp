@@ -28,8 +28,7 @@ TrafficCounts steady_counts(uint64_t rate, int ms) {
 /// A proxy whose pool "p" gets `rate` commands a second, which all take `ms`.
 FleetStats steady_proxy(const std::string& name, uint64_t rate, int ms, int backends = 1) {
   Traffic traffic;
-  for (const auto kind :
-       {Traffic::Kind::kPool, Traffic::Kind::kLastSecond, Traffic::Kind::kAllKeys})
+  for (const auto kind : {Traffic::Kind::kPool, Traffic::Kind::kAllKeys})
     traffic.entries[{kind, "p"}] = steady_counts<link::FineHistogram>(rate, ms);
   for (int i = 0; i < backends; ++i) {
     traffic.entries[{Traffic::Kind::kBackend, "p", std::to_string(i), "s"}] =
