@@ -96,6 +96,12 @@ class Variants(ChartTest):
             self.upgrade(f"proxies.count={count}")
             self.wait(lambda: self.voters() == count, f"{count} voters")
             self.await_all_well()
+            if count == 3:
+                refused = self.helm("upgrade", "quorate", CHART, "--reuse-values", "--set", "proxies.count=5")
+                self.assertIn("kubectl delete pvc data-quorate-3", refused.stderr)
+                for number in 3, 4:
+                    self.api.delete(f"persistentvolumeclaims/data-quorate-{number}")
+                self.wait(lambda: not {"data-quorate-3", "data-quorate-4"} & set(self.nodes.claims), "the volumes to go")
         self.must_helm("uninstall", "quorate")
         self.wait(lambda: not self.nodes.pod_objects, "all pods to stop")
         self.install("shards=1")

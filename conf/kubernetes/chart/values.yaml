@@ -37,7 +37,8 @@ auth:
   # A Secret with the key `password`. "" = the chart generates one.
   existingSecret: ""
   # A Secret with the keys `secret`, `observer-secret`, `server-password` and `mac-key`, each from
-  # `openssl rand -base64 32`. Their values must never change. "" = the chart generates them.
+  # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline.
+  # Their values must never change. "" = the chart generates them.
   existingClusterSecret: ""
 
 # The proxies, and the servers of each shard, are spread over zones and nodes. With DoNotSchedule, a pod

@@ -105,6 +105,14 @@ groups:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has a p99 of {{ $value | humanizeDuration }}, ten times that of a neighbour'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendSlow.md
 
+      - alert: QuoratePoolSlow
+        expr: count by (job, pool) (avg_over_time(quorate_pool_incident{kind="slow"}[2m]) > 0.25)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} has a p99 of a second or more (proxies: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuoratePoolSlow.md
+
       - alert: QuorateCopiesMissing
         expr: count by (job, pool) (quorate_pool_incident{kind=~"one_copy|fewer_copies"} > 0)
         for: 10m

@@ -102,6 +102,7 @@ spec:
       env:
         - name: POD
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - {name: XDG_RUNTIME_DIR, value: /run/agent}  # for the admin token; the server can read /dev/shm
         - name: QUORATE_SERVER
           value: {{ include "quorate.serverAddress" (list . "$(POD)") }}
         - name: QUORATE_ADMIN
@@ -116,6 +117,7 @@ spec:
         timeoutSeconds: 10
         failureThreshold: 1
       volumeMounts:
+        - {name: agent, mountPath: /run/agent}
         - {name: socket, mountPath: /run/server}
         {{- if $drains }}
         - {name: config, mountPath: /etc/quorate, readOnly: true}
@@ -128,6 +130,7 @@ spec:
     - name: config
       configMap: {name: {{ $name }}-servers}
     - {name: socket, emptyDir: {}}
+    - {name: agent, emptyDir: {}}
     {{- if not (and $isRedis $servers.persistence.enabled) }}
     - {name: data, emptyDir: {}}
     {{- end }}

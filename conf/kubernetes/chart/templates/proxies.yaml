@@ -1,4 +1,12 @@
 {{- $name := include "quorate.name" . }}
+{{- /* The StatefulSet deletes no volume, because it would also do that after `kubectl scale --replicas=0`. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
+{{- range untilStep $running (ge $running 3 | ternary .Values.proxies.count 0 | int) 1 }}
+{{- $claim := printf "data-%s-%d" $name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- fail (printf "a removed proxy can return only with an empty volume: kubectl delete pvc %s -n %s" $claim $.Release.Namespace) }}
+{{- end }}
+{{- end }}
 {{- $selector := include "quorate.selector" (list . "proxy") -}}
 apiVersion: v1
 kind: ConfigMap
@@ -51,8 +59,6 @@ spec:
   replicas: {{ .Values.proxies.count }}
   podManagementPolicy: Parallel  # the first start needs all members
   minReadySeconds: {{ .Values.proxies.minReadySeconds }}
-  # A member that was removed can return only with an empty volume.
-  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Retain}
   selector:
     matchLabels:
       {{- $selector | nindent 6 }}
@@ -79,6 +85,9 @@ spec:
             - {name: admin, containerPort: 9180}
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
+            {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+            initialDelaySeconds: {{ .Values.proxies.minReadySeconds }}  # these versions ignore minReadySeconds with Parallel
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:
