@@ -282,10 +282,11 @@ void handle_post(const Route& route, const Operator& who, const Call& call) {
   if (!begun) return route.handle(call);
   HttpRequest request = call.request;
   // The proxy may die before it knows the outcome.
-  common::log_info("admin request",
-                   {{"by", who.name},
-                    {"path", request.path},
-                    {"body", request.path == "/api/v1/drills" ? "" : request.body}});
+  common::log_info(
+      "admin request",
+      {{"by", who.name},
+       {"path", request.path},
+       {"body", request.path == "/api/v1/drills" ? "" : without_logins(request.body)}});
   if (begun->is_of_drill && who.has_certificate)
     request.body = with_operator(request.body, who.name);
   const auto respond = [record = *begun, &commands = call.commands,
@@ -293,6 +294,8 @@ void handle_post(const Route& route, const Operator& who, const Call& call) {
     if (const auto whole = audit_response(record, response)) commands.audit(*whole);
     send(std::move(response));
   };
+  // The route's own parser may have other limits. It refuses an empty body in its own words.
+  if (begun->is_unreadable) request.body.clear();
   route.handle({call.pages, call.commands, request, respond});
 }
 

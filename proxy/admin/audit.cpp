@@ -3,10 +3,26 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
+#include <string_view>
+
+#include "proxy/admin/admin_api.h"
 #include "proxy/admin/deprecated_names.h"
 #include "proxy/common/loose_json.h"
 
 namespace quorate::admin {
+
+std::string without_logins(std::string text) {
+  constexpr std::string_view kHidden = "(redacted)";
+  for (size_t begin = 0; (begin = text.find("://", begin)) != std::string::npos;) {
+    begin += 3;
+    // A password may have any character, so all up to the last @ before the next URL is hidden.
+    const size_t end = std::min(text.find("://", begin), text.size());
+    const size_t length = std::string_view(text).substr(begin, end - begin).rfind('@');
+    if (length != std::string_view::npos) text.replace(begin, length, kHidden);
+  }
+  return text;
+}
 
 std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::string& by) {
   namespace loose = common::loose;
@@ -22,8 +38,14 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
   const auto append = [&record](const std::string& word, const char* flag = "") {
     if (!word.empty()) record.what.append(record.what.empty() ? "" : " ").append(flag).append(word);
   };
+  if (route == "reload") {
+    for (const char* flag : {kAllowHiddenKeys, kForcePolicies}) {
+      if (request.body.find(flag) != std::string::npos) append(flag, "--");
+    }
+    return record;
+  }
   if (!body.is_object()) {
-    if (route != "upgrade") append(request.body);
+    record.is_unreadable = route != "upgrade" && request.body.find('{') != std::string::npos;
     return record;
   }
   if (route == "drill" && loose::text(body, "do") == "alive") return std::nullopt;

@@ -17,7 +17,11 @@ struct AuditRecord {
   std::string outcome{};  ///< "succeeded", "failed" or "unknown"
   std::string detail{};   ///< what has changed, or why not
   bool is_of_drill = false;
+  bool is_unreadable = false;  ///< the body must not be obeyed, because `what` does not describe it
 };
+
+/// Returns `text` without the user and the password of each URL.
+std::string without_logins(std::string text);
 
 /// Returns the record without its outcome. Returns nullopt for a heartbeat, a poll or a check.
 std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::string& by);

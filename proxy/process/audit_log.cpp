@@ -28,14 +28,14 @@ const std::string& audit_note_prefix() {
 }  // namespace
 
 void AuditLog::add(const admin::AuditRecord& record) {
-  const std::string json =
-      common::loose::dump({{"time_ms", control::cluster_time_ms(facts_)},
-                           {"member", settings_.cluster.member},
-                           {"by", record.by},
-                           {"from", record.from},
-                           {"what", record.what.substr(0, kLongestAuditText)},
-                           {"outcome", record.outcome},
-                           {"detail", record.detail.substr(0, kLongestAuditText)}});
+  const std::string json = common::loose::dump(
+      {{"time_ms", control::cluster_time_ms(facts_)},
+       {"member", settings_.cluster.member},
+       {"by", record.by},
+       {"from", record.from},
+       {"what", admin::without_logins(record.what).substr(0, kLongestAuditText)},
+       {"outcome", record.outcome},
+       {"detail", admin::without_logins(record.detail).substr(0, kLongestAuditText)}});
   // A drill has events of its own at every proxy, which name the operator.
   write(json, !record.is_of_drill);
   if (record.is_of_drill || !settings_.cluster.grouped() ||
