@@ -205,8 +205,7 @@ void Process::list_components() {
   components_.add(audit_log_);
   components_.emplace<FileWatcher>(mailbox_, topology_, reloader_, incident_tracker_);
   if (options_.watches_config) {
-    components_.emplace<ConfigWatcher>(&loop_, options_.config_file,
-                                       [this] { reloader_.on_signal(); });
+    components_.emplace<ConfigWatcher>(&loop_, options_.config_file, reloader_);
   }
   components_.add(reloader_);
   components_.add(takeover_);  // these two come last, because their ticks may end the process

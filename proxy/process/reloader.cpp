@@ -116,6 +116,7 @@ void Reloader::read() {
         if (has_signal && !upgrader_.postpones_reload()) {
           const admin::ReloadOutcome outcome = try_reload(files, {});
           common::print_error_output(outcome.diagnostics);
+          has_refused_signal_ = !outcome.ok;
           upcalls_.on_signal_outcome(outcome);
         }
         for (const Request& request : requests) answer_request(files, request);

@@ -56,6 +56,8 @@ class Reloader final : public control::Component {
   void reload(admin::ReloadRequest request, Answer answer);
   /// Also reopens the log file.
   void on_signal();
+  /// Returns true if the last reload of on_signal() was refused.
+  bool has_refused_signal() const { return has_refused_signal_; }
   /// Refuses the requests that have waited for long behind a read that hangs.
   void on_tick(const control::Tick& tick) override;
   void close() override { reader_.close(); }
@@ -96,6 +98,7 @@ class Reloader final : public control::Component {
   std::optional<ServiceManager::Reloading> reloading_;
   std::vector<Request> waiting_;  ///< these need the next read
   bool has_signal_ = false;       ///< so does a SIGHUP
+  bool has_refused_signal_ = false;
 };
 
 }  // namespace quorate::process

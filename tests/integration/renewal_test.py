@@ -40,6 +40,15 @@ class Renewal(ClusterTest):
         with connect(address, tls=context) as sock:
             return sock.getpeercert()["subject"][-1][0][1]
 
+    def test_a_watched_file_is_loaded_when_its_secret_comes(self):
+        self.run_flags = ["--watch"]
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}})
+        text = read(proxy.config).replace("[pool.p]", f'[pool.p]\npassword = "{self.file("late")}"')
+        os.replace(self.write("next.toml", text), proxy.config)
+        wait_until(lambda: "reload refused" in proxy.log(), "the refusal")
+        self.write("late", "a-password")
+        wait_until(lambda: isinstance(Resp(proxy.address()).ask("GET", "k"), Error), "the password")
+
     def test_a_swap_of_the_folder_renews_everything_and_the_edited_file_is_not_read(self):
         self.mount(self.ca.issue("first"), password="old-word")
         server = self.redis("--requirepass", "old-word", "--tls-auth-clients", "yes", tls=self.ca.issue())
