@@ -53,6 +53,7 @@ class Results(ResultsTest):
         self.assertIn('saved 2 keys matching "[ab]"', self.ok(self.cli(proxy, "backup", "--match", "[ab]", self.file)))
         client = self.client(proxy.address())
         client.ask("FLUSHALL")
+        self.refused(self.cli(proxy, "backup", "--match", "typo", self.file), 'no keys matching "typo"')
         self.refused(self.cli(proxy, "restore", "--match", "c*", self.file), 'no keys matching "c*"')
         self.assertIn("restored 1 key into pool p\nverified", self.ok(self.cli(proxy, "restore", "--match", "[^a]", self.file)))
         self.assertEqual(picture(client), {b"b": (b"list", -1, [b"1"])})

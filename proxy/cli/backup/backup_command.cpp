@@ -48,6 +48,9 @@ class Backup {
     require_same_backends(pool_, options_, retry_policy_);
     require_same_policies(pool_, find_pool(options_));
     const uint64_t count = read_back(archive_->finish());
+    // A mistyped pattern must not replace a good backup with an empty one.
+    if (count == 0 && options_.pattern.glob)
+      throw Error("pool " + pool_.name + " has no keys" + options_.pattern.suffix());
     const uint64_t bytes = archive_->publish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
