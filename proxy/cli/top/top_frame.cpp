@@ -92,7 +92,7 @@ std::vector<TopSection> sections_of(const TopJson& top) {
 /// Returns the lines below the tables.
 std::string footer_of(const TopJson& top) {
   if (!top.at("keys_shown").get<bool>())
-    return "Keys are shown only on the proxy's host, to the proxy's user.\n";
+    return "Keys are shown only to operators, and to the proxy's user on its host.\n";
   std::string lines;
   for (const TopJson& pool : top.at("pools")) {
     for (const TopJson& advice : pool.value("near_cache_advice", TopJson::array())) {

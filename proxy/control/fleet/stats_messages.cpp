@@ -98,4 +98,30 @@ std::optional<Traffic> decode_traffic(std::string_view bytes) {
   return decode_in_stats_format<Traffic>(bytes);
 }
 
+std::string encode_for_members(FleetStats stats) {
+  std::string whole = encode_stats(stats);
+  if (whole.size() <= StatsReport::kMaxBytes) return whole;
+  auto& entries = stats.traffic.entries;
+  entries.erase(entries.lower_bound({Traffic::Kind::kBackend}), entries.end());
+  return encode_stats(std::move(stats));
+}
+
+bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map) {
+  if (map.find_pool(report.proxy.slow_pool) == nullptr) report.proxy.slow_pool.clear();
+  const auto keep_known = [&map](std::string& bytes) {
+    auto traffic = decode_traffic(bytes);
+    if (!traffic) return false;
+    const auto is_unknown = [&map](const Traffic::Entry& entry) {
+      const TrafficKey& key = entry.first;
+      const bool has_more = !key.name.empty() || !key.detail.empty() || key.number != 0;
+      return map.find_pool(key.pool) == nullptr || (key.kind == Traffic::Kind::kPool && has_more);
+    };
+    if (std::erase_if(traffic->entries, is_unknown) != 0) bytes = encode_traffic(*traffic);
+    return true;
+  };
+  const cluster::Member* member = map.find_member(report.proxy.name);
+  return (member == nullptr || member->role == cluster::MemberRole::kObserver) &&
+         keep_known(report.pools) && (!report.details || keep_known(*report.details));
+}
+
 }  // namespace quorate::control

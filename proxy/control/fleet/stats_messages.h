@@ -10,6 +10,7 @@
 #include <tuple>
 #include <variant>
 
+#include "consensus/cluster/cluster_map.h"
 #include "proxy/control/fleet/fleet_stats.h"
 
 namespace quorate::control {
@@ -59,5 +60,11 @@ std::string encode_traffic(const Traffic& traffic);
 /// These two return nullopt for malformed bytes.
 std::optional<StatsMessage> decode_stats(std::string_view bytes);
 std::optional<Traffic> decode_traffic(std::string_view bytes);
+
+/// Like encode_stats(), but keeps only the pools if all would be too large for Raft's links.
+std::string encode_for_members(FleetStats stats);
+/// Removes the pools that the map lacks from the report of an observer without the cluster's
+/// secret. Returns false if the report is malformed, or has a member's name.
+bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map);
 
 }  // namespace quorate::control

@@ -67,7 +67,7 @@ relay::CommandText text_of_command(std::string_view start) {
   const auto [words, count] =
       start.starts_with('*') ? first_words_of_array(start) : first_words_of_line(start);
   if (words.empty()) return {.name = {"other"}};
-  const std::vector<std::string_view> views(words.begin(), words.end());
+  std::vector<std::string_view> views(words.begin(), words.end());
   const wire::CommandLookup lookup = wire::look_up_command(views);
   relay::CommandText text{.name = {words[0]},
                           .argument_count = count - 1,
@@ -83,8 +83,11 @@ relay::CommandText text_of_command(std::string_view start) {
   }
   if (may_have_password(*lookup.spec)) return text;
   text.arguments.assign(words.begin() + std::ssize(text.name), words.end());
+  // The number of a script's keys must fit the number of words.
+  constexpr size_t kMaxWords = 1024;
+  if (count > views.size()) views.resize(count < kMaxWords ? count : kMaxWords, "");
   const wire::KeyWalk keys(*lookup.spec, views);
-  if (!keys.empty()) text.key = words[keys.front()];
+  if (!keys.empty() && keys.front() < words.size()) text.key = words[keys.front()];
   return text;
 }
 

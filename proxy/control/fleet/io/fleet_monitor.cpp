@@ -57,7 +57,7 @@ void FleetMonitor::on_second() {
   const base::Instant now = common::monotonic_now();
   const std::vector<member::StatsPeer> peers = membership_->stats_peers();
   if (++age_of_keys_ >= kSecondsBetweenKeys && !peers.empty()) read_keys();
-  const StatsMessage part = add_up();
+  const FleetStats part = add_up();
   const ProxyStats& self = own_.proxies.front();
   slow_pools_ = self.slow_pool.empty() ? std::vector<SlowPool>() : slow_pools(own_.traffic);
   history_.add(sum_, now);
@@ -68,7 +68,7 @@ void FleetMonitor::on_second() {
   std::string encoded;
   for (const member::StatsPeer& peer : peers) {
     if (peer.role == PeerRole::kMember) {
-      if (encoded.empty()) encoded = encode_stats(part);
+      if (encoded.empty()) encoded = encode_for_members(part);
       membership_->send_stats(peer.link, encoded);
     } else if (peer.role == PeerRole::kVoter) {
       if (auto report = reporter_.report(peer.link, self, own_.traffic, now))
@@ -123,6 +123,7 @@ void FleetMonitor::on_observer_message(const member::StatsPeer& from, StatsMessa
   if (auto* report = std::get_if<StatsReport>(&message)) {
     const bool has_details = report->details.has_value();
     report->proxy.name = base::printable(from.name, from.name.size());
+    if (from.is_restricted && !restrict_to_map(*report, topology_.map())) return;
     table_.on_report(from.link, std::move(*report), common::monotonic_now());
     const auto count = static_cast<uint32_t>(std::max<size_t>(table_.observers(), 1));
     if (has_details) membership_->send_stats(from.link, encode_stats(ObserverCount{count}));

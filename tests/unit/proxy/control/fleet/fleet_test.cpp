@@ -57,6 +57,21 @@ std::string missing_names(const FleetStats& fleet) {
 
 }  // namespace
 
+TEST_CASE(
+    "a restricted observer invents no pool, and large stats reach the members without details") {
+  FleetStats stats;
+  stats.traffic.entries[{Traffic::Kind::kPool, "p"}] = {};
+  StatsReport invented{{.name = "x", .slow_pool = "p"}, encode_traffic(stats.traffic)};
+  REQUIRE(restrict_to_map(invented, cluster::ClusterMap()));
+  CHECK(invented.proxy.slow_pool.empty());
+  CHECK(decode_traffic(invented.pools)->entries.empty());
+
+  for (int i = 0; i < 6'000; ++i)
+    stats.traffic
+        .entries[{Traffic::Kind::kBackend, "p", std::to_string(i), std::string(200, 'a')}] = {};
+  CHECK(std::get<FleetStats>(*decode_stats(encode_for_members(stats))).traffic.entries.size() == 1);
+}
+
 TEST_CASE("fleet: percentiles are those of all commands, and a new report replaces the last one") {
   StatsTable table;
   table.on_member("b", steady_proxy("b", 1000, 1), {});
