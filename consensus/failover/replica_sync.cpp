@@ -165,6 +165,11 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = servers.seen(first)->settings.priority != 0});
   begin_managing(servers, next, first, *servers.seen(first));
+  // The primary may have been a writable replica, whose own writes are in no replication stream.
+  if (shard.find_managed(first) == nullptr && !servers.seen(first)->has_data() &&
+      !primary->former_replid.empty() && servers.seen(first)->replid == primary->former_replid) {
+    next.find_managed(first)->has_diverged = true;
+  }
   servers.propose(std::move(next));
 }
 
