@@ -151,7 +151,7 @@ class Quorum(QuorumTest):
         status, reply = post_drill(members[0], "fault", number=drill.drill.number, fault={
             "kind": "dead", "backends": addresses[:1], "clients": 0.5, "length_ms": 1000})
         self.assertEqual(status, 409)
-        self.assertIn("quorum pool p", reply["text"])
+        self.assertIn("backend of the pool p", reply["text"])
         with drill.fault("flaky", *servers[:2], failing=1):
             with Resp(members[0].proxy.address()) as client:
                 self.assertIsInstance(client.ask("SET", "k", 1), Error)

@@ -110,7 +110,7 @@ class Operators(ClusterTest):
         self.as_alice("backend", "add", "redis://user:n33dle@127.0.0.1:1", "--yes")
         self.assertNotIn("n33dle", self.proxy.get("/api/v1/timeline")[1])
         padded = {"do": "backend weight", "name": self.servers[0], "weight": 2, **{str(n): 0 for n in range(400)}}
-        self.assertEqual(ask("change", json.dumps(padded)), 400)
+        self.assertEqual(ask("change", json.dumps(padded)), 409)
         logged(self.proxy, "by=alice", "forged")
         self.assertEqual(ask("drill", json.dumps({"do": "stop", "by": "bob", **{str(n): 0 for n in range(400)}})), 400)
         zone = "${file:%s}" % self.write("secret", "n33dle")

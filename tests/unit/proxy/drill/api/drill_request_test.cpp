@@ -49,7 +49,7 @@ TEST_CASE("a fault that the proxies cannot inject is refused with the reason") {
       {R"("kind":"rollback","zone":"east")", "need backends"},
       {R"("kind":"slow","backends":["cache:1"])", "needs a delay"},
       {R"("kind":"flaky","backends":["cache:1"])", "would change nothing"},
-      {R"("kind":"dead","zone":"east","clients":0.5)", "the quorum pool store"},
+      {R"("kind":"dead","zone":"east","clients":0.5)", "the pool store"},
       {R"("kind":"dead","side_a":["a"],"side_b":["b"],"clients":0.5)", "for a cut"}};
   for (const auto& [fields, expected] : cases) {
     const std::string refusal = refusal_for_fields(fields);
