@@ -1,11 +1,8 @@
 #include "proxy/cli/child.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <sys/auxv.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -91,24 +88,6 @@ std::string own_program() {
   // The launcher of the tarball starts the loader as the program, and puts its own path in argv[0].
   if (::getauxval(AT_BASE) == 0) return std::filesystem::absolute(program_invocation_name, ignored);
   return std::filesystem::read_symlink("/proc/self/exe", ignored);
-}
-
-uint16_t free_port(uint16_t wanted) {
-  for (uint32_t port = wanted; port <= UINT16_MAX; ++port) {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) break;
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<uint16_t>(port));
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    const int on = 1;
-    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    const bool is_free =
-        ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-    ::close(fd);
-    if (is_free) return static_cast<uint16_t>(port);
-  }
-  return 0;
 }
 
 }  // namespace quorate::cli

@@ -39,7 +39,4 @@ class Child {
 /// Returns the path of this program.
 std::string own_program();
 
-/// Returns the first free loopback port from `wanted` on, or 0.
-uint16_t free_port(uint16_t wanted);
-
 }  // namespace quorate::cli

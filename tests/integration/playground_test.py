@@ -114,6 +114,15 @@ class Playground(harness.Test):
         self.assertNotIn("\x1b", child.log())
         self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
 
+    def test_a_second_playground_does_not_take_the_port_of_a_killed_server(self):
+        _, first = self.playground("--json")
+        killed = first["sessions_servers"][0]
+        os.kill(killed["pid"], signal.SIGKILL)
+        wait_until(lambda: not lives(killed["pid"]), "the server to end")
+        os.unlink(self.path("ready.json"))
+        _, second = self.playground("--json")
+        self.assertNotIn(killed["address"], json.dumps(second))
+
     def test_killed_it_leaves_no_orphan(self):
         child, facts = self.playground("--json")
         self.assertEqual(json.loads(child.log()), facts)

@@ -1,6 +1,9 @@
 #include "proxy/cli/playground/local_cluster.h"
 
 #include <fmt/format.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -28,6 +31,35 @@ bool begins_to_listen(uint16_t port) {
     std::this_thread::sleep_for(10ms);
   }
   return true;
+}
+
+/// Returns a socket that is bound to `address`. It is not open if the address is in use.
+template <typename Address>
+common::Descriptor bind_socket(int family, const Address& address) {
+  common::Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  ::setsockopt(socket.number(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  if (::bind(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+    return {};
+  }
+  return socket;
+}
+
+bool is_free_port(uint16_t port) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return bind_socket(AF_INET, address).is_open();
+}
+
+/// A port looks free before its process has started, and while that process is killed. So each
+/// playground locks its ports. A lock is an abstract unix socket, which ends with its process.
+common::Descriptor lock_port(uint16_t port) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  fmt::format_to(&address.sun_path[1], "quorate-playground-{}", port);
+  return bind_socket(AF_UNIX, address);
 }
 
 }  // namespace
@@ -99,10 +131,15 @@ void LocalCluster::choose_ports() {
   }
 }
 
+/// Returns the first free port from `wanted` on, or 0.
 uint16_t LocalCluster::take_port(uint16_t wanted) {
-  uint16_t port = free_port(wanted);
-  while (port != 0 && !taken_.insert(port).second) port = free_port(port + 1);
-  return port;
+  for (uint16_t port = wanted; port != 0; ++port) {
+    common::Descriptor lock = lock_port(port);
+    if (!lock.is_open() || !is_free_port(port)) continue;
+    port_locks_.push_back(std::move(lock));
+    return port;
+  }
+  return 0;
 }
 
 std::string LocalCluster::configuration(size_t zone) const {

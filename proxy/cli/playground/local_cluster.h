@@ -12,12 +12,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "proxy/cli/child.h"
 #include "proxy/cli/playground/scene.h"
+#include "proxy/common/descriptor.h"
 
 namespace quorate::cli::playground {
 
@@ -75,7 +75,7 @@ class LocalCluster {
   std::string log_file(const Process& process) const;
 
   std::string folder_;  ///< has the logs, the configurations and the Raft logs
-  std::set<uint16_t> taken_;
+  std::vector<common::Descriptor> port_locks_;
   std::vector<Process> processes_;
   std::vector<Proxy> proxies_;
 };
