@@ -32,15 +32,16 @@ def _workload(name):
     return next(workload for workload in workloads.ALL if workload.name == name)
 
 
+# Two starts of quorate differ by up to 1.5 million instructions. That is 1 % of each case.
 CASES = (
-    Case("GET", _workload("GET 50 conns"), 1, 5000, 1600),
-    Case("SET", _workload("SET 50 conns"), 1, 5000),
-    Case("GET, pipeline 16", _workload("GET pipeline 16"), 1, 16000, 900),
-    Case("GET, pipeline 64", _workload("GET pipeline 64"), 1, 16000),
-    Case("MGET of 100, one backend", _workload("MGET 100 keys"), 1, 200, 60000),
-    Case("MGET of 100, three backends", _workload("MGET 100 keys"), 3, 200, 60000),
-    Case("memcached get", _workload("GET memcached"), 1, 5000),
-    Case("memcached set", _workload("SET memcached"), 1, 5000),
+    Case("GET", _workload("GET 50 conns"), 1, 50000, 1600),
+    Case("SET", _workload("SET 50 conns"), 1, 50000),
+    Case("GET, pipeline 16", _workload("GET pipeline 16"), 1, 96000, 900),
+    Case("GET, pipeline 64", _workload("GET pipeline 64"), 1, 96000),
+    Case("MGET of 100, one backend", _workload("MGET 100 keys"), 1, 2000, 60000),
+    Case("MGET of 100, three backends", _workload("MGET 100 keys"), 3, 2000, 60000),
+    Case("memcached get", _workload("GET memcached"), 1, 50000),
+    Case("memcached set", _workload("SET memcached"), 1, 50000),
 )
 SYSCALL_CASES = ("GET", "GET, pipeline 16")
 
