@@ -182,5 +182,5 @@ class ChartTest(PackageTest):
         for pod in pods:
             application = self.nodes.pods[pod].containers[-1]
             done = application.exec("redis-cli", "-u", application.env["REDIS_URL"], "MGET", *range(30))
-            self.assertEqual(done.stdout.split(), list(map(str, range(30))))
+            self.assertEqual(done.stdout.split(), list(map(str, range(30))), done.stderr)
         self.await_all_well(*pods)

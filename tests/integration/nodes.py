@@ -68,6 +68,10 @@ class Container:
     def pid(self):
         return read(f"/proc/{self.child.pid}/task/{self.child.pid}/children").strip() if self.child.runs() else ""
 
+    def has_started(self):
+        """Returns True once the process is in its jail."""
+        return bool(self.pid) and os.path.isdir(f"/proc/{self.pid}/root/etc/names")
+
     def exec(self, *command):
         return subprocess.run([*self.pod.in_network, *map(str, in_jail_of(self, *command))], env=self.env,
                               capture_output=True, text=True, check=False)
@@ -163,7 +167,7 @@ class Pod(threading.Thread):
         if self.spec["restartPolicy"] == "Never":
             self.report("Running")
             return not any(one.child.runs() for one in self.containers)
-        self.is_ready = all(one.passes("readinessProbe") for one in self.containers)
+        self.is_ready = all(one.has_started() and one.passes("readinessProbe") for one in self.containers)
         self.report("Running")
         is_alive = all(one.child.runs() and (not self.is_ready or one.passes("livenessProbe")) for one in self.containers)
         if not is_alive and not self.has_crashed:
