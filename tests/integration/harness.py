@@ -34,13 +34,8 @@ EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-
-def new_host():
-    """Returns a random address, so that no other run takes a port between free_port() and listen()."""
-    return "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(1, 255) for _ in range(3))
-
-
-HOST = new_host()
+# The address is random, so that no other run takes a port between free_port() and listen().
+HOST = "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(1, 255) for _ in range(3))
 
 REPORTS = re.compile(r"assertion failed|Sanitizer|runtime error:|pure virtual|terminate called")
 

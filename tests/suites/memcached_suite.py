@@ -4,6 +4,7 @@ only through quorate. Fails if a difference is not in memcached_suite_expected.t
 
     memcached_suite.py --sources FOLDER [--file NAME …] [--target direct one three]
 
+memccapable also runs against an `async` pool.
 Each file has a time limit. The files themselves decide whether to test TLS, the SASL library,
 extstore's disk and server internals.
 """
@@ -22,6 +23,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import expectations  # noqa: E402
 import harness  # noqa: E402
 import sources  # noqa: E402
+from targets import Stage  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 LINE = re.compile(r"^(ok|not ok) (\d+)(?: - (.*))?$")
@@ -77,25 +79,17 @@ def differences(name, target, direct, through, text):
 
 def capabilities(target):
     """Returns how many of memccapable's tests pass, and which tests fail."""
-    stage = type("Stage", (harness.Test,), {"runTest": lambda self: None})()
+    stage = Stage()
     stage.setUp()
     try:
-        servers = [stage.memcached().address for _ in range(max(1, BACKENDS[target]))]
-        address = servers[0]
-        if BACKENDS[target]:
-            proxy = stage.quorate({"p": {"protocol": "memcached", "backends": servers}})
-            address = proxy.address()
+        address = stage.start_memcached(target)
         host, port = address.rsplit(":", 1)
         done = subprocess.run(["memccapable", "-h", host, "-p", port], text=True, timeout=120,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         return [line for line in done.stdout.splitlines() if line.endswith("[pass]")], \
             [line for line in done.stdout.splitlines() if "[FAIL]" in line]
     finally:
-        for one in stage.proxies:
-            one.kill()
-        stage._end_children = lambda: [child.kill() for child in stage.children]
-        for child in stage.children:
-            child.kill()
+        stage.doCleanups()
 
 
 def main():
@@ -107,7 +101,7 @@ def main():
     words.add_argument("--logs")
     asked = words.parse_args()
     differing = []
-    for target in asked.target:
+    for target in (*asked.target, "async"):
         passed, failed = capabilities(target)
         print(f"memccapable, {target}: {len(passed)} pass, {len(failed)} fail", *failed, sep="\n  ")
         differing += [f"{target}: memccapable: {line}" for line in failed]

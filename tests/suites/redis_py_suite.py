@@ -2,10 +2,9 @@
 table of the files for each run, and each test whose result differs through quorate. Fails if a
 difference is not in redis_py_suite_expected.txt.
 
-    redis_py_suite.py --sources FOLDER [--run NAME …] [--file NAME …] [--target direct one three near]
+    redis_py_suite.py --sources FOLDER [--run NAME …] [--file NAME …] [--target NAME …]
 
-The target "near" has one backend, and the near cache for all keys from their first miss on. It must
-give the results of "one".
+targets.py describes the targets. "near" must give the results of "one".
 
 Tests of Redis Cluster, Sentinel, Redis Stack, TLS and replicas are skipped, as are files that use
 no server or need Azure's library. The newest tests in Debian are those of 6.4.0. conda-forge has a
@@ -14,6 +13,7 @@ newer library without its tests, so the runs in RESP3 use that library with the 
 
 import argparse
 import concurrent.futures
+import multiprocessing
 import os
 import shutil
 import subprocess
@@ -26,26 +26,29 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import expectations  # noqa: E402
 import harness  # noqa: E402
 import sources  # noqa: E402
+from targets import MODES, Stage  # noqa: E402
 
 FILES = """commands hash vsets pipeline pubsub lock scripting function encoding connection connection_pool
 monitor multiprocessing cache command_parser retry asyncio/test_commands asyncio/test_hash
 asyncio/test_vsets asyncio/test_pipeline asyncio/test_pubsub asyncio/test_lock asyncio/test_scripting
 asyncio/test_encoding asyncio/test_connection asyncio/test_connection_pool asyncio/test_monitor
 asyncio/test_retry asyncio/test_cwe_404""".split()
-HAS_FIXED_PORT = {"asyncio/test_cwe_404"}  # the other files run against all targets at once
-BACKENDS = {"direct": 0, "one": 1, "three": 3, "near": 1}
-NEAR_CACHE = {"near_cache_prefixes": [""], "near_cache_admit_after": 1}
+HAS_FIXED_PORT = {"asyncio/test_cwe_404"}  # the other files run against several targets at once
+TARGETS = ["direct", "one", "three", "near", *MODES]
 # By name: a function that returns the server's program, the version of RESP, and the targets.
 RUNS = {
-    "redis-7.0": (lambda: "redis-server", 2, ["direct", "one", "three", "near"]),
+    "redis-7.0": (lambda: "redis-server", 2, TARGETS),
     "redis-8.8": (lambda: harness.newer_redis("8.8"), 2, ["direct", "one"]),
     "redis-8.8-resp3": (lambda: harness.newer_redis("8.8"), 3, ["direct", "one", "near"]),
     "valkey-9.1": (harness.valkey, 2, ["direct", "one"]),
     "valkey-9.1-resp3": (harness.valkey, 3, ["direct", "one"]),
 }
+REFUSED_BY_MODE = "whose consistency is"
 MARKS = "not onlycluster and not redismod and not ssl and not cp_integration and not replica"
 SETTINGS = f"""[pytest]
 asyncio_mode = auto
+# The default style parses the library's source for each failure, which takes seconds.
+addopts = --tb=native
 timeout = {30 * harness.TIME_FACTOR}
 markers = redismod
     pipeline
@@ -59,26 +62,12 @@ markers = redismod
 """
 
 
-class Stage(harness.Test):
-    def runTest(self):
-        pass
-
-
 def run_file(tests, library, name, program, protocol, target, log):
     """Returns {test: (result, message)}. Writes the transcript to `log`."""
-    harness.HOST = harness.new_host()  # the targets run at the same time, in forked processes
-    stage = Stage()
+    stage = Stage("--enable-debug-command", "yes", program=program)
     stage.setUp()
     try:
-        servers = [stage.redis("--enable-debug-command", "yes", program=program)
-                   for _ in range(max(1, BACKENDS[target]))]
-        address = servers[0].address
-        if BACKENDS[target]:
-            users = "user default on nopass ~* &* +@all"
-            # Fixed backend names put each key on the same server in every run.
-            backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
-            pool = {"backends": backends, "users": users, **(NEAR_CACHE if target == "near" else {})}
-            address = stage.quorate({"p": pool}, workers=2).address()
+        address = stage.start(target)
         found = stage.path("found.xml")
         tree = stage.path("tree")  # has no library beside the tests
         shutil.copytree(tests, os.path.join(tree, "tests"))
@@ -102,7 +91,8 @@ def run_file(tests, library, name, program, protocol, target, log):
         words = {child.tag: child.get("message", "").splitlines()[:1] for child in case}
         how = "failed" if words.keys() & {"failure", "error"} else \
             "skipped" if "skipped" in words else "passed"
-        ends[f"{case.get('classname')}.{case.get('name')}"] = how, "".join(sum(words.values(), []))
+        why = "".join(sum(words.values(), []))
+        ends[f"{case.get('classname')}.{case.get('name')}"] = "refused" if REFUSED_BY_MODE in why else how, why
     return ends
 
 
@@ -120,7 +110,9 @@ def compare(tree, run, files, chosen, logs):
     sums = dict.fromkeys(targets, 0)
     differing = {}
     for name in files:
-        with concurrent.futures.ProcessPoolExecutor(1 if name in HAS_FIXED_PORT else len(targets)) as pool:
+        # A spawned process has a harness.HOST of its own.
+        with concurrent.futures.ProcessPoolExecutor(1 if name in HAS_FIXED_PORT else 4,
+                                                    multiprocessing.get_context("spawn")) as pool:
             running = {target: pool.submit(
                 run_file, os.path.join(tree, "tests"), library, name, program, protocol, target,
                 os.path.join(logs, f"{run}-{name.replace('/', '_')}-{target}.log")) for target in targets}
@@ -144,7 +136,7 @@ def main():
     arguments.add_argument("--sources", required=True)
     arguments.add_argument("--run", nargs="+", default=list(RUNS), choices=list(RUNS))
     arguments.add_argument("--file", nargs="+", default=FILES)
-    arguments.add_argument("--target", nargs="+", default=list(BACKENDS), choices=list(BACKENDS))
+    arguments.add_argument("--target", nargs="+", default=TARGETS, choices=TARGETS)
     arguments.add_argument("--logs", help="a folder for the transcripts")
     given = arguments.parse_args()
     # Mirrors may no longer have bookworm's source package, and sid has the current client.

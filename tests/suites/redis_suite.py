@@ -1,8 +1,8 @@
 """Runs Redis' own test suite, in its external-server mode, against redis-server, and against
-quorate with one and with three backends. Prints a table of the units, and each test whose result
+the pools of targets.py. Prints a table of the units, and each test whose result
 differs through quorate. Fails if a difference is not in redis_suite_expected.txt.
 
-    redis_suite.py --sources FOLDER [--unit NAME …] [--target direct one three]
+    redis_suite.py --sources FOLDER [--unit NAME …] [--target NAME …]
 
 Each unit has its own servers, and is stopped if a test prints nothing within the time limit.
 """
@@ -18,8 +18,8 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../integration"))
 import expectations  # noqa: E402
-import harness  # noqa: E402
 import sources  # noqa: E402
+from targets import Stage  # noqa: E402
 
 UNITS = """dump auth protocol keyspace scan info info-command type/string type/incr type/list
 type/list-2 type/list-3 type/set type/zset type/hash type/stream type/stream-cgroups sort expire
@@ -28,7 +28,7 @@ introspection introspection-2 limits obuf-limits bitops bitfield geo memefficien
 lazyfree wait pause querybuf pendingquerybuf tracking networking cluster client-eviction violations
 replybufsize cluster-scripting""".split()
 
-BACKENDS = {"direct": 0, "one": 1, "three": 3}
+TARGETS = ["direct", "one", "three", "async", "all"]
 
 # Tests to skip with several backends. The first four wait for -BUSY in reply to PING, which the
 # proxy answers itself; their script then runs for ever and blocks later tests. The next three send
@@ -42,36 +42,19 @@ LINE = re.compile(r"^\[(ok|err|exception|TIMEOUT)\]: (.*)$")
 COLOR = re.compile(r"\x1b\[[0-9;]*m")
 
 
-class Stage(harness.Test):
-    def runTest(self):
-        pass
-
-
 def run_unit(tree, unit, target, seconds):
     """Returns ({test: result}, the whole transcript)."""
-    stage = Stage()
+    stage = Stage("--enable-debug-command", "yes", "--enable-protected-configs", "yes", "--enable-module-command", "yes")
     stage.setUp()
     try:
-        count = BACKENDS[target]
-        servers = []
-        for number in range(max(1, count)):
-            folder = stage.path(f"server-{number}")  # each server saves to its own folder
-            os.mkdir(folder)
-            servers.append(stage.redis("--enable-debug-command", "yes", "--enable-protected-configs",
-                                       "yes", "--enable-module-command", "yes", "--dir", folder))
-        address = servers[0].address
-        if count:
-            users = "user default on nopass ~* &* +@all"
-            # The suite keeps its server busy for seconds at a time, on purpose.
-            proxy = stage.quorate({"p": {"backends": [s.address for s in servers], "users": users,
-                                         "request_timeout": "5m", "eject_after": 0}}, workers=2)
-            address = proxy.address()
+        # The suite keeps its server busy for seconds at a time, on purpose.
+        address = stage.start(target, request_timeout="5m", eject_after=0)
         host, port = address.rsplit(":", 1)
         tags = "-needs:repl"
         command = ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
                    f"unit/{unit}", "--timeout", str(seconds), "--clients", "1", "--dont-clean",
                    "--durable", "--baseport", str(random.randrange(12000, 30000))]
-        if count > 1:
+        if target == "three":
             command.append("--singledb")
             tags += " -cluster:skip"
             for name in NOT_OVER_SEVERAL:
@@ -111,7 +94,7 @@ def main():
     words = argparse.ArgumentParser()
     words.add_argument("--sources", required=True)
     words.add_argument("--unit", nargs="*", default=UNITS)
-    words.add_argument("--target", nargs="*", default=list(BACKENDS))
+    words.add_argument("--target", nargs="*", default=TARGETS)
     words.add_argument("--seconds", type=int, default=45)
     words.add_argument("--logs", help="a folder for the transcripts")
     asked = words.parse_args()
@@ -145,7 +128,7 @@ def main():
                 if how != "ok" and ends["direct"].get(name) != how:
                     differing.append(f"{target}: {unit}: {how}: {name}")
             for name, how in ends["direct"].items():
-                if how == "ok" and name not in own and target == "one":
+                if how == "ok" and name not in own and target != "three":
                     differing.append(f"{target}: {unit}: not run: {name}")
     print("| all | " + " | ".join(str(totals[t]) for t in asked.target) + " |\n")
     print("\n".join(differing))
