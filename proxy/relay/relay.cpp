@@ -92,7 +92,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   }
   adoption_.adopt(former.get());
   fence_lease_.on_plan();
-  const bool has_new_fence = migration_pause_.adopt(former.get());
+  migration_pause_.adopt(former.get());
   recovery_.on_primaries_changed(changes);
   for (const auto& server : plan->backends) {
     if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
@@ -110,7 +110,6 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   }
   for (const auto id : newly_ejected) recovery_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);
-  if (!changes.moves.empty() || has_new_fence) core_.held.sort_by_slots();
   core_.held.retry(true);
   core_.primaries.resume_all();
   run_ready_work();

@@ -203,6 +203,7 @@ void HeldRequests::leave_tracking_link(Session& session, const Pending& pending,
 
 void HeldRequests::retry(bool all) {
   if (queue_.empty()) return;
+  restore_order();
   auto waiting = std::exchange(queue_, {});
   held_bytes_ = 0;
   std::set<uint64_t> behind;  // clients with an earlier request that is still held
@@ -311,9 +312,15 @@ Backend* HeldRequests::route_again(Session& session, HeldRequest& held, std::str
   return nullptr;
 }
 
-void HeldRequests::sort_by_slots() {
-  std::ranges::stable_sort(
-      queue_, {}, [this](const HeldRequest& held) { return joins_.commands_before(held.pending); });
+void HeldRequests::restore_order() {
+  const auto position = [this](const HeldRequest& held) {
+    return joins_.commands_before(held.pending);
+  };
+  std::map<const Session*, uint32_t> last;
+  const bool is_in_order = std::ranges::all_of(queue_, [&](const HeldRequest& held) {
+    return std::exchange(last[joins_.session_of(held.pending)], position(held)) <= position(held);
+  });
+  if (!is_in_order) std::ranges::stable_sort(queue_, {}, position);
 }
 
 void HeldRequests::give_up(HeldRequest& held) {

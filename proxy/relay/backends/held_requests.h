@@ -109,8 +109,6 @@ class HeldRequests {
   /// Retries the requests that are due, or `all` requests. Each session's requests keep their
   /// order.
   void retry(bool all);
-  /// Restores each client's order. A read whose reply had arrived may be held after a later write.
-  void sort_by_slots();
 
   /// The position of a command that a server has answered.
   struct Answered {
@@ -129,6 +127,9 @@ class HeldRequests {
   /// The clients that have commands on the links of a backend, by BackendId.
   using Askers = std::map<uint32_t, std::set<uint64_t>>;
 
+  /// A request may be held after a later request of its client: if its retry has failed, or if its
+  /// reply waited for a replica.
+  void restore_order();
   /// Returns true if a request of a shard cannot be retried yet.
   bool awaits_primary(const Session& session, const HeldRequest& held, Askers& askers);
   /// Returns false if the request must be held again. Otherwise sends or answers the request.

@@ -21,7 +21,7 @@ bool uploads_to(const Session& session, const Link& link) {
 
 }  // namespace
 
-bool MigrationPause::adopt(const ServingPlan* former) {
+void MigrationPause::adopt(const ServingPlan* former) {
   core_.backends.for_each([this](Backend& backend) {
     core_.primaries.update_pause(backend, core_.backends.migration_of(backend));
   });
@@ -48,10 +48,9 @@ bool MigrationPause::adopt(const ServingPlan* former) {
       may_move_keys = may_move_keys || !is_rollout;
     }
   }
-  if (!has_new_fence) return false;
+  if (!has_new_fence) return;
   grace_until_ = may_move_keys ? base::Instant{} : core_.turn.now() + kGraceOfLentLinks;
   leave_old_names();
-  return true;
 }
 
 bool MigrationPause::has_outdated_links() const {

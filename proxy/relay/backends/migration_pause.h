@@ -26,8 +26,8 @@ class MigrationPause {
  public:
   MigrationPause(Core& core, Handshakes& handshakes) : core_(core), handshakes_(handshakes) {}
 
-  /// Returns true if a fence has changed. REQUIRES: the pools have the plan that follows `former`.
-  bool adopt(const ServingPlan* former);
+  /// REQUIRES: the pools have the plan that follows `former`.
+  void adopt(const ServingPlan* former);
   /// Renames the links that had to wait, and asks the servers with a newer fence again.
   void on_time();
   /// Returns true while a server may know a link of this worker by an older fence.

@@ -137,7 +137,6 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
     }
     request.bytes.clear(core_.chunks);
   }
-  core_.held.sort_by_slots();
 }
 
 void InDoubtRequests::give_up(link::Backend& primary) {
