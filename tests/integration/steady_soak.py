@@ -23,7 +23,7 @@ KiB = 1024
 
 # A level may rise by a tenth, and by this much of its unit.
 NOISE = {"KiB of memory": 2048, "keys": 500, "descriptors": 16, "connections": 16, "scripts": 8,
-         "members and observers": 1, "KiB on disk": 16, "KiB of new log lines": 64}
+         "members and observers": 1, "KiB on disk": 16, "log bytes per change": 256}
 # These take more than an hour to fill up, so only their bounds are checked.
 BOUNDS = {"KiB of Raft log": 17 * KiB, "KiB of drill reports": 8 * KiB}
 
@@ -197,7 +197,7 @@ class Steady(ShardsTest, DrillCommandTest):
     def run_third(self):
         """Returns the median of each level. Each third has the same faults."""
         logs = [Path(one.proxy.log_path) for one in self.members]
-        logged = kib_of(logs)
+        logged, changes = kib_of(logs), self.rounds["changes", True]
         samples = collections.defaultdict(list)
         for fault in (self.restart_primaries, self.restart_quorum_server, self.run_drill, self.disturb_proxies):
             end = time.monotonic() + SECONDS / 12
@@ -209,8 +209,10 @@ class Steady(ShardsTest, DrillCommandTest):
                 if time.monotonic() >= end:
                     break
                 time.sleep(SECONDS / 240)
+        # Most log lines tell of a change, and a busy host makes fewer changes.
+        per_change = (kib_of(logs) - logged) * KiB // (self.rounds["changes", True] - changes)
         return {**{what: round(statistics.median(levels)) for what, levels in samples.items()},
-                ("voters", "KiB of new log lines"): kib_of(logs) - logged}
+                ("voters", "log bytes per change"): per_change}
 
     def test_memory_keys_descriptors_and_disk_stay_level(self):
         self.start_cluster()
