@@ -21,6 +21,9 @@ LISTED = sorted(b"listed:%d" % i for i in range(30))
 
 @slow
 class Lies(ByzantineTest):
+    # Only kills shall cause elections: one during `backend replace` leaves its outcome unknown.
+    TIMES = {**ByzantineTest.TIMES, "election_timeout": f"{int(1000 * harness.TIME_FACTOR)}ms"}
+
     def setUp(self):
         super().setUp()
         self.liar = Liar(self.redis())

@@ -170,10 +170,12 @@ class Quorum(Sieges, ClusterTest):
         self.siege(30, lambda n: (b"", encode("GETEX", n % 20, "EX", 1000), True))
 
     def test_a_value_that_one_proxy_takes_has_room_at_the_owner_of_its_key(self):
+        at_rest = max(one.resident() for one in self.members) + self.limit // 8
         for member in self.members:
+            size = (self.limit * 3 // 4 - member.resident() - 2 * MIB) // 8  # see docs/reference/limits.md
             with Resp(member.address(), 60) as client:
-                self.assertEqual(client.ask("SET", "k", b"x" * 10 * MIB), b"OK")
-            wait_until(lambda: all(one.resident() < 32 * MIB for one in self.members), "free memory")
+                self.assertEqual(client.ask("SET", "k", b"x" * size), b"OK")
+            wait_until(lambda: all(one.resident() < at_rest for one in self.members), "free memory")
 
     def test_reads_of_many_keys(self):
         self.siege(1000, lambda _: (b"", encode("MGET", *range(500)), True))
