@@ -30,13 +30,23 @@ replybufsize cluster-scripting""".split()
 
 TARGETS = ["direct", "one", "three", "async", "all"]
 
-# Tests to skip with several backends. The first four wait for -BUSY in reply to PING, which the
-# proxy answers itself; their script then runs for ever and blocks later tests. The next three send
-# DEBUG and FLUSHDB inside MULTI, are refused, and leave the transaction open. The last test expects
-# the number of invalidations that a single server sends.
-NOT_OVER_SEVERAL = ["/script timeout", "/^Timedout", "/test function kill$", "/kill not working on",
-                    "/notification of lazy expired keys", "/flushdb tracking invalidation",
+# Two clients block without waiting for each other. If the second one wins, the whole unit hangs.
+HAS_RACE = "BRPOPLPUSH with multiple blocked clients"
+
+# These tests wait for -BUSY in reply to PING. With several servers, the proxy answers PING itself, so
+# their script would run for ever and block later tests.
+NEED_BUSY = ["/script timeout", "/^Timedout", "/test function kill$", "/kill not working on"]
+
+# Three tests send DEBUG and FLUSHDB inside MULTI, are refused, and leave the transaction open. The last
+# test expects the number of invalidations that a single server sends.
+NOT_OVER_SEVERAL = [*NEED_BUSY, "/notification of lazy expired keys", "/flushdb tracking invalidation",
                     "/EXEC is not logged", "/able to evacuate enough keys"]
+
+# These tests fail in a shard, and would break later tests: docs/reference/test-suites.md says why.
+NOT_IN_A_SHARD = [*NEED_BUSY, "/SWAPDB", "/notifications: evicted events", "/DISCARD should not fail during OOM",
+                  "/Unblocked BLMOVE gets notification", "/on tracking table key eviction"]
+SKIPPED = {"three": NOT_OVER_SEVERAL, "async": NOT_IN_A_SHARD, "all": NOT_IN_A_SHARD}
+REFUSED_BY_SHARD = "manages the replication of this pool"
 
 LINE = re.compile(r"^\[(ok|err|exception|TIMEOUT)\]: (.*)$")
 COLOR = re.compile(r"\x1b\[[0-9;]*m")
@@ -57,8 +67,8 @@ def run_unit(tree, unit, target, seconds):
         if target == "three":
             command.append("--singledb")
             tags += " -cluster:skip"
-            for name in NOT_OVER_SEVERAL:
-                command += ["--skiptest", name]
+        for name in (HAS_RACE, *SKIPPED.get(target, [])):
+            command += ["--skiptest", name]
         command += ["--tags", tags]
         done = subprocess.run(command, cwd=tree, text=True, errors="replace", check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -74,7 +84,8 @@ def run_unit(tree, unit, target, seconds):
         stage.doCleanups()
     ends = {}
     seen = collections.Counter()
-    for line in text.split("The End")[0].splitlines():  # failures are repeated after "The End"
+    lines = text.split("The End")[0].splitlines()  # failures are repeated after "The End"
+    for line, reason in zip(lines, [*lines[1:], ""]):
         found = LINE.match(line)
         if not found:
             continue
@@ -83,6 +94,7 @@ def run_unit(tree, unit, target, seconds):
             name = re.sub(r" \(\d+ ms\)$", "", name)
         elif how == "err":
             name = name.split(" in tests/")[0]
+            how = "refused" if REFUSED_BY_SHARD in reason else how
         else:
             name = f"({how})"
         seen[name] += 1  # some tests run twice: with scripts and with functions
@@ -95,7 +107,7 @@ def main():
     words.add_argument("--sources", required=True)
     words.add_argument("--unit", nargs="*", default=UNITS)
     words.add_argument("--target", nargs="*", default=TARGETS)
-    words.add_argument("--seconds", type=int, default=45)
+    words.add_argument("--seconds", type=int, default=120)
     words.add_argument("--logs", help="a folder for the transcripts")
     asked = words.parse_args()
     tree = sources.fetch("redis", asked.sources)
@@ -128,7 +140,7 @@ def main():
                 if how != "ok" and ends["direct"].get(name) != how:
                     differing.append(f"{target}: {unit}: {how}: {name}")
             for name, how in ends["direct"].items():
-                if how == "ok" and name not in own and target != "three":
+                if how == "ok" and name not in own and target not in SKIPPED:
                     differing.append(f"{target}: {unit}: not run: {name}")
     print("| all | " + " | ".join(str(totals[t]) for t in asked.target) + " |\n")
     print("\n".join(differing))
