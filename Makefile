@@ -27,7 +27,7 @@ make near-cache-sim SEED=n   replay one simulation of the near cache (VERBOSE=1)
 make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
 make mutations      plant bugs in Raft, storage, replication, shards and migrations, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
-                    through quorate (80 min)
+                    through quorate (more than 80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
 make bench          compare with nutcracker and haproxy (20 min; BENCH=quick: 3 min;
                     BENCH=check: only check that the instructions per request did not grow)

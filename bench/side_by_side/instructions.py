@@ -32,7 +32,7 @@ def _workload(name):
     return next(workload for workload in workloads.ALL if workload.name == name)
 
 
-# Two starts of quorate differ by up to 1.5 million instructions. That is 1 % of each case.
+# With a tenth of these requests, the count of GET varied by 10 % between runs.
 CASES = (
     Case("GET", _workload("GET 50 conns"), 1, 50000, 1600),
     Case("SET", _workload("SET 50 conns"), 1, 50000),

@@ -1,5 +1,5 @@
 """Runs Redis' own test suite, in its external-server mode, against redis-server, and against
-the pools of targets.py. Prints a table of the units, and each test whose result
+the pools in TARGETS (see targets.py). Prints a table of the units, and each test whose result
 differs through quorate. Fails if a difference is not in redis_suite_expected.txt.
 
     redis_suite.py --sources FOLDER [--unit NAME …] [--target NAME …]
