@@ -15,9 +15,11 @@ from drill_commands import LENIENT, DrillCommandTest, admins
 from harness import HOST, QUORATE, Server, connect, effort, free_port, run, slow, tls_listener, wait_until
 from resp import Error, Resp, encode
 from shards import ShardsTest
+from tls_members_test import Wiretap
 
 MUTUAL = ("--tls-auth-clients", "yes")
 ONLY_1_2 = ("--tls-protocols", "TLSv1.2")
+TLS_HANDSHAKE = b"\x16\x03"
 LONG_TIMEOUTS = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "1s", "probe_interval": "1s"}
 
 
@@ -413,15 +415,13 @@ class Strangers(TlsTest):
 
     @slow
     def test_no_stranger_connects_to_a_memcached(self):
-        servers = [self.memcached(tls=self.server_certificate) for _ in range(2)]
-        members = self.found_with_strangers({"protocol": "memcached", "consistency": "async",
-                                             "backends": [[one.address for one in servers]]})
-        self.wait_for_copies(members[0], [servers])
-        for server in servers:
-            with connect(server.address, tls=self.ca.client(self.own)) as connection:
-                connection.sendall(b"stats\r\n")
-                failed = int(re.search(rb"ssl_handshake_errors (\d+)", connection.recv(65536))[1])
-            self.assertLessEqual(failed, 1)  # the test has connected once, to see the server start
+        # memcached's ssl_handshake_errors would also count the prober's TCP checks, which send no byte.
+        tap = Wiretap(self)
+        fronts = [tap.front(name, self.memcached(tls=self.server_certificate).address) for name in "12"]
+        members = self.found_with_strangers({"protocol": "memcached", "consistency": "async", "backends": [fronts],
+                                             **LONG_TIMEOUTS})
+        wait_until(lambda: self.counting(members[0], "p") == set(fronts), "every replica to be in sync", 40)
+        self.assertEqual({bytes(sent[:2]) for sent in tap.sent if sent}, {TLS_HANDSHAKE})
 
 
 class Commands(TlsTest, DrillCommandTest):
