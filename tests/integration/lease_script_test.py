@@ -27,7 +27,7 @@ PREFIX_NUMBERS = {"a": 1, "b": 2, "plain": 0}
 STORED, DROPPED, SHORT, UNLEASED = range(4)
 
 # Runs the script at the time of the last argument, and returns its reply and the state of all keys.
-# The clock of Redis 7.0 goes on during a script, so PEXPIREAT sees the next millisecond here.
+# The clock of Redis 7.0 goes on during a script, so EXPIREAT and PEXPIREAT see the next millisecond here.
 WITH_VIRTUAL_CLOCK = """
 local real, now, names = redis.call, tonumber(table.remove(ARGV)), {'a', 'b', 'plain'}
 local function expire(key, before)
@@ -44,7 +44,7 @@ local redis = {call = function(name, key, ...)
     return at < 0 and at or at - now
   end
   local reply = real(name, key, ...)
-  expire(key, name:upper() == 'PEXPIREAT' and now + 2 or now)
+  expire(key, name:upper():find('EXPIREAT') and now + 2 or now)
   return reply
 end}
 local result = {(function() %s end)()}
