@@ -80,6 +80,20 @@ class RealServers(Guarded):
         self.assert_unharmed(victims)
         self.assertEqual(self.proxy.metric(MISMATCHES), 0)
 
+    def test_replies_that_memcached_drops_for_lack_of_memory_shift_nothing(self):
+        server = self.memcached("-o", "read_buf_mem_limit=1")
+        self.serve(Text, server)
+        first, second, too_many = self.client(), self.client(), b"get" + b" a" * 2000 + b"\r\n"
+        for key, value in (b"a", 100), (b"b", 200):
+            self.assertEqual(second.say(b"set %s 0 0 3\r\n%d\r\n" % (key, value)), b"STORED\r\n")
+        # The server runs both increments, and sends one error for all three commands.
+        self.assertIn(b"outcome unknown", first.say(b"incr a 1\r\n" * 2 + too_many))
+        self.assertIn(b"outcome unknown", first.say(b""))
+        self.assertIn(b"out of memory", first.say(b""))
+        self.assertEqual(second.say(b"incr b 1\r\n"), b"201\r\n")
+        self.assertEqual(second.say(too_many), b"SERVER_ERROR out of memory writing get response\r\n")
+        self.assertEqual(second.say(b"incr a 1\r\n"), b"103\r\n")
+
     def test_an_item_stored_in_base64_is_read_by_its_plain_key(self):
         server = self.memcached()
         self.serve(Meta, server)

@@ -34,6 +34,12 @@ bool text_reply_matches(std::string_view request, std::string_view reply);
   return text_reply_matches(request, reply);
 }
 
+/// Returns true for the error of a get that has run out of memory. memcached 1.6 then discards all
+/// replies that it has not sent yet, also those of earlier requests (proto_text.c).
+inline bool may_replace_earlier_replies(std::string_view reply) {
+  return reply == "SERVER_ERROR out of memory writing get response\r\n";
+}
+
 /// Returns false if the opcode, the opaque or the key of `reply` differs from that of `request`.
 bool binary_reply_matches(std::string_view request, std::string_view reply);
 

@@ -5,6 +5,7 @@
 
 #include "backends/link/error_replies.h"
 #include "backends/redis/redirection.h"
+#include "backends/wire/memcached/memcached_match.h"
 
 namespace quorate::relay {
 
@@ -44,6 +45,10 @@ void LinkReader::resume(Link& link) {
   if (!piece.is_plain) [[unlikely]] {
     judge_errors(link, piece);
     if (*piece.bytes == '-' && intercept_error(link, piece)) return;
+    if (piece.whole() && wire::may_replace_earlier_replies(piece.view()) &&
+        link.pendings().size() > 1) {
+      return losses_.give_up(link);  // nobody knows which requests the error stands for
+    }
   }
   if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
       [[unlikely]]

@@ -63,6 +63,10 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
     if (--fence.replies_left == 0) link.pop_fence();
     return Outcome::kGoOn;
   }
+  if (piece.whole() && wire::may_replace_earlier_replies(piece.view())) {
+    losses_.give_up(link);  // the replies so far were right, so no client is closed
+    return Outcome::kClosed;
+  }
   const auto refusal =
       piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
   if (refusal != link::FenceRefusal::kNone) {
