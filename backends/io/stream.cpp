@@ -32,19 +32,20 @@ namespace {
 #endif
 }
 
+// Not inlined, because `message` would give every send a check of the stack.
+[[gnu::noinline]] ssize_t send_several(int socket, const uv_buf_t* buffers, unsigned count) {
+  msghdr message{};
+  // uv_buf_t has the layout of iovec; libuv makes the same cast.
+  message.msg_iov = reinterpret_cast<iovec*>(const_cast<uv_buf_t*>(buffers));
+  message.msg_iovlen = count;
+  return ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 [[gnu::always_inline]] inline ssize_t send_now(int socket, const uv_buf_t* buffers,
                                                unsigned count) {
   ssize_t written;
   do {
-    if (count == 1) [[likely]] {
-      written = send_one(socket, *buffers);
-    } else {
-      msghdr message{};
-      // uv_buf_t has the layout of iovec; libuv makes the same cast.
-      message.msg_iov = reinterpret_cast<iovec*>(const_cast<uv_buf_t*>(buffers));
-      message.msg_iovlen = count;
-      written = ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-    }
+    written = count == 1 ? send_one(socket, *buffers) : send_several(socket, buffers, count);
   } while (written < 0 && errno == EINTR);
   if (written >= 0) [[likely]]
     return written;

@@ -182,8 +182,9 @@ constexpr bool differ(uint64_t word, uint64_t lower, uint64_t case_mask) {
 
 /// Returns the command called `name`, or nullptr. The caller must check the command's container.
 template <size_t kCount, int kBits>
-inline const CommandSpec* find_name(const NameTable<kCount, kBits>& table, uint64_t multiplier,
-                                    uint64_t salt, std::string_view name) {
+[[gnu::always_inline]] inline const CommandSpec* find_name(const NameTable<kCount, kBits>& table,
+                                                           uint64_t multiplier, uint64_t salt,
+                                                           std::string_view name) {
   const size_t size = name.size();
   if (size - kShortestName > kLongestName - kShortestName) return nullptr;
   if (size < 8) {

@@ -592,7 +592,7 @@ void Worker::flush_link(link::Link& link) {
   stream.want_reading(link.wants_reading);
 }
 
-void Worker::flush_session(Session& session) {
+[[gnu::always_inline]] inline void Worker::flush_session(Session& session) {
   if (session.wants_close) return close_session(session);
   io::Stream& stream = stream_of(session);
   while (!stream.is_writing() && !session.output.empty()) {

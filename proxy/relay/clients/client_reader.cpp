@@ -23,7 +23,8 @@ void ClientReader::read(Session& session, const char* begin, const char* end) {
   turn_.allow_borrowing(false);
 }
 
-void ClientReader::consume(Session& session, const char* begin, const char* end) {
+[[gnu::always_inline]] inline void ClientReader::consume(Session& session, const char* begin,
+                                                         const char* end) {
   const char* rest = dispatch_all(session, begin, end);
   const size_t left = static_cast<size_t>(end - rest);
   if (session.wait == Wait::kNone && !session.closing) [[likely]] {
@@ -112,7 +113,9 @@ Consumed ClientReader::continue_upload(Session& session, const char* begin, cons
   return used;
 }
 
-const char* ClientReader::dispatch_all(Session& session, const char* begin, const char* end) {
+[[gnu::always_inline]] inline const char* ClientReader::dispatch_all(Session& session,
+                                                                     const char* begin,
+                                                                     const char* end) {
   if (!session.flavor_known && begin != end) [[unlikely]] {
     session.flavor_known = true;
     if (session.flavor == link::Flavor::kMemcachedText &&
