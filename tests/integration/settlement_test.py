@@ -1,7 +1,9 @@
 """Under consistency "all", a failover gives the commands in flight a pause and nothing else."""
 
 import contextlib
+import select
 import threading
+import time
 
 import harness
 from harness import effort, slow, wait_until
@@ -10,6 +12,7 @@ from shard_faults import FaultsTest, ask
 
 INCREMENT = "return redis.call('INCR', KEYS[1])"
 LARGE = b"x" * 300_000
+LONGEST_TURN = 0.05  # seconds: kLongestTurn of pop_queues.cpp
 
 
 class SettlementTest(FaultsTest):
@@ -183,11 +186,16 @@ class BlockedClients(SettlementTest):
 
     def test_the_clients_of_all_workers_are_served_in_the_order_of_their_arrival(self):
         self.start()
-        clients = [self.blocked("BLPOP", "jobs", 0) for _ in range(8)]
-        writer = self.client()
-        for number, client in enumerate(clients):
-            writer.ask("RPUSH", "jobs", number)
-            self.assertEqual(client.read(), [b"jobs", b"%d" % number])
+        clients = {one.socket: one for one in (self.blocked("BLPOP", "jobs", 0) for _ in range(40))}
+        writer, pushes = self.client(), [time.monotonic()]
+        while clients:
+            pushes.append(time.monotonic())
+            writer.ask("RPUSH", "jobs", "x")
+            served, = select.select(list(clients), [], [], 30)[0]
+            # A stalled worker loses its turn, which may have begun with the pop of the element before.
+            if time.monotonic() - pushes[-2] < LONGEST_TURN:
+                self.assertEqual(list(clients).index(served), 0)
+            self.assertEqual(clients.pop(served).read(), [b"jobs", b"x"])
 
     def test_a_wait_ends_as_on_a_plain_server_and_a_full_server_is_drained(self):
         primary = self.start()

@@ -29,14 +29,18 @@ uint64_t xxh3_of(std::string_view text) { return ring::hash_of(ring::HashKind::k
 
 // --- commands ---
 
+uint64_t PopQueues::Name::hash() const {
+  const uint64_t place =
+      uint64_t{pool} << 24 | uint64_t{database} << 8 | static_cast<uint64_t>(type);
+  return xxh3_of(key) + 3 * xxh3_of(group) + place;
+}
+
 PopQueues::Queue& PopQueues::queue_of(Name name) {
   const auto [entry, is_new] = queues_.try_emplace(std::move(name));
   auto& [stored, queue] = *entry;
   if (is_new) {
     queue.name = &stored;
-    const uint64_t place = uint64_t{stored.pool} << 24 | uint64_t{stored.database} << 8 |
-                           static_cast<uint64_t>(stored.type);
-    queue.hash = xxh3_of(stored.key) + 3 * xxh3_of(stored.group) + place;
+    queue.hash = stored.hash();
   }
   return queue;
 }
@@ -260,6 +264,7 @@ void PopQueues::on_keys_moved(uint32_t pool) {
 // --- waking ---
 
 void PopQueues::advance(Queue& queue) {
+  if (queue.length == 0) queue.ticket_ahead = 0;  // the next element begins a new turn
   if (queue.sleepers.empty()) return set_timer(queue, relay_.turn.now() + kTrackedKeyInterval);
   if (queue.open_checks == 0 && relay_.turn.now() >= queue.next_check && check(queue) != nullptr)
     return;
@@ -268,10 +273,18 @@ void PopQueues::advance(Queue& queue) {
 }
 
 void PopQueues::wake_sleepers(Queue& queue) {
+  uint64_t reserved = 0;
   for (const auto& [ticket, sleeper] : queue.sleepers) {
-    if (queue.length == 0) return;
+    if (queue.length <= reserved) return;
     Session* session = relay_.clients.find_live(sleeper.session);
-    if (session == nullptr || session->blocked->is_asked) continue;
+    if (session == nullptr) continue;
+    if (session->blocked->is_asked) {
+      // A try that is older than the length may find nothing. Its sleeper is then still the first.
+      if (session->blocked->next == sleeper.key &&
+          waiters_.at(session->id.place).answers_at_try < queue.answer)
+        ++reserved;
+      continue;
+    }
     if (yields(queue, ticket)) return;
     if (!wake_(*session, sleeper.key))
       return set_timer(queue, relay_.turn.now() + kUntrackedKeyInterval);
@@ -282,10 +295,7 @@ bool PopQueues::yields(Queue& queue, uint64_t ticket) {
   const uint64_t ahead = relay_.facts.pop_order.of_others(queue.hash, relay_.worker).first_ticket;
   if (ahead > ticket) return false;
   const base::Instant now = relay_.turn.now();
-  // That sleeper may have had an earlier turn, in which it found nothing.
-  if (std::exchange(queue.ticket_ahead, ahead) != ahead ||
-      now > queue.ahead_since + 2 * kLongestTurn)
-    queue.ahead_since = now;
+  if (std::exchange(queue.ticket_ahead, ahead) != ahead) queue.ahead_since = now;
   if (now >= queue.ahead_since + kLongestTurn) return false;
   set_timer(queue, now + std::max(kLookAtTurn, (now - queue.ahead_since) / 4));
   return true;

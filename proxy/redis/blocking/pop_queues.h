@@ -31,6 +31,17 @@ namespace quorate::redis {
 class PopQueues final : public Receiver {
  public:
   enum class Type : uint8_t { kList, kSortedSet, kStream };
+  struct Name {
+    cluster::PoolId pool{};
+    std::string key;
+    uint16_t database = 0;
+    Type type{};
+    std::string group{};
+
+    /// Returns the number by which PopOrder knows the queue.
+    uint64_t hash() const;
+    auto operator<=>(const Name&) const = default;  // NOLINT(modernize-use-nullptr)
+  };
   /// Returns false if the session's pop cannot be sent now. `key` is an index of its keys.
   using Wake = std::function<bool(Session&, size_t key)>;
 
@@ -70,15 +81,6 @@ class PopQueues final : public Receiver {
   void on_time() override;
 
  private:
-  struct Name {
-    cluster::PoolId pool{};
-    std::string key;
-    uint16_t database = 0;
-    Type type{};
-    std::string group{};
-
-    auto operator<=>(const Name&) const = default;  // NOLINT(modernize-use-nullptr)
-  };
   struct Sleeper {
     base::SlabId session;
     size_t key;

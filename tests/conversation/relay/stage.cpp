@@ -5,6 +5,7 @@
 #include "backends/redis/connection_names.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/blocking/pop_queues.h"
 #include "proxy/redis/quorum/quorum_links.h"
 #include "tests/conversation/relay/exit_words.h"
 #include "tests/conversation/relay/stats_words.h"
@@ -105,6 +106,10 @@ bool Stage::understand(std::string_view line) {
     say(loop_->relay().has_old_policies() ? "not yet" : "yes");
   } else if (who == "forward") {
     take_forward(size_of(line));
+  } else if (who == "sleeper") {
+    relay::PopOrder& order = loop_->core().facts.pop_order;
+    order.publish(redis::PopQueues::Name{.key = std::string(line)}.hash(), loop_->core().worker + 1,
+                  {1, order.take_ticket()});
   } else if (who == "together") {
     together_ = true;
   } else if (who == "apart") {

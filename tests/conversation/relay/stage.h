@@ -29,6 +29,7 @@
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
 //   reconfigure · no leader       with quorum=yes: a slot changes its replicas; the group is lost
+//   sleeper a                     with consistency=all: a BLPOP of key a sleeps at another worker
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
