@@ -3,8 +3,7 @@
 //
 // Each reply to a read is checked against the history of its key:
 // - It was the server's value at most near_cache_max_staleness before the read was sent, and had
-// not
-//   expired by then.
+//   not expired by then.
 // - It is not older than a write that any client had seen acknowledged by then, nor than the
 //   client's own earlier write or WATCH.
 #pragma once
