@@ -166,8 +166,7 @@ def write_page(path, rows, counts, memory, program, placement, measured):
         *_cpu_section(rows), *_instruction_section(counts), *_memory_section(memory),
         *_backend_section(rows),
         "## Missed targets", "",
-        *([f"- {line}" for line in short] or ["Nothing."]), "",
-        "A profile of one run shows the reasons: [profile.md](profile.md).", ""]
+        *([f"- {line}" for line in short] or ["Nothing."]), ""]
     with open(path, "w", encoding="utf-8") as file:
         file.write("\n".join(lines))
     return short
