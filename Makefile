@@ -29,7 +29,7 @@ make mutations      plant bugs in Raft, storage, replication, shards and migrati
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (more than 80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
-make bench          compare with nutcracker and haproxy (20 min; BENCH=quick: 3 min;
+make bench          compare with nutcracker and haproxy (40 min; BENCH=quick: 3 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a quorum pool: cost, failover times, lost writes, steady states (150 min)

@@ -27,7 +27,8 @@ class Counted(Setting):
         os.chmod(self.program, 0o700)
         self.quorum_servers = [self.redis() for _ in range(3)]
         return self.serve(proxies, [one.address for one in self.quorum_servers],
-                          busy_timeout="60s", connect_timeout="10s", sweep_rate=1)
+                          busy_timeout="60s", connect_timeout="10s", sweep_rate=1,
+                          slowlog_log_slower_than="10s")
 
     def tell_callgrind(self, *order):
         done = run("vgdb", f"--pid={self.members[0].proxy.pid}", *order)

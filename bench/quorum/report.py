@@ -197,8 +197,7 @@ def _coordinators(folder, it):
     lines += [f"| {who} | {len(values)} | {middle(values) * 1000:.0f} | "
               f"{percentile(values, 0.99) * 1000:.0f} | {max(values) * 1000:.0f} |"
               for who, values in worst.items() if values]
-    lines += ["", f"Outcomes of the whole run: {_ends(it.coordinators['ends'])}. The unknown writes "
-              "were in flight through the killed proxy.", "",
+    lines += ["", f"Outcomes of the whole run: {_ends(it.coordinators['ends'])}.", "",
               "![distribution](quorum_takeover.png)", ""]
     del worst["all"]
     _draw_steps(os.path.join(folder, "quorum_takeover.png"),

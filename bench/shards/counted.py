@@ -58,7 +58,9 @@ def measure(build, rounds, share):
                               f"--vgdb-prefix='{on.path('vgdb')}' "
                               f"--callgrind-out-file='{on.path('callgrind.out')}' '{QUORATE}' \"$@\"\n")
         os.chmod(on.program, 0o700)
-        on.begin(build, modes=MODES, count=1, connect_timeout="10s", busy_timeout="60s")
+        # Under callgrind, ordinary commands would enter the slow log.
+        on.begin(build, modes=MODES, count=1, connect_timeout="10s", busy_timeout="60s",
+                 slowlog_log_slower_than="10s")
         for mode in MODES:
             on.fill(mode)
         for workload in LOADS:

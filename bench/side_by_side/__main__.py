@@ -1,6 +1,6 @@
 """`make bench`: compares quorate with haproxy, nutcracker and a direct connection.
 
-    side_by_side --build build                 everything; writes bench/results/ (about 15 minutes)
+    side_by_side --build build                 everything; writes bench/results/ (about 35 minutes)
     side_by_side --build build --mode quick    one short round into BUILD/bench-results (2 minutes)
     side_by_side --build build --mode check    instructions only, against the baseline
 
