@@ -48,6 +48,8 @@ make deps           install the Debian packages for building; deps-test: also th
 make clean          delete all build folders
 endef
 
+# Debian has nutcracker and haproxy in /usr/sbin, which is only in the PATH of root.
+export PATH := $(PATH):/usr/sbin
 PYTHON := /usr/bin/python3 -B
 RELEASE := cmake --preset release > /dev/null && cmake --build build --target
 SIMULATE := --seed $(or $(SEED),1) $(if $(MIX),--mix $(MIX)) $(if $(VERBOSE),--verbose)
