@@ -110,7 +110,7 @@ class ComingFrom(BackupTest):
         self.servers(self.redis, "10.0.0.1:6379", "10.0.0.2:6379")
         old = self.write("nutcracker.yml", self.translated(blocks("twemproxy.md", "yaml")[0]))
         address = self.real["127.0.0.1:22121"]
-        nutcracker = Server(self, ["nutcracker", "-c", old, "-a", HOST, "-s", str(free_port())], address).start()
+        nutcracker = Server(self, ["nutcracker", "-o", "/dev/stderr", "-c", old, "-a", HOST, "-s", str(free_port())], address).start()
         must(self.client(address), [("SET", key, key) for key in KEYS])
         nutcracker.kill()
         converted = self.ok(run(QUORATE, "import", "twemproxy", old))
