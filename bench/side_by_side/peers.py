@@ -70,7 +70,7 @@ def _nutcracker(folder, name, protocol, servers, port, socket_path, _program):
     _write(path, pools)
     # At its default verbosity nutcracker formats an unused log line for every request, at a
     # third of its instructions. -v 4 saves that work.
-    return ["nutcracker", "-v", "4", "-c", path, "-s", str(free_port()), "-a", "127.0.0.1"]
+    return ["nutcracker", "-v", "4", "-o", "/dev/stderr", "-c", path, "-s", str(free_port()), "-a", "127.0.0.1"]
 
 
 def _haproxy(folder, name, _protocol, servers, port, socket_path, _program):
