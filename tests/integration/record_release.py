@@ -2,12 +2,13 @@
 read in tests/releases/VERSION/:
 
   a/, b/         the data directories of two of the three voters: snapshot, log and last map
-  N.rdb          the data of each server of the quorum pool
+  N.rdb          the data of each server of the pools with consistency quorum, byzantine and all
   cluster.json   the addresses, the ring and the values; releases_test.py compares them
   frames.txt     frames between the proxies, one per line: a name, then the bytes in hex;
                  tests/unit/proxy/member/recorded_frames_test.cpp reads them
 """
 
+import base64
 import json
 import os
 import shutil
@@ -20,6 +21,7 @@ from cluster import SECRET
 from harness import HERE, HOST, QUORATE, free_port, run, wait_until
 from links import Links
 from quorum_moves_test import MovesTest
+from quorum_test import MAC_KEY
 from releases_test import READS, placement, read_values
 from resp import Error, Resp
 
@@ -32,10 +34,14 @@ WRITES = [
     ("ZADD", "sorted", 1, "a", 2, "b"), ("ZINCRBY", "sorted", 2, "a"),
     ("XADD", "stream", "1-1", "f", "v"), ("XGROUP", "CREATE", "stream", "group", 0),
     ("EVAL", "return redis.call('set', KEYS[1], ARGV[1])", 1, "scripted", "x"),
-    ("WATCH", "queued"), ("MULTI",), ("INCR", "queued"), ("INCR", "queued"), ("EXEC",)]
+    ("WATCH", "queued"), ("MULTI",), ("INCR", "queued"), ("INCR", "queued"), ("EXEC",),
+    ("MSET", "first", 1, "second", 2)]
+CODEC = {"compress_prefixes": ["compressed"], "encrypt_prefixes": ["encrypted"],
+         "encrypt_keys": [base64.b64encode(b"the key of the recorded releases").decode()]}
+STRINGS = {"plain": "text", "encrypted": "secret", "compressed": "long" * 300}
 NAMES = {peer.MEMBER: "member", peer.REQUEST: "request", peer.RESPONSE: "response",
-         peer.FORWARD: "forward", peer.FORWARD_REPLY: "reply", peer.TIME: "time"}
-LONGEST_FRAME = 4096
+         peer.FORWARD: "forward", peer.FORWARD_REPLY: "reply", peer.TIME: "time", peer.STATS: "stats"}
+LONGEST_FRAME = 8192
 FRAMES_OF_A_SHAPE = 2
 
 
@@ -85,7 +91,9 @@ def frame_lines(connections):
                 name = follow if kind == peer.FOLLOW else NAMES.get(kind)
                 if name is None or len(payload) > LONGEST_FRAME:
                     continue
-                shape = (name, len(payload), payload[:1] if kind <= peer.FOLLOW else b"")
+                # Nearly each long frame has a size of its own.
+                size = len(payload) if len(payload) < 256 else 1 << len(payload).bit_length()
+                shape = (name, size, payload[:1] if kind in (peer.MEMBER, peer.FOLLOW, peer.STATS) else b"")
                 shapes[shape] += 1
                 if shapes[shape] <= FRAMES_OF_A_SHAPE:
                     lines.add(f"{name} {payload.hex()}")
@@ -96,10 +104,13 @@ class Recording(MovesTest):
     def test_a_release_is_recorded(self):
         tap = Tap()
         self.addCleanup(tap.close)
-        servers = [self.redis("--dbfilename", f"{number}.rdb") for number in range(3)]
+        servers = [self.redis("--dbfilename", f"{number}.rdb") for number in range(9)]
+        backends = [one.address for one in servers]
         caches = [self.redis() for _ in range(3)]
-        pool = {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
-        self.other_pools = {"cache": {"backends": [one.address for one in caches[:2]]}}
+        pool = {"backends": backends[:3], "consistency": "quorum", "replicas": 3}
+        self.other_pools = {"cache": {"backends": [one.address for one in caches[:2]]},
+                            "byzantine": {"backends": backends[3:7], "consistency": "byzantine", "mac_key": MAC_KEY},
+                            "all": {"backends": [backends[7:]], "consistency": "all", **CODEC}}
 
         # A recovery writes a snapshot, which the other voters then receive.
         a, = self.found("a", pool, tap)
@@ -128,12 +139,20 @@ class Recording(MovesTest):
             for words in WRITES:
                 self.assertNotIsInstance(client.ask(*words), Error, words)
             values = read_values(client)
+        for name in ("byzantine", "all"):
+            with Resp(observer.proxy.address(name)) as client:
+                for key, value in STRINGS.items():
+                    wait_until(lambda: client.ask("SET", key, value) == b"OK", f"the pool {name} to serve", 30)
+        # The drain is refused until the replica is in sync.
+        wait_until(lambda: a.cli("backend", "drain", backends[7], "--yes").returncode == 0, "the failover", 30)
+        self.ok(a.cli("backend", "ready", backends[7], "--yes"))
         self.wait_until_settled(members)
-        self.wait_until_the_same(servers)
+        self.wait_until_the_same(servers[:3])
         status = a.proxy.status()
         facts = {"rules": status["cluster"].get("cluster_version", 1), "members": addresses,
                  "pools": {"p": pool, **self.other_pools}, "cache": placement(a),
-                 "values": dict(zip((" ".join(words) for words in READS), values))}
+                 "values": dict(zip((" ".join(words) for words in READS), values)),
+                 "servers": backends, "strings": STRINGS}
         for member in (observer, *reversed(members)):
             member.end()
 

@@ -19,7 +19,7 @@ RELEASES = os.path.join(HERE, "..", "releases")
 READS = [("GET", "string"), ("GET", "number"), ("GET", "deleted"), ("PEXPIRETIME", "expiring"),
          ("HGETALL", "hash"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"),
          ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"), ("XRANGE", "stream", "-", "+"),
-         ("GET", "scripted"), ("GET", "queued")]
+         ("GET", "scripted"), ("GET", "queued"), ("MGET", "first", "second")]
 TOO_OLD = "with cluster version 1 is too old for this cluster, which uses cluster version "
 
 
@@ -51,28 +51,41 @@ class Recorded(QuorumTest):
                 return False
         wait_until(is_locked, "another run of this test to end", 120)
 
+    def recover(self, member, pool):
+        """The servers have restarted, so their data counts only when an operator says so."""
+        wait_until(lambda: "4096 of 4096 slots have a majority again" in
+                   member.cli("pool", "recover", "-p", pool, "--dry-run").stdout, "the plan", 30)
+        # The last server's restart may be noticed only now. The command is then refused for a moment.
+        wait_until(lambda: member.cli("pool", "recover", "-p", pool, "--yes", "--no-wait").returncode == 0, "the recovery", 30)
+
+    def assert_strings(self, address, strings):
+        with Resp(address) as client:
+            for key, value in strings.items():
+                def read():
+                    reply = client.ask("GET", key)
+                    return not isinstance(reply, Error) and [reply]
+                self.assertEqual(wait_until(read, f"the value of {key}", 30), [value.encode()])
+
     def start_from(self, release):
         shutil.copytree(os.path.join(RELEASES, release), self.folder, dirs_exist_ok=True)
         with open(self.path("cluster.json")) as file:
             facts = json.load(file)
         self.reserve(facts["members"]["a"])
-        self.other_pools = {"cache": facts["pools"]["cache"]}
+        self.other_pools = {name: pool for name, pool in facts["pools"].items() if name != "p"}
         a, b = [self.member(name, facts["pools"]["p"], listen=facts["members"][name],
                             data_dir=self.path(name), join=[facts["members"]["c"]]) for name in "ab"]
         a.start()
         self.assertEqual(placement(a), facts["cache"], "from the last map, without a quorum")
-        for number, address in enumerate(facts["pools"]["p"]["backends"]):
+        # Before 0.3.0, only the pool "p" had data.
+        for number, address in enumerate(facts.get("servers", facts["pools"]["p"]["backends"])):
             self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb",
                        address=address)
         b.start()
         self.wait_for_voters([a, b], "abc")
         self.assertEqual(a.member_status()["cluster_version"], facts["rules"])
 
-        # The servers have restarted, so their data counts only when an operator says so.
-        wait_until(lambda: "4096 of 4096 slots have a majority again" in
-                   a.cli("pool", "recover", "-p", "p", "--dry-run").stdout, "the plan", 30)
-        # The third server's restart may be noticed only now. The command is then refused for a moment.
-        wait_until(lambda: a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait").returncode == 0, "the recovery", 30)
+        for pool in sorted(facts["pools"].keys() & {"p", "byzantine"}):
+            self.recover(a, pool)
         self.ok(a.cli("member", "remove", "c", "--yes"))
         self.wait_for_voters([a, b], "ab")
         # The command is refused until the leader has a recent report of each member.
@@ -83,6 +96,8 @@ class Recorded(QuorumTest):
             with Resp(member.proxy.address()) as client:
                 self.assertEqual(read_values(client, [one.split() for one in facts["values"]]),
                                  list(facts["values"].values()))
+            for pool in facts["pools"].keys() & {"byzantine", "all"}:
+                self.assert_strings(member.proxy.address(pool), facts["strings"])
 
 
 for one in sorted(os.listdir(RELEASES)):

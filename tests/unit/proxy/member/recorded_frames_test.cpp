@@ -11,6 +11,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/messages.h"
 #include "consensus/raft/crc32c.h"
+#include "proxy/control/fleet/stats_messages.h"
 #include "proxy/member/clock_sync.h"
 #include "proxy/member/joining.h"
 #include "proxy/peer/connection.h"
@@ -72,14 +73,24 @@ void read_voter_message(const std::string& bytes) {
   CHECK(cluster::encode(map.value()) == piece->data);
 }
 
+/// A forward without a pool carries no command. An audit record is an example.
+bool has_pool(const relay::Forward& forward) {
+  return forward.header.pool != cluster::PoolSerial{};
+}
+
 void read_forward(const std::string& bytes) {
   auto forward = relay::decode_forward(bytes);
   REQUIRE(forward);
-  redis::QuorumCommand command;
-  REQUIRE(command.decode(forward->bytes));
-  CHECK(command.is_allowed_to_clients());  // compares the command's number with its name
-  forward->bytes.clear();
-  command.encode(forward->bytes);
+  if (has_pool(*forward)) {
+    redis::QuorumCommand command;
+    REQUIRE(command.decode(forward->bytes));
+    // This check compares the command's number with its name. Only members send the steps of a
+    // two-phase commit.
+    const bool is_step = forward->header.from != cluster::SessionId{} && command.is_coordinated();
+    CHECK((is_step || command.is_allowed_to_clients()));
+    forward->bytes.clear();
+    command.encode(forward->bytes);
+  }
   std::string again;
   relay::encode(*forward, again);
   CHECK(again == bytes);
@@ -91,9 +102,12 @@ void read_recorded_frame(const std::string& name, const std::string& bytes) {
   if (name == "forward") return read_forward(bytes);
   if (name == "observer") {
     CHECK(group::encode(group::decode_observer_message(bytes).value()) == bytes);
+  } else if (name == "stats") {
+    CHECK(control::encode_stats(control::decode_stats(bytes).value()) == bytes);
   } else if (name == "reply") {
-    const std::string outcome = relay::decode_forward(bytes).value().bytes;
-    CHECK(static_cast<quorum::End>(outcome.at(0)) <= quorum::End::kNotDelivered);
+    const relay::Forward reply = relay::decode_forward(bytes).value();
+    if (has_pool(reply))
+      CHECK(static_cast<quorum::End>(reply.bytes.at(0)) <= quorum::End::kInDoubt);
   } else if (name == "request") {
     CHECK(decode_question(bytes).ok());
   } else if (name == "response") {
@@ -124,6 +138,7 @@ TEST_CASE("the frames of every recorded release are read, and written in the sam
       name == "handshake" ? read_handshake(parts, release) : read_recorded_frame(name, parts.at(0));
       names.insert(name);
     }
+    if (release != "0.1.0" && release != "0.2.0") CHECK(names.erase("stats") == 1);
     CHECK(names == std::set<std::string>{"handshake", "member", "voter", "observer", "forward",
                                          "reply", "request", "response", "time"});
   }
