@@ -13,6 +13,7 @@
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/progress.h"
 #include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/config/address.h"
