@@ -84,12 +84,15 @@ class Recorded(QuorumTest):
         self.wait_for_voters([a, b], "abc")
         self.assertEqual(a.member_status()["cluster_version"], facts["rules"])
 
-        for pool in sorted(facts["pools"].keys() & {"p", "byzantine"}):
-            self.recover(a, pool)
-        self.ok(a.cli("member", "remove", "c", "--yes"))
+        self.recover(a, "p")
+        # On a busy host the leader can change, and the outcome is then unknown.
+        wait_until(lambda: a.cli("member", "remove", "c", "--yes").returncode == 0 or a.members().keys() == {"a", "b"},
+                   "the removal", 30)
         self.wait_for_voters([a, b], "ab")
         # The command is refused until the leader has a recent report of each member.
         wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the new version")
+        if "byzantine" in facts["pools"]:
+            self.recover(a, "byzantine")
         for member in (a, b):
             wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
             self.assertEqual(placement(member), facts["cache"])
@@ -101,8 +104,11 @@ class Recorded(QuorumTest):
 
 
 for one in sorted(os.listdir(RELEASES)):
+    def case(self, release=one):
+        self.start_from(release)
+    # The later recordings have nine servers.
     setattr(Recorded, f"test_a_cluster_goes_on_from_the_files_of_release_{one}",
-            lambda self, release=one: self.start_from(release))
+            case if one in ("0.1.0", "0.2.0") else slow(case))
 
 
 @slow
