@@ -14,6 +14,7 @@ import os
 import random
 import re
 import threading
+import time
 import traceback
 
 import harness
@@ -83,12 +84,13 @@ class Victim:
             self.client = Resp(self.address, 120)
             if self.resp3:
                 assert self.client.ask("HELLO", 3)[b"proto"] == 3
-        steps = self.steps()
+        steps, began = self.steps(), time.monotonic()
         self.client.send_raw(b"".join(request for request, _ in steps))
         for request, expected in steps:
             reply = self.read(expected)
             if reply != expected:
-                assert REFUSAL.search(reply[:200]), f"{request[:80]!r} got {reply[:200]!r}"
+                assert REFUSAL.search(reply[:200]), \
+                    f"{request[:80]!r} got {reply[:200]!r} after {time.monotonic() - began:.0f} s"
                 self.refusals.append(reply)
                 self.close()
                 self.keys = [key.split(b"/")[0] + b"/%d" % len(self.refusals) for key in self.keys]
