@@ -130,6 +130,12 @@ void note_rollback(cluster::Shard& shard, uint32_t to_view, uint64_t keys) {
   shard.rollbacks.push_back({shard.view, to_view, keys});
 }
 
+/// Returns true if no primary term has begun since the last rollback. A new term must follow, also
+/// if the same process goes on: it records the loss, and its view is above the protected ones.
+bool has_pending_rollback(const cluster::Shard& shard) {
+  return !shard.rollbacks.empty() && shard.rollbacks.back().from_view >= shard.since;
+}
+
 /// Returns how far the data of `one` reaches in a stream that `other` shares; 0 if that is unknown.
 uint64_t offset_beside(const ServerState& one, const ServerState& other) {
   return one.replid == other.former_replid ? one.offset : offset_of_data(one);
@@ -246,7 +252,7 @@ bool Promotion::step(ShardServers& servers) {
     *this = {};
     const ServerState* seen = servers.seen(primary);
     if (!shard.is_open() || seen == nullptr || seen->is_foreign ||
-        seen->run_id == shard.primary.run_id) {
+        (seen->run_id == shard.primary.run_id && !has_pending_rollback(shard))) {
       return false;
     }
     if (seen->is_replica && seen->settings.is_ours) {
@@ -300,10 +306,8 @@ bool Promotion::is_primary_lost(const ShardServers& servers) {
   }
   const bool has_restarted =
       !poll_status.run_id.empty() && poll_status.run_id != shard.primary.run_id;
-  // A new beginning must be completed and recorded, also if the same process goes on.
-  const bool begins_again =
-      !shard.rollbacks.empty() && shard.rollbacks.back().from_view >= shard.since;
-  return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again;
+  return shard.primary.run_id.empty() || has_restarted || is_demoted_ ||
+         has_pending_rollback(shard);
 }
 
 bool Promotion::continue_with_chosen(ShardServers& servers) {
