@@ -47,7 +47,12 @@ void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
   next.replid.clear();
   if (cluster::has_shard_replicas(servers.pool().spec.consistency))
     begin_managing(servers, next, backend, seen);
-  if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
+  if (cluster::ManagedServer* known = next.find_managed(backend)) {
+    // In every mode, the data of this server is now the data of the shard.
+    known->has_diverged = false;
+    known->protected_above = cluster::ManagedServer::kNotProtected;
+    known->protected_after = cluster::ManagedServer::kHasAllOfView;
+  }
   servers.propose(std::move(next));
 }
 

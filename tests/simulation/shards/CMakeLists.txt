@@ -11,6 +11,8 @@ file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(shards_simulation ${sources} HEADERS relay)
 target_link_libraries(shards_simulation PRIVATE quorate_relay)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
+add_test(NAME simulation/shards/modes
+         COMMAND shards_simulation --mix modes --seeds ${seeds} --allow-zero)
 # The pool changed to "none" between a rollback and the next primary term, which then never began.
 add_test(NAME simulation/shards/pending_rollback COMMAND shards_simulation --seed 5096059)
 add_test(NAME simulation/shards/twice

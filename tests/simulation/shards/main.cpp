@@ -28,8 +28,8 @@ int main(int argc, char** argv) {
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option != "--mix" || value == nullptr) return false;
     const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
-    if (found == all_mixes().end()) return false;
-    chosen = &*found;
+    chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
+    if (chosen->name != value) return false;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;
   };

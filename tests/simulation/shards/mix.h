@@ -184,4 +184,14 @@ inline const std::vector<Mix>& all_mixes() {
   return mixes;
 }
 
+/// Changes of the consistency interrupt failovers and rollbacks. Only `--mix` chooses this mix.
+inline const Mix& mix_of_modes() {
+  using enum Fault;
+  static const Mix mix = {
+      "modes",
+      {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger, kReplicaOfStranger, kReplace,
+       kDrain, kKillPrimary, kSave, kFillDisk, kGiveUpPrimary, kKillLeader, kBreakLink}};
+  return mix;
+}
+
 }  // namespace quorate::shard_simulation

@@ -95,6 +95,8 @@ void Site::check_empty_start(const cluster::Shard& next) {
   const bool is_given_up = shard.primary.run_id.empty();
   if (is_given_up || next.rollbacks == shard.rollbacks || next.rollbacks.empty()) return;
   if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
+  // The shard waits only after a restart, and not after an operator's REPLICAOF.
+  if (primary().is_spoiled() && primary().run_id() == shard.primary.run_id) return;
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kRemoved || backend.by_operator ||
         serial == shard.primary.backend || shard.find_managed(serial) == nullptr) {
@@ -137,7 +139,12 @@ void Site::review() {
       std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& replica) {
         return replica.stage == ReplicaStage::kInSync && is_whole(replica.server);
       });
-  oracle.note_cover(is_whole(shard.primary) || has_copy, shard.since, primary());
+  // After FAILOVER the former primary follows its target, also into a stranger's data.
+  const bool follows_stranger = shard.failover_target != cluster::BackendSerial{} &&
+                                primary().is_replica() &&
+                                server_of(map, shard.failover_target).is_spoiled();
+  oracle.note_cover((is_whole(shard.primary) && !follows_stranger) || has_copy, shard.since,
+                    primary());
 }
 
 }  // namespace quorate::shard_simulation

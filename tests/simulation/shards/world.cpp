@@ -288,8 +288,13 @@ const char* World::flaw_of(const Server& server) {
                  ? nullptr
                  : "a server has kept the group's settings";
     }
+    if (&server == &site_.primary()) return "the primary is not released";
+    const auto covers = [&](const cluster::Rollback& one) {
+      return server.view() != 0 && server.view() >= one.to_view && server.view() <= one.from_view;
+    };
     const bool is_protected = shard_in(site_.map).find_managed(backend->serial)->protected_above !=
-                              cluster::ManagedServer::kNotProtected;
+                                  cluster::ManagedServer::kNotProtected ||
+                              std::ranges::any_of(shard_in(site_.map).rollbacks, covers);
     return is_protected && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {
