@@ -215,6 +215,33 @@ bool has_forgotten_primary_term(const ShardServers& servers) {
   });
 }
 
+/// Under `none` nothing fails over, but proxies accept only the process that the map names.
+/// Returns true while the primary's mark must not be overwritten.
+bool follow_primary_process(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial primary = shard.primary.backend;
+  const ServerState* seen = servers.seen(primary);
+  if (!shard.is_open() || seen == nullptr || seen->is_foreign ||
+      (seen->run_id == shard.primary.run_id && !has_pending_rollback(shard))) {
+    return false;
+  }
+  if (has_pending_rollback(shard)) {
+    // That rollback may name the data of another server, but the primary goes on with its own.
+    cluster::Shard next = shard;
+    note_rollback(next, seen->view, seen->keys);
+    if (next != shard) {
+      servers.propose(std::move(next));
+      return true;
+    }
+  }
+  if (seen->is_replica && seen->settings.is_ours) {
+    promote(servers, primary, *seen);
+  } else {
+    propose_primary_term(servers, primary, *seen, std::max(shard.view, seen->view) + 1);
+  }
+  return false;
+}
+
 }  // namespace
 
 bool can_become_primary(const ShardServers& servers, const cluster::ShardReplica& replica,
@@ -253,19 +280,8 @@ bool Promotion::step(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial primary = shard.primary.backend;
   if (!cluster::has_shard_replicas(servers.pool().spec.consistency)) {
-    // Nothing fails over, but proxies accept only the process that the map names.
     *this = {};
-    const ServerState* seen = servers.seen(primary);
-    if (!shard.is_open() || seen == nullptr || seen->is_foreign ||
-        (seen->run_id == shard.primary.run_id && !has_pending_rollback(shard))) {
-      return false;
-    }
-    if (seen->is_replica && seen->settings.is_ours) {
-      promote(servers, primary, *seen);
-    } else {
-      propose_primary_term(servers, primary, *seen, std::max(shard.view, seen->view) + 1);
-    }
-    return false;
+    return follow_primary_process(servers);
   }
   if (continue_with_chosen(servers)) return true;
   const bool is_lost = is_primary_lost(servers);

@@ -58,7 +58,7 @@ void Oracle::judge_acknowledged(const Server& primary) {
   const Elements lost = acknowledged_ & ~primary.elements();
   if (lost.any()) scheduler_.count(kAdmittedLosses);
   for (size_t element = 0; element < lost.size(); ++element) {
-    if (!lost[element] || admitted_[element]) continue;
+    if (!lost[element] || admitted_[element] || unrecorded_[element]) continue;
     scheduler_.say("write %zu is lost", element);
     return scheduler_.violate("an acknowledged write is lost, and no record admits it");
   }

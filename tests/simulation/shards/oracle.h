@@ -38,6 +38,10 @@ class Oracle {
     resent_.set(element);
     if (!has_guarantee_ || since < judged_from_) may_be_doubled_.set(element);
   }
+  /// A known limit: after a primary was given up, `none` uses the next one before the map has its
+  /// process. A second loss in that time gets no record of its own.
+  void note_unrecorded(size_t element) { unrecorded_.set(element); }
+  void note_recorded(const Server& primary) { unrecorded_ &= ~primary.elements(); }
   void note_acknowledged(size_t element) { acknowledged_.set(element); }
   void note_without_copies(size_t element) { without_copies_.set(element); }
   /// Takes the records of a new map, whose primary is `primary`.
@@ -67,6 +71,7 @@ class Oracle {
   Elements written_;
   Elements acknowledged_;
   Elements without_copies_;
+  Elements unrecorded_;
   Elements admitted_;
   Elements resent_;
   Elements may_be_doubled_;

@@ -304,13 +304,10 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
       last_written_ = command->began;
       scheduler_.say("proxy %zu answers write %zu without waiting, under map %u", number_,
                      *command->element, shard_in(plan_).index);
-      const cluster::Shard& shard = shard_in(plan_);
+      site_.oracle.note_acknowledged(*command->element);
       // Until the fence is complete, only the former consistency holds.
-      const bool is_none = !check_.has_copies || (link_->began_without_copies && shard.is_fencing);
-      if (is_none) site_.oracle.note_without_copies(*command->element);
-      // "none" also uses a new primary whose process the map lacks. Its restart leaves no record.
-      const bool is_unrecorded = is_none && shard.is_open() && shard.primary.run_id.empty();
-      if (!is_unrecorded) site_.oracle.note_acknowledged(*command->element);
+      if (!check_.has_copies || (link_->began_without_copies && shard_in(plan_).is_fencing))
+        site_.oracle.note_without_copies(*command->element);
     }
     commands_.erase(command);
     return;

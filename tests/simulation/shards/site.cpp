@@ -95,6 +95,7 @@ void Site::check_empty_start(const cluster::Shard& next) {
   const bool is_given_up = shard.primary.run_id.empty();
   if (is_given_up || next.rollbacks == shard.rollbacks || next.rollbacks.empty()) return;
   if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
+  if (!has_shard_replicas(pool_in(map).spec.consistency)) return;
   // The shard waits only after a restart, and not after an operator's REPLICAOF.
   if (primary().is_spoiled() && primary().run_id() == shard.primary.run_id) return;
   for (const auto& [serial, backend] : map->backends) {
@@ -126,8 +127,18 @@ void Site::announce(Map next) {
   on_commit();
 }
 
+void Site::note_written(const Server& server, size_t element) {
+  oracle.note_written(server, element);
+  if (map->pools.empty()) return;
+  const cluster::Shard& shard = shard_in(map);
+  const bool may_be_none = !has_shard_replicas(pool_in(map).spec.consistency) || shard.is_fencing;
+  if (may_be_none && shard.is_open() && shard.primary.run_id.empty())
+    oracle.note_unrecorded(element);
+}
+
 void Site::review() {
   const cluster::Shard& shard = shard_in(map);
+  if (primary().run_id() == shard.primary.run_id) oracle.note_recorded(primary());
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(map, named.backend);
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&

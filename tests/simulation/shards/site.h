@@ -40,6 +40,7 @@ class Site {
   void recover(const Map& earlier);
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
+  void note_written(const Server& server, size_t element);
 
   Scheduler& scheduler;
   Oracle oracle;

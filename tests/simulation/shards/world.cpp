@@ -35,8 +35,7 @@ World::World(Scheduler& scheduler, const Mix& mix)
             site_.review();
           },
       .empties = [this](Server& server, const Server& source) { on_emptying(server, source); },
-      .took_write = [this](Server& server,
-                           size_t element) { site_.oracle.note_written(server, element); },
+      .took_write = [this](Server& server, size_t element) { site_.note_written(server, element); },
       .skipped = [this](Server&) { site_.review(); },
       .killed_clients =
           [this](Server&) { std::ranges::for_each(proxies_, &Proxy::on_killed_clients); }};
@@ -290,7 +289,8 @@ const char* World::flaw_of(const Server& server) {
     }
     if (&server == &site_.primary()) return "the primary is not released";
     const auto covers = [&](const cluster::Rollback& one) {
-      return server.view() != 0 && server.view() >= one.to_view && server.view() <= one.from_view;
+      if (server.view() == one.to_view) return server.appends() && seen.keys > one.keys;
+      return server.view() > one.to_view && server.view() <= one.from_view;
     };
     const bool is_protected = shard_in(site_.map).find_managed(backend->serial)->protected_above !=
                                   cluster::ManagedServer::kNotProtected ||
