@@ -154,8 +154,12 @@ void Site::review() {
   const bool follows_stranger = shard.failover_target != cluster::BackendSerial{} &&
                                 primary().is_replica() &&
                                 server_of(map, shard.failover_target).is_spoiled();
-  oracle.note_cover((is_whole(shard.primary) && !follows_stranger) || has_copy, shard.since,
-                    primary());
+  // `none` has begun a term without writing its mark, and an operator's REPLICAOF now prevents
+  // that.
+  const bool lacks_mark =
+      shard.is_fencing && primary().is_replica() && primary().view() < shard.since;
+  oracle.note_cover((is_whole(shard.primary) && !follows_stranger && !lacks_mark) || has_copy,
+                    shard.since, primary());
 }
 
 }  // namespace quorate::shard_simulation
