@@ -10,6 +10,7 @@
 // In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
 // end, or the record of a loss admits that it may be lost. A record admits what the new primary
 // lacked, and what the former primary took until it was read back.
+// note_unrecorded() names a known exception.
 #pragma once
 
 #include <map>
