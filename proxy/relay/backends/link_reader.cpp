@@ -50,11 +50,11 @@ void LinkReader::resume(Link& link) {
       return losses_.give_up(link);  // nobody knows which requests the error stands for
     }
   }
-  if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
-      [[unlikely]]
-    return;
-  if (link.redis.awaits_acks && acks_.takes(link, piece)) [[unlikely]]
-    return;
+  if (link.redis.follows_redirects || link.redis.awaits_acks) [[unlikely]] {
+    // An earlier request of the client may be held: it was redirected, or its ack round was lost.
+    if (!held_.empty() && hold_if_overtaking(link, piece)) return;
+    if (link.redis.awaits_acks && acks_.takes(link, piece)) return;
+  }
   if (!piece.is_plain || link.pendings().front().kind != PendingKind::kClient) [[unlikely]]
     return delivery_.deliver(link, piece);
   // The common case of deliver(), without a call.
@@ -150,17 +150,20 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
 }
 
 bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
-  if (!piece.first) return false;
+  // An ack round can be lost between two pieces of a reply.
+  if (!piece.first && !link.redis.awaits_acks) return false;
   const auto later = held_.find_overtaking(link);
   if (!later) return false;
   const Pending pending = link.pendings().front();
-  if (!pending.is_write && primaries_.is_in_shard(backends_.of(link))) {
-    if (HeldRequests::is_bound(link, pending)) return false;
+  const bool is_shard_read = !pending.is_write && primaries_.is_in_shard(backends_.of(link));
+  if (is_shard_read && HeldRequests::is_bound(link, pending)) return false;
+  if (is_shard_read && piece.first && link.front_begin() >= link.redis.whole_from) {
     link.pendings().front().kind = PendingKind::kDiscard;
     held_.hold_for_primary(link, pending, link.front_begin());
     return false;
   }
-  if (pending.is_write || !piece.whole() || link.kind() == link::LinkKind::kPinned) {
+  if (is_shard_read || pending.is_write || !piece.whole() ||
+      link.kind() == link::LinkKind::kPinned) {
     held_.end_overtaken(*later);
     return false;
   }
