@@ -105,7 +105,8 @@ struct ManagedServer {
   uint32_t fence = 0;
   /// The unexpected_error_replies of this process that say nothing about its present data.
   uint64_t apply_errors = 0;
-  /// True if the server has failed to apply a replicated command. It needs a full resync.
+  /// True if the server has failed to apply a replicated command, or may lack what its primary
+  /// wrote as a writable replica. It needs a full resync.
   bool has_diverged = false;
   /// True if the server keeps its data in files, so that a stopped process may come back with them.
   bool is_persistent = false;

@@ -45,14 +45,10 @@ void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
   next.replicas.clear();
   next.failover_target = {};
   next.replid.clear();
-  if (cluster::has_shard_replicas(servers.pool().spec.consistency))
+  // `none` manages no further server, but a later fence needs the process of a managed one.
+  if (cluster::has_shard_replicas(servers.pool().spec.consistency) || next.find_managed(backend))
     begin_managing(servers, next, backend, seen);
-  if (cluster::ManagedServer* known = next.find_managed(backend)) {
-    // In every mode, the data of this server is now the data of the shard.
-    known->has_diverged = false;
-    known->protected_above = cluster::ManagedServer::kNotProtected;
-    known->protected_after = cluster::ManagedServer::kHasAllOfView;
-  }
+  if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
   servers.propose(std::move(next));
 }
 
@@ -525,8 +521,11 @@ void Promotion::verify_servers(ShardServers& servers) {
       if (was_listed) unverified.push_back(backend);
     } else if (seen->keys != 0 && seen->replid != primary->replid) {
       // The shard's view rises, and may later pass that of a server which has never joined it.
-      const bool is_newer = seen->view > shard.view && shard.find_managed(backend) == nullptr;
-      if (was_listed || is_newer) unverified.push_back(backend);
+      const bool is_newer = seen->view > shard.view;
+      // An earlier attempt to open the shard has marked these keys, perhaps at another address.
+      const bool was_chosen = seen->view == 1 && !seen->is_replica && !are_related(*seen, *primary);
+      if (was_listed || ((is_newer || was_chosen) && shard.find_managed(backend) == nullptr))
+        unverified.push_back(backend);
     }
   }
   const bool is_provisional = shard.is_provisional && primary->keys == 0 && !unverified.empty();

@@ -95,6 +95,25 @@ bool note_diverged_newcomer(ShardServers& servers, cluster::BackendSerial backen
   return true;
 }
 
+/// Returns true if the primary may have been a writable replica since the server got its data. The
+/// own writes of a replica are in no replication stream, so a partial resync would miss them.
+/// REQUIRES: the primary is sound.
+bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backend,
+                       const ServerState& seen) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState& primary = *servers.sound_primary();
+  const bool is_new = shard.find_managed(backend) == nullptr;
+  if (!are_related(primary, seen)) return false;
+  if (is_new && !seen.has_data() && seen.replid == primary.former_replid) return true;
+  return std::ranges::any_of(servers.pool().losses.records, [&](const cluster::Loss& loss) {
+    const cluster::ManagedServer* demoted = shard.find_managed(loss.successor);
+    // An operator's own replica reconnects by itself, so its view says nothing.
+    const bool is_older = seen.view < loss.view || (is_new && loss.view == shard.since);
+    return loss.cause == cluster::LossCause::kDemotion && demoted != nullptr &&
+           !demoted->own.is_read_only && is_older;
+  });
+}
+
 }  // namespace
 
 void ReplicaSync::step(ShardServers& servers) {
@@ -165,11 +184,8 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = servers.seen(first)->settings.priority != 0});
   begin_managing(servers, next, first, *servers.seen(first));
-  // The primary may have been a writable replica, whose own writes are in no replication stream.
-  if (shard.find_managed(first) == nullptr && !servers.seen(first)->has_data() &&
-      !primary->former_replid.empty() && servers.seen(first)->replid == primary->former_replid) {
+  if (needs_full_resync(servers, first, *servers.seen(first)))
     next.find_managed(first)->has_diverged = true;
-  }
   servers.propose(std::move(next));
 }
 

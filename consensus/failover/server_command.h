@@ -28,10 +28,11 @@ struct WriteView {
   cluster::DataMark mark;
 };
 
-/// CONFIG SET for each field. This action is sent without MULTI and without the lines around
-/// it, because the settings may be what makes the server refuse MULTI.
+/// CONFIG SET for each field.
 struct SetLimits {
   cluster::ServerLimits limits;
+  /// False for a server that shows no mark: its settings may be what makes it refuse MULTI.
+  bool is_conditional = false;
 };
 
 /// ACL SETUSER quorate-replica reset on >PASSWORD +psync +sync +replconf +ping
@@ -67,7 +68,7 @@ struct FailoverAbort {};
 /// CONFIG SET replica-announce-ip "" · CONFIG SET replica-announce-port 0
 struct Release {};
 
-/// CLIENT KILL ID for each connection. It needs no condition, and is sent like SetLimits.
+/// CLIENT KILL ID for each connection.
 struct KillClients {
   std::vector<uint64_t> ids;
 };
@@ -76,9 +77,11 @@ using ServerAction =
     std::variant<WriteView, SetLimits, SetReplicaPassword, ReplicaOf, ForgetPassword, Detach,
                  FailoverTo, FailoverAbort, Release, KillClients>;
 
-/// Returns true if the action needs the WATCH of a poll.
+/// Returns true if the action needs the WATCH of a poll. Any other action is sent without MULTI
+/// and without the lines around it.
 inline bool is_conditional(const ServerAction& action) {
-  return !std::holds_alternative<SetLimits>(action) && !std::holds_alternative<KillClients>(action);
+  if (const auto* set = std::get_if<SetLimits>(&action)) return set->is_conditional;
+  return !std::holds_alternative<KillClients>(action);
 }
 
 struct ServerCommand {

@@ -63,8 +63,9 @@ void Switchover::step(ShardServers& servers) {
   const ServerState* primary = servers.seen(old, attempt_.failover_to_sent);
   const ServerState* failover_target = servers.seen(shard.failover_target);
 
-  const bool has_stepped_down =
-      primary != nullptr && primary->run_id == shard.primary.run_id && primary->is_replica;
+  // Until the target has accepted it, FAILOVER can fail. The primary then runs the held writes.
+  const bool has_stepped_down = primary != nullptr && primary->run_id == shard.primary.run_id &&
+                                primary->is_replica && !primary->is_switching_over;
   const bool is_late = servers.now() - attempt_.began_at >= kLongestAttempt;
   if (has_stepped_down && failover_target != nullptr && !failover_target->is_replica &&
       can_become_primary(servers, replica, *failover_target) && !is_late) {

@@ -38,12 +38,15 @@ bool must_refuse_writes(const cluster::Shard& shard, const cluster::ManagedServe
                         const ServerState& seen) {
   if (one.server.backend == shard.primary.backend) return false;
   const cluster::ShardReplica* replica = shard.find_replica(one.server.backend);
-  if (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining) return false;
+  if (replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync) return false;
+  // This holds for a replica, too: REPLICAOF NO ONE would open it to proxies with an old map.
+  if (one.fence != 0 && !mutated(cluster::ShardMutation::kLiftBeforeReplicaOf)) return true;
+  if (replica != nullptr && replica->stage == cluster::ReplicaStage::kAwaited) return false;
   if (replica != nullptr && one.has_diverged && !seen.is_syncing) return true;  // it is detached
   if (seen.is_replica || mutated(cluster::ShardMutation::kLiftBeforeReplicaOf)) return false;
   // A restart takes the fence along with the keys. An operator must be able to empty a protected
   // server.
-  return one.fence != 0 || seen.keys == 0 ||
+  return seen.keys == 0 ||
          (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen));
 }
 
@@ -64,7 +67,7 @@ void set_limits(ShardServers& servers, cluster::BackendSerial backend, const Ser
   // A former leader must not let a former primary take writes again.
   const bool lifts = refuses_writes(seen) && limits.min_replicas != kNoWriteReplicas;
   if (lifts && !seen.is_replica && !servers.confirm_leadership(backend)) return;
-  servers.command(backend, SetLimits{limits});
+  servers.command(backend, SetLimits{.limits = limits, .is_conditional = seen.view != 0});
 }
 
 cluster::ServerLimits limits_in_service(const ShardServers& servers, const OffsetHistory& offsets,
@@ -194,6 +197,11 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   const cluster::BackendSerial backend = one.server.backend;
   const ServerState* seen = servers.seen(backend);
   if (seen != nullptr && seen->is_switching_over) {
+    // A former primary runs the writes that it has held as soon as its FAILOVER fails.
+    if (one.fence != 0 && !refuses_writes(*seen) && seen->first_error.empty() &&
+        servers.poll_status(backend).refusal.empty()) {
+      return set_limits(servers, backend, *seen, without_writes(seen->settings.limits));
+    }
     const bool is_stuck =
         servers.now() - servers.poll_status(backend).switching_from >= kLongestSwitchover;
     if (is_stuck && !mutated(cluster::ShardMutation::kNeverAbortSwitchover)) {
@@ -247,10 +255,13 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
       return servers.state_of(one.server.backend) == cluster::BackendState::kRemoved;
     }));
   }
-  cluster::ServerLimits own = seen.settings.limits;
+  // A server that was removed and added again may still have the cluster's settings.
+  const std::string& address = servers.map().backends.at(backend).spec.address;
+  const auto removed = std::ranges::find(next.managed, address, &cluster::ManagedServer::address);
+  cluster::ServerLimits own = removed != next.managed.end() ? removed->own : seen.settings.limits;
   if (own.min_replicas == kNoWriteReplicas) own.min_replicas = 0;
   next.managed.push_back({.server = {backend, seen.run_id},
-                          .address = servers.map().backends.at(backend).spec.address,
+                          .address = address,
                           .own = own,
                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors,
                           .is_persistent = seen.is_persistent()});

@@ -19,6 +19,14 @@ bool is_valid(const LossFindings& findings) {
 
 void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base::kMaxFieldNumber); }
 
+/// A server that an operator has named may take writes before the map has its process.
+const ShardServer& former_primary_of(const Shard& before, const Shard& next) {
+  const ManagedServer* known = before.find_managed(before.primary.backend);
+  const bool is_replaced = before.primary.backend != next.primary.backend;
+  return known != nullptr && is_replaced && before.primary.run_id.empty() ? known->server
+                                                                          : before.primary;
+}
+
 LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
   if (primary == before.primary) return LossCause::kDemotion;
   if (primary.backend == before.primary.backend) return LossCause::kRestart;
@@ -54,7 +62,8 @@ void drop_old_losses(Pool& pool) {
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
   const bool goes_on = before.primary == next.primary &&
                        (before.since == next.since || pool.spec.protocol != Protocol::kRedis);
-  if (goes_on || before.primary.run_id.empty()) return;
+  const ShardServer& former = former_primary_of(before, next);
+  if (goes_on || former.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
   // A memcached primary that drains needs no failover target, because no command waits for the
   // switchover.
@@ -72,7 +81,7 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
        .shard = next.name,
        .view = next.view,
        .cause = cause,
-       .former = before.primary,
+       .former = former,
        .successor = next.primary.backend,
        .former_address = map.backends.at(before.primary.backend).spec.address,
        .successor_address = map.backends.at(next.primary.backend).spec.address});

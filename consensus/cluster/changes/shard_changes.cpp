@@ -34,7 +34,9 @@ void fence_former_primary(const Shard& before, Shard& next) {
   if (next.since == before.since) return;
   next.fence = std::max(next.fence, next.since);
   ManagedServer* former = next.find_managed(before.primary.backend);
-  if (former != nullptr && former->server == before.primary) former->fence = next.fence;
+  // A server that an operator has named has lost its fence, also if it was never promoted.
+  if (former != nullptr && (former->server == before.primary || before.primary.run_id.empty()))
+    former->fence = next.fence;
   ManagedServer* primary = next.find_managed(next.primary.backend);
   if (primary == nullptr || std::exchange(primary->fence, 0) == 0 || primary == former) return;
   // The server is the primary again before it was fenced, so proxies with an older consistency may

@@ -153,7 +153,7 @@ void World::strike_leader(Fault fault, const Server& server, Instant until) {
   if (fault == Fault::kFreezeLeader) return leader.freeze(until);
   if (fault == Fault::kCutLeader) return leader.cut(server, until);
   leader.depose();
-  // SetLimits has no condition, so it may arrive after a release.
+  // A release need not change the mark, so a late SetLimits may still pass.
   may_keep_settings_ = may_keep_settings_ || fault == Fault::kDeposeLeader;
   if (fault == Fault::kKillLeader) leader.stop();
   if (scheduler_.one_in(2)) leader.freeze(scheduler_.now() + (until - scheduler_.now()) * 3 / 4);

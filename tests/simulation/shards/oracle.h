@@ -10,7 +10,7 @@
 // In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
 // end, or the record of a loss admits that it may be lost. A record admits what the new primary
 // lacked, and what the former primary took until it was read back.
-// note_unrecorded() names a known exception.
+// note_unrecorded() and the callers of excuse() name the known exceptions.
 #pragma once
 
 #include <map>
@@ -48,6 +48,8 @@ class Oracle {
   /// Takes the records of a new map, whose primary is `primary`.
   void note_losses(const cluster::Losses& before, const cluster::Losses& after,
                    const Server& primary);
+  /// The write may be lost, for a reason that the caller names.
+  void excuse(size_t element) { admitted_.set(element); }
   /// An operator has destroyed data in a way that the cluster cannot see.
   void excuse_all() { admitted_ |= written_; }
   /// An operator deletes keys after the cluster has refused to. A proxy that knows the pool without

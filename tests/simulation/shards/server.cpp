@@ -154,11 +154,8 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
     listeners_.killed_clients(*this);
     return {};
   }
-  if (const auto* set = std::get_if<failover::SetLimits>(&command.action)) {
-    config_.limits = set->limits;
-    return {};
-  }
-  if (is_full_ && !is_replica() && command.max_memory == 0) return "OOM";
+  if (is_full_ && !is_replica() && is_conditional(command.action) && command.max_memory == 0)
+    return "OOM";
   const auto change_role = [&](Server* source) -> std::string {
     if (is_loading()) return "LOADING";
     if (failover_target_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
@@ -185,7 +182,10 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
             set_mark({action.mark.view, action.mark.fence});
             return {};
           },
-          [&](const failover::SetLimits&) { return std::string(); },
+          [&](const failover::SetLimits& action) {
+            config_.limits = action.limits;
+            return std::string();
+          },
           [&](const failover::KillClients&) { return std::string(); },
           [&](const failover::SetReplicaPassword& action) {
             config_.accepted = action.password;

@@ -134,6 +134,14 @@ void Site::note_written(const Server& server, size_t element) {
   const bool may_be_none = !has_shard_replicas(pool_in(map).spec.consistency) || shard.is_fencing;
   if (may_be_none && shard.is_open() && shard.primary.run_id.empty())
     oracle.note_unrecorded(element);
+  // A record with a remark has no size, and nobody reads its former primary back.
+  for (const cluster::Loss& loss : pool_in(map).losses.records) {
+    const cluster::ManagedServer* former = shard.find_managed(loss.former.backend);
+    if (!loss.findings.remark.empty() && loss.former.run_id == server.run_id() &&
+        former != nullptr && former->fence == loss.view) {
+      oracle.excuse(element);
+    }
+  }
 }
 
 void Site::review() {

@@ -30,6 +30,15 @@ TEST_CASE("a command lifts the limits that would refuse it, and puts them back i
   CHECK(commands_of({failover::WriteView{mark}, 1000, 1}, {}, {}).bytes == expected.bytes);
 }
 
+TEST_CASE("limits are set in a transaction only if they are conditional") {
+  const Pipeline plain = commands_of({failover::SetLimits{}}, {}, {});
+  Pipeline expected;
+  expected.add({"mULTI"});
+  expected.bytes += plain.bytes;
+  expected.add({"eXEC"});
+  CHECK(commands_of({failover::SetLimits{{}, true}}, {}, {}).bytes == expected.bytes);
+}
+
 TEST_CASE("a command is done, overtaken, refused or unknown") {
   const auto ending_with = [](const char* reply) {
     return end_of_command({failover::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
