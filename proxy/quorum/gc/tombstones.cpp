@@ -169,7 +169,11 @@ void Tombstones::send(uint32_t id, Drop& drop, uint16_t slot, ReplicaMask replic
                       bool only_drops) {
   const ReplicaSet set(context_.table(), slot);
   // A silent server would hold its lists until their timeouts, and so stop all others.
-  if (only_drops) replicas = static_cast<ReplicaMask>(replicas & ~servers_.silent_of(set));
+  if (only_drops) {
+    const ReplicaMask silent = servers_.silent_of(set) & replicas;
+    sweep_state_.note_missed(slot, silent);  // a running sweep may have passed these keys
+    replicas = static_cast<ReplicaMask>(replicas & ~silent);
+  }
   drop.awaited |= replicas;
   for (uint8_t i = 0; i < set.count; ++i) {
     if ((replicas & bit_of(i)) == 0) continue;
