@@ -134,6 +134,10 @@ class Server {
   void rewrite_config() { saved_config_ = config_; }
   void load_users();
   void refuse_writes() { config_.limits.min_replicas = 99; }
+  void allow_writes() {
+    if (config_.limits.min_replicas == 99)
+      config_.limits.min_replicas = saved_config_.limits.min_replicas;
+  }
   void deny_client_list(Instant until) { denies_list_until_ = std::max(denies_list_until_, until); }
   void fill_disk(Instant until) { disk_full_until_ = until; }
   void freeze(Instant until) { frozen_until_ = std::max(frozen_until_, until); }

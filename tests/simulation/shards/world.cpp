@@ -238,6 +238,9 @@ void World::act_on_join_refusals() {
       scheduler_.count(kFlushedByOperator);
       if (i == 1) site_.oracle.protect(nullptr);
       site_.oracle.excuse_refused(server.elements());
+      // A former leader's late command may have blocked a server that nobody manages.
+      if (says("min-replicas-to-write") && !shard_in(site_.map).find_managed(backend->serial))
+        server.allow_writes();
       server.flush_all();
     }
   }
