@@ -27,6 +27,7 @@
 //                     AdvanceRollout, fences in memcached and quorum pools, epochs in forwards
 //                     Consistency::kByzantine, the ids of MAC keys, RaiseGcWatermarks,
 //                     NoteEvidence, DrainFaultyBackend (changes/faulty_servers.h)
+//   4       0.4.0
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.
@@ -47,7 +48,7 @@ namespace quorate::cluster {
 using ClusterVersion = uint16_t;
 
 inline constexpr ClusterVersion kFirstClusterVersion = 1;
-inline constexpr ClusterVersion kNewestClusterVersion = 3;
+inline constexpr ClusterVersion kNewestClusterVersion = 4;
 
 inline constexpr size_t kMaxReleaseBytes = 32;
 
