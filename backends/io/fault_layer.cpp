@@ -52,10 +52,7 @@ void FaultLayer::leave() {
   stream.fault_layer_ = nullptr;
   uv_read_stop(stream.handle());
   if (!postponed_.empty()) delete std::exchange(stream.write_, nullptr);
-  if (is_reset_) {
-    const linger abort{.l_onoff = 1, .l_linger = 0};
-    ::setsockopt(stream.descriptor(), SOL_SOCKET, SO_LINGER, &abort, sizeof abort);
-  }
+  if (is_reset_) stream.reset_at_close();
   held_by_thread -= arrived_bytes_ + unsent_.size();
   uv_close(reinterpret_cast<uv_handle_t*>(&timer_),
            [](uv_handle_t* timer) { delete static_cast<FaultLayer*>(timer->data); });

@@ -277,6 +277,11 @@ bool Stream::is_delivering() const {
          info.tcpi_state != TCP_CLOSE;
 }
 
+void Stream::reset_at_close() {
+  const linger abort{.l_onoff = 1, .l_linger = 0};
+  ::setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &abort, sizeof abort);
+}
+
 void Stream::close() {
   if (listener_ == nullptr) return;
   if (tls_ != nullptr && fault_layer_ == nullptr) tls_->send_close_notify();

@@ -120,6 +120,8 @@ class Stream {
   /// Returns true if close() should wait, because a TLS peer has not received much of what was
   /// written. Its close_notify would meet a closed socket, and the reset would drop the rest.
   bool is_delivering() const;
+  /// Makes close() reset the connection, which drops unsent bytes and skips TIME_WAIT.
+  void reset_at_close();
   /// Closes the socket and stops all calls to the listener. The stream frees itself.
   void close();
 

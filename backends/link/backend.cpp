@@ -20,34 +20,47 @@ void Backend::reuse(std::string label, uint32_t reuses, base::Instant now) {
   end_backoff(now);
 }
 
-Link& Backend::main_link(Flavor flavor, uint32_t place) {
+Link& Backend::main_link(Flavor flavor, uint32_t place, UserId user) {
   auto& main = links_of(flavor).main;
   const uint32_t index = place_of(place);
   if (main.size() <= index) [[unlikely]]
     main.resize(index + 1);
-  auto& link = main[index];
-  if (link == nullptr) [[unlikely]]
+  auto& link = user == kNoUser ? main[index] : of_users_[{user, flavor, index}];
+  if (link == nullptr) [[unlikely]] {
     link = std::make_unique<Link>(number_, flavor, LinkKind::kMain);
+    link->user = user;
+  }
   return *link;
 }
 
-Link* Backend::take(LinkKind kind, Flavor flavor, base::Instant now) {
+Link* Backend::take(LinkKind kind, Flavor flavor, UserId user, base::Instant now) {
   Lendable& lendable = links_of(flavor).of(kind);
+  auto& free = lendable.free;
+  const auto is_open = [](const Link* link) { return link->state() != LinkState::kClosed; };
   // Prefer the open link that was used last. Skip a link that has failed until its backoff ends.
-  auto usable = std::find_if(lendable.free.rbegin(), lendable.free.rend(),
-                             [](const Link* link) { return link->state() != LinkState::kClosed; });
-  if (usable == lendable.free.rend()) {
-    usable = std::find_if(lendable.free.rbegin(), lendable.free.rend(),
-                          [now](const Link* link) { return link->times.not_before <= now; });
+  auto usable = std::find_if(free.rbegin(), free.rend(),
+                             [&](const Link* link) { return link->user == user && is_open(link); });
+  if (usable == free.rend()) {
+    usable = std::find_if(free.rbegin(), free.rend(), [&](const Link* link) {
+      return !is_open(link) && link->times.not_before <= now;
+    });
   }
-  if (usable != lendable.free.rend()) {
+  if (usable != free.rend()) {
     Link* link = *usable;
-    lendable.free.erase(std::next(usable).base());
+    free.erase(std::next(usable).base());
     return link;
   }
-  if (!lendable.free.empty() || lendable.links.size() >= max(kind)) return nullptr;
-  lendable.links.push_back(std::make_unique<Link>(number_, flavor, kind));
-  return lendable.links.back().get();
+  // The open links that are left are those of other users.
+  if (lendable.links.size() < max(kind) && free.size() < limits_.user_connections &&
+      std::ranges::all_of(free, is_open)) {
+    lendable.links.push_back(std::make_unique<Link>(number_, flavor, kind));
+    return lendable.links.back().get();
+  }
+  const auto oldest = std::ranges::find_if(free, is_open);
+  if (oldest == free.end()) return nullptr;
+  Link* link = *oldest;
+  free.erase(oldest);
+  return link;
 }
 
 void Backend::give_back(Link& link) {
@@ -62,13 +75,14 @@ bool Backend::has_free(LinkKind kind, Flavor flavor) const {
 
 void Backend::retire(Link& link) {
   link.retire();
-  for (auto& place : links_of(link.flavor()).main) {
-    if (place.get() == &link) {
-      retiring_.push_back(std::move(place));
-      set(kRetiring, true);
-      return;
-    }
-  }
+  const auto move_aside = [&](std::unique_ptr<Link>& place) {
+    if (place.get() != &link) return;
+    retiring_.push_back(std::move(place));
+    set(kRetiring, true);
+  };
+  for (auto& place : links_of(link.flavor()).main) move_aside(place);
+  for (auto& [key, place] : of_users_) move_aside(place);
+  std::erase_if(of_users_, [](const auto& entry) { return entry.second == nullptr; });
 }
 
 Link& Backend::linger(Link& closing) {
@@ -77,10 +91,13 @@ Link& Backend::linger(Link& closing) {
   return *lingering_.back();
 }
 
-void Backend::forget_closed() {
+void Backend::forget_closed(base::Instant now) {
   const auto is_unused = [](const auto& link) {
     return link->state() == LinkState::kClosed && link->io == nullptr && !link->listed;
   };
+  std::erase_if(of_users_, [&](const auto& entry) {
+    return is_unused(entry.second) && entry.second->times.not_before <= now;
+  });
   std::erase_if(lingering_, is_unused);
   std::erase_if(retiring_, is_unused);
   set(kRetiring, !retiring_.empty());

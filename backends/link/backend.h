@@ -1,10 +1,10 @@
 // Backend: one worker's view of one backend: its links, its availability, and the sessions that
 // wait for it.
 //
-// For each flavor in use, all sessions share `connections` main links. Other links are lent to one
-// session at a time: up to `side_connections` side links for values above 64 KiB, and up to
-// `pinned_connections` pinned links for transactions and blocking commands. One more link, the
-// feed, receives the messages for all subscribers of the worker. A replica of a quorum pool has
+// For each flavor in use, the sessions of one user share `connections` main links. Other links are
+// lent to one session at a time: up to `side_connections` side links for values above 64 KiB, and
+// up to `pinned_connections` pinned links for transactions and blocking commands. One more link,
+// the feed, receives the messages for all subscribers of the worker. A replica of a quorum pool has
 // a tracking link, on which it reports the changes of keys that the worker's clients have cached.
 // In other pools, the near cache uses that link.
 //
@@ -18,8 +18,10 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "backends/link/counters.h"
@@ -59,6 +61,14 @@ class KnownDatabases {
 
  private:
   std::vector<uint16_t> databases_;
+};
+
+/// The users whose commands can reach a backend.
+struct Audience {
+  uint32_t users = 0;
+  UserId first = kNoUser;
+
+  bool operator==(const Audience&) const = default;
 };
 
 class Backend {
@@ -123,6 +133,14 @@ class Backend {
     set(kDrilled, static_cast<bool>(fault));
   }
 
+  /// Returns true if each user has links of its own (proxy/relay/backends/user_links.h).
+  bool separates_users() const { return (flags_ & kSeparatesUsers) != 0; }
+  const Audience& audience() const { return audience_; }
+  void set_audience(const Audience& audience) {
+    audience_ = audience;
+    set(kSeparatesUsers, audience.users > 1);
+  }
+
   /// Ends the backoff of the backend and of all its links.
   void end_backoff(base::Instant now) {
     backoff_ = limits_.reconnect_backoff;
@@ -130,11 +148,12 @@ class Backend {
     for_each_link([now](Link& link) { link.times.not_before = now; });
   }
 
-  /// Returns the main link for the session at `place`. The link may be closed.
-  Link& main_link(Flavor flavor, uint32_t place);
+  /// Returns the main link for the session at `place`. The link may be closed, and forget_closed()
+  /// frees the closed link of a user.
+  Link& main_link(Flavor flavor, uint32_t place, UserId user = kNoUser);
   /// Returns a free side or pinned link, which may be closed. Returns nullptr if all links are lent
-  /// or in backoff.
-  Link* take(LinkKind kind, Flavor flavor, base::Instant now);
+  /// or in backoff. The link is open for another user only if no further link should be opened.
+  Link* take(LinkKind kind, Flavor flavor, UserId user, base::Instant now);
   void give_back(Link& link);
   /// Returns true if a link of this kind is not lent. That link may be in backoff.
   bool has_free(LinkKind kind, Flavor flavor) const;
@@ -185,8 +204,11 @@ class Backend {
   bool has_retiring() const { return (flags_ & kRetiring) != 0; }
   size_t retiring_count() const { return retiring_.size(); }
 
+  /// Returns false if the backend is unavailable or paused, has retiring links, or has a
+  /// request_fault().
+  bool is_undisturbed() const { return (flags_ & ~kSeparatesUsers) == 0; }
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
-  /// backend is unavailable or paused, has retiring links, or has a request_fault().
+  /// backend separates users, or is not is_undisturbed().
   Link* plain_link(Flavor flavor, uint32_t place) {
     const auto& main = links_of(flavor).main;
     if (flags_ != 0 || place_of(place) >= main.size()) [[unlikely]]
@@ -197,6 +219,14 @@ class Backend {
   /// Records that `link` failed to connect or broke before its first use. The backend is down if no
   /// other link is connected.
   void on_failure(Link& link, base::Instant now, base::Random& random);
+  /// Takes a link that is about to be closed out of the counts of connected and opening links.
+  void count_closed(const Link& link) {
+    if (link.state() >= LinkState::kReady) {
+      --counters.connected;
+    } else if (link.kind() == LinkKind::kPinned) {
+      --waiters.pinned_opening;
+    }
+  }
   void on_timeout() { ++counters.failures_in_a_row; }
   /// Returns true at most once per kLateReply.
   bool may_report_lateness(base::Instant now) {
@@ -224,6 +254,7 @@ class Backend {
         for (auto& link : lendable.links) visit(*link);
       }
     }
+    for (auto& [key, link] : of_users_) visit(*link);
     for (auto& link : retiring_) visit(*link);
     if (feed_ != nullptr) visit(*feed_);
     if (tracking_ != nullptr) visit(*tracking_);
@@ -232,8 +263,8 @@ class Backend {
     if (urgent_ != nullptr) visit(*urgent_);
     for (auto& link : lingering_) visit(*link);
   }
-  /// Frees the retiring and lingering links that are closed and that no list refers to.
-  void forget_closed();
+  /// Frees the retiring, lingering and users' main links that are closed and no longer needed.
+  void forget_closed(base::Instant now);
 
   BackendCounters counters;
   Renewal renewal;
@@ -273,16 +304,17 @@ class Backend {
     const Lendable& of(LinkKind kind) const { return lendable[kind == LinkKind::kSide ? 0 : 1]; }
   };
   // Bits of flags_, so that one comparison checks them all.
-  static constexpr uint8_t kDown = 1;
-  static constexpr uint8_t kEjected = 2;
-  static constexpr uint8_t kRemoved = 4;
-  static constexpr uint8_t kRetiring = 8;
-  static constexpr uint8_t kDrilled = 16;
-  static constexpr uint8_t kPaused = 32;
-  static constexpr uint8_t kSwitchingOver = 64;
-  static constexpr uint8_t kBackedUp = 128;
-  void set(uint8_t flags, bool on) {
-    flags_ = static_cast<uint8_t>(on ? flags_ | flags : flags_ & ~flags);
+  static constexpr uint16_t kDown = 1;
+  static constexpr uint16_t kEjected = 2;
+  static constexpr uint16_t kRemoved = 4;
+  static constexpr uint16_t kRetiring = 8;
+  static constexpr uint16_t kDrilled = 16;
+  static constexpr uint16_t kPaused = 32;
+  static constexpr uint16_t kSwitchingOver = 64;
+  static constexpr uint16_t kBackedUp = 128;
+  static constexpr uint16_t kSeparatesUsers = 256;
+  void set(uint16_t flags, bool on) {
+    flags_ = static_cast<uint16_t>(on ? flags_ | flags : flags_ & ~flags);
   }
   uint32_t place_of(uint32_t place) const {
     return limits_.connections == 1 ? 0 : place % limits_.connections;
@@ -303,6 +335,8 @@ class Backend {
   base::Duration first_check_{};
 
   std::array<FlavorLinks, 2> flavors_;
+  std::map<std::tuple<UserId, Flavor, uint32_t>, std::unique_ptr<Link>> of_users_;  // main links
+  Audience audience_;
   std::vector<std::unique_ptr<Link>> retiring_;
   std::unique_ptr<Link> feed_;
   std::unique_ptr<Link> tracking_;
@@ -311,7 +345,7 @@ class Backend {
   std::unique_ptr<Link> urgent_;
   std::vector<std::unique_ptr<Link>> lingering_;
 
-  uint8_t flags_ = 0;
+  uint16_t flags_ = 0;
   base::Duration backoff_;
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};

@@ -14,6 +14,7 @@ struct Channel {
   bool listed = false;        ///< the channel is on an attention list
   bool wants_reading = true;  ///< if false, incoming bytes stay in the kernel (back-pressure)
   bool wants_close = false;   ///< close the socket and drop the unsent bytes
+  bool wants_reset = false;   ///< with wants_close: leave no port in TIME_WAIT; only for idle links
   bool is_flushing = false;   ///< TLS still holds bytes that count as sent; kept only for clients
   base::Carry carry;          ///< bytes to put in front of the next read
 };

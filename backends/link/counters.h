@@ -176,6 +176,7 @@ struct PoolCounters {
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t auth_failures = 0;                 ///< logins with a wrong user or password
+  uint64_t user_connection_waits = 0;         ///< see relay::UserLinks
   uint64_t scripts_without_keys = 0;          ///< see redis::UndeclaredKeys
   uint64_t scripts_with_undeclared_keys = 0;  ///< see redis::UndeclaredKeys
   std::array<uint64_t, kClientLimitKeys.size()> limits_reached{};  ///< by ClientLimit

@@ -2,6 +2,7 @@
 // clients that got replies since the last matching fence.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -28,19 +29,32 @@ class AnsweredClients {
     if (generations_[id.place] == 0) places_.push_back(id.place);
     generations_[id.place] = id.generation;
   }
+  /// Like add(), for a link that serves few of the worker's sessions. contains() stays false, and
+  /// the set needs no memory for the other places.
+  void add_sparse(base::SlabId id) {
+    const auto at = std::ranges::lower_bound(sparse_, id.place, {}, &base::SlabId::place);
+    if (at == sparse_.end() || at->place != id.place) {
+      sparse_.insert(at, id);
+    } else {
+      *at = id;
+    }
+  }
   template <class Visit>
   void for_each(Visit&& visit) const {
+    for (const base::SlabId id : sparse_) visit(id);
     for (const uint32_t place : places_) visit(base::SlabId{place, generations_[place]});
   }
   void clear() {
     for (const uint32_t place : places_) generations_[place] = 0;
     places_.clear();
+    sparse_.clear();
   }
 
  private:
   uint32_t size_ = 0;                  // generations_.size(), cached because every reply needs it
   std::vector<uint32_t> generations_;  // by place; 0 if the place is not in the set
   std::vector<uint32_t> places_;
+  std::vector<base::SlabId> sparse_;  // ordered by place
 };
 
 /// Bytes that wait for the first fence in flight.

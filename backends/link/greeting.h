@@ -34,6 +34,7 @@ struct GreetingVerdict {
   std::string refusal;               ///< the reason why the connection is unusable, or empty
   std::string server_version;        ///< empty unless this reply has the version
   uint64_t client_id = 0;            ///< redis: the connection's id; 0 unless this reply has it
+  std::string run_id;                ///< redis: empty unless this reply has it
   ServerDescription description;     ///< redis: comes with the version
   std::optional<bool> is_busy_late;  ///< see Backend::is_busy_late
 };

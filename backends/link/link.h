@@ -31,7 +31,7 @@
 namespace quorate::link {
 
 enum class LinkKind : uint8_t {
-  kMain,       ///< shared by all sessions
+  kMain,       ///< shared by the sessions of one user
   kFeed,       ///< receives the worker's pub/sub messages; has no pendings
   kTracking,   ///< receives the invalidations of the keys that the worker has read on it
   kAcks,       ///< receives the worker's acks from a replica; at a primary, carries only rounds
@@ -43,6 +43,11 @@ enum class LinkKind : uint8_t {
 };
 
 enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kRetiring };
+
+/// Names a user among those of all pools (proxy/relay/backends/user_links.h).
+using UserId = uint64_t;
+/// The link is the proxy's own, or its backend has only one user.
+inline constexpr UserId kNoUser = 0;
 
 /// The database of a link whose SELECT is not answered yet. No session has this number.
 inline constexpr uint16_t kOpenDatabase = UINT16_MAX;
@@ -73,6 +78,7 @@ struct RedisLinkState {
   uint64_t fence = 0;        ///< the migration fence in the last name that was queued
   uint64_t renamed_at = 0;   ///< the requests before this offset were routed under an older fence
   bool is_interrupted = false;  ///< the proxy unblocks the link's command, to route it again
+  std::string run_id;           ///< the server's process; empty if the handshake has not shown it
 };
 
 /// The times from which a link's timeouts and backoff are measured.
@@ -112,6 +118,7 @@ class Link : public Channel {
     times.progress = times.last_received = {};
     redis.database = 0;
     redis.client_id = 0;
+    redis.run_id.clear();
     redis.queueing_error.clear();
     redis.probe_error = ErrorCode::kOther;
     redis.examined = 0;
@@ -271,7 +278,8 @@ class Link : public Channel {
   /// Returns true if a request was answered on this connection.
   bool has_answered() const { return answered_ != 0; }
 
-  base::SlabId owner{};  ///< the session that a lent link is lent to, if any
+  base::SlabId owner{};   ///< the session that a lent link is lent to, if any
+  UserId user = kNoUser;  ///< no other user's command ever takes this connection
   /// A lent link is not read, because the reply to its oldest request waits for replicas.
   bool is_gated = false;
   base::ByteChain gated_reply;  ///< the last piece of that reply

@@ -26,6 +26,7 @@ struct PoolLimits {
 
   // Connections are counted from each worker to each backend.
   uint32_t connections = 1;            ///< shared by all clients
+  uint32_t user_connections = 128;     ///< with several users: their own `connections`, in sum
   uint32_t side_connections = 32;      ///< lent for large values
   uint32_t pinned_connections = 1024;  ///< lent for transactions and blocking commands
   bool preconnect = true;

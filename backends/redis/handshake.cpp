@@ -75,6 +75,11 @@ bool refuses_config(std::string_view error) {
          error.find(kBusyThreshold) != std::string_view::npos;
 }
 
+/// Returns true if `reply` says that INFO is renamed, or denied to the user.
+bool refuses_info(std::string_view reply) {
+  return reply.starts_with('-') && base::lower(reply).find("'info'") != std::string::npos;
+}
+
 link::ServerModule module_in(std::string_view map) {
   link::ServerModule module;
   for_each_field(map, [&module](std::string_view key, std::string_view value) {
@@ -196,16 +201,16 @@ void ask_for_run_id(link::Greeting& handshake) {
 
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply,
                                            std::string_view run_id) {
+  link::GreetingVerdict verdict;
+  if (run_id.empty() && refuses_info(reply)) return verdict;
   // Only INFO has a text as its reply.
   if (!reply.starts_with('$') && !reply.starts_with('='))
     return judge_greeting_reply(flavor, reply);
   constexpr std::string_view kField = "\r\nrun_id:";
   const size_t at = reply.find(kField);
-  link::GreetingVerdict verdict;
-  if (!run_id.empty() &&
-      (at == std::string_view::npos || first_line(reply.substr(at + kField.size())) != run_id)) {
+  if (at != std::string_view::npos) verdict.run_id = first_line(reply.substr(at + kField.size()));
+  if (!run_id.empty() && verdict.run_id != run_id)
     verdict.refusal = "the server has restarted, and the cluster has not admitted it yet";
-  }
   return verdict;
 }
 

@@ -29,7 +29,7 @@ uint64_t migration_fence_in(std::string_view reply);
 /// is what it has read at the server after it has set that name.
 bool is_fenced_out(uint64_t named, uint64_t fence);
 
-/// Adds the question for the server's process to the handshake of a shard's server.
+/// Makes the handshake ask for GreetingVerdict::run_id.
 void ask_for_run_id(link::Greeting& handshake);
 /// Makes the handshake ask for GreetingVerdict::is_busy_late.
 void ask_for_busy_threshold(link::Greeting& handshake);

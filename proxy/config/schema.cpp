@@ -216,7 +216,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 73> kPoolKeys{{
+constexpr std::array<Key<P>, 74> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -270,6 +270,7 @@ constexpr std::array<Key<P>, 73> kPoolKeys{{
     {"client_idle_timeout", &PoolLimits::client_idle_timeout, live(zero_or_between(1ms, 8760h))},
 
     {"connections", &PoolLimits::connections, drained({1, 64})},
+    {"user_connections", &PoolLimits::user_connections, live({1, 65536})},
     {"side_connections", &PoolLimits::side_connections, live({1, 1024})},
     {"pinned_connections", &PoolLimits::pinned_connections, live({1, 65536})},
     {"preconnect", &PoolLimits::preconnect, live()},

@@ -17,6 +17,13 @@ DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t wor
     // A backend has connections for two protocol flavors, and one connection for the probe.
     need.others +=
         backends * (2ull * workers * (pool.limits.connections + pool.limits.side_connections) + 1);
+    // Each line of `users` is at most one user, and "default" may be one more.
+    const uint64_t users = std::ranges::count(pool.users, '\n') + 2;
+    if (!pool.users.empty()) {
+      need.others +=
+          backends * 2 * workers *
+          std::min<uint64_t>(users * pool.limits.connections, pool.limits.user_connections);
+    }
     need.others += pool.listen.size() * workers * 2;  // each socket, and a worker's copy of it
     const uint64_t lent =
         pool.protocol != config::Protocol::kRedis

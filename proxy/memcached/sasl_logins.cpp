@@ -41,6 +41,7 @@ DispatchResult SaslLogins::log_in(Session& session, const wire::BinaryRequest& r
   const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
   const std::string_view name = login ? login->user : std::string_view();
   const std::string_view password = login ? login->password : std::string_view();
+  if (session.has_commands_of_other_user(name)) return session::Wait::kAnswered;
   const relay::Logins::Verdict verdict = relay_.logins.admit(session, name, password);
   if (verdict == relay::Logins::Verdict::kWait) return session::Wait::kLogin;
   if (verdict == relay::Logins::Verdict::kRefuse) return refuse(BinaryStatusCode::kTemporary);

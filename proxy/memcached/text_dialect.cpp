@@ -61,6 +61,7 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   }
   const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
+  if (session.has_commands_of_other_user(login.user)) return {session::Wait::kAnswered, 0};
   const relay::Logins::Verdict verdict = relay_.logins.admit(session, login.user, login.password);
   if (verdict == relay::Logins::Verdict::kWait) return {session::Wait::kLogin, 0};
   if (verdict == relay::Logins::Verdict::kRefuse) {

@@ -60,7 +60,9 @@ struct Core {
   Fences fences;
   Requests requests{chunks, turn, pools, backends, clients, fences, receivers};
   Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
-  Links links{chunks, dialects, turn, backends, clients, memory, requests, primaries};
+  UserLinks users{turn, pools, backends, clients};
+  Links links{chunks,  dialects, receivers, turn,  backends,
+              clients, memory,   requests,  users, primaries};
   HeldRequests held{chunks, dialects, turn,     pools, backends, clients,  memory,
                     output, fences,   requests, joins, links,    primaries};
 

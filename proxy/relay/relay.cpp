@@ -50,8 +50,8 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
       acks_(core_, base::Random(seed + 1).next()),
-      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.requests,
-                     core_.links, core_.primaries),
+      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.fences,
+                     core_.requests, core_.links, core_.primaries),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                    core_.clients, core_.held, core_.losses, core_.delivery, recovery_, handshakes_,
                    guard_, acks_, core_.primaries, script_errors_) {}
@@ -82,11 +82,13 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
       }
     }
   }
+  const std::vector<link::Backend*> with_new_users = core_.users.adopt();
   core_.backends.limit_queues(core_.memory.share(kSharedQueuesDivisor));
   Primaries::Changes changes;
   for (cluster::PoolId id = 0; id < plan->pools.size(); ++id) {
     if (plan->pools[id] != nullptr) adopt_pool(id, changes);
   }
+  for (link::Backend* backend : with_new_users) recovery_.on_new_users(*backend);
   if (former != nullptr && former->drill.secret != plan->drill.secret) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
@@ -272,6 +274,7 @@ void Relay::on_time(base::Instant now) {
   migration_pause_.on_time();
   adoption_.on_time();
   fence_lease_.on_time();
+  core_.users.on_time([this](link::Link& link) { core_.losses.give_up(link); });
   core_.held.retry(false);
   core_.primaries.on_time();
   exits_.on_time();

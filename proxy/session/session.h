@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -284,6 +285,15 @@ struct Session : link::Channel, SlowPathFlags {
   ClientDetails& own_details() {
     if (details == nullptr) details = std::make_unique<ClientDetails>();
     return *details;
+  }
+
+  std::string_view user_name() const {
+    return details != nullptr ? std::string_view(details->user) : "default";
+  }
+  /// Returns true if a login as `name` must wait for the replies. Each user has its own server
+  /// connections, so the next commands could overtake these, and a retry would take the wrong one.
+  bool has_commands_of_other_user(std::string_view name) const {
+    return slots.in_flight() != 0 && name != user_name();
   }
 
   Subscriber& own_subscriber() {

@@ -568,6 +568,7 @@ void Worker::flush_link(link::Link& link) {
   io::Stream& stream = stream_of(link);
   if (link.wants_close) {
     link.wants_close = false;
+    if (std::exchange(link.wants_reset, false)) stream.reset_at_close();
     stream.close();
     link.io = nullptr;
     return;

@@ -31,6 +31,7 @@ namespace {
 /// Bit 0: memcached. Bit 1: one backend instead of two. Bit 2: redirections are followed.
 /// Bit 3, for Redis without bit 2: a migration, in which bit 1 keeps B off the ring.
 /// Bit 4: the keys that begin with "a" are compressed, and those with "b" encrypted.
+/// Bit 5: the users "default" and "app" (password "p") take turns on one connection.
 bool migrates(uint8_t bits) { return (bits & 13) == 8; }
 
 std::shared_ptr<const relay::ServingPlan> plan_of(
@@ -45,6 +46,13 @@ std::shared_ptr<const relay::ServingPlan> plan_of(
   if ((bits & 2) == 0 || migrates(bits))
     backends.push_back({.letter = 'B', .on_ring = (bits & 2) == 0});
   if (migrates(bits)) settings.migration = {"p", fence, state, true};
+  if ((bits & 32) != 0) {
+    static const auto users =
+        wire::parse_acl_users("user default on nopass ~* &* +@all\nuser app on >p ~* &* +@all")
+            .value();
+    settings.users = users;
+    settings.limits.user_connections = 1;
+  }
   if ((bits & 16) != 0) {
     settings.policies.prefixes = {
         {cluster::Feature::kCompress, "a", cluster::RolloutStage::kWrite},

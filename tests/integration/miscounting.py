@@ -12,6 +12,8 @@ from resp import Resp, encode
 
 # @late repeats a reply just before the next reply.
 FAULTS = (b"@twice", b"@never", b"@invent", b"@late")
+# A real Redis copies the option into its error, with a real line end.
+BAD_SCRIPT = b'#!lua "\\r\\n*2"\n'
 
 
 def exactly(file, count):

@@ -18,6 +18,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     return std::nullopt;
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  if (relay_.links.waits_for_user(session, backend)) return Wait::kBackend;
   Read& read = reads_[session];
   const bool was_asked = !read.words.empty() && read.backend == backend.number();
   if (read.words.empty()) read.words.assign(arguments.begin(), arguments.end());
@@ -26,7 +27,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
   const size_t streams = keys.size();
   for (const wire::KeyPosition key : keys) {
     if (was_asked || read.words[key.index + streams] != "$") continue;
-    link::Link* link = relay_.links.for_question(backend);
+    link::Link* link = relay_.links.for_question(session, backend);
     if (link == nullptr) break;
     std::string question;
     wire::append_command(question, {"xINFO", "STREAM", arguments[key.index]});

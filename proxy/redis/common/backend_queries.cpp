@@ -81,7 +81,7 @@ link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
 bool seems_busy(Core& relay, const Session& session, link::Backend& backend) {
   constexpr base::Duration kAtWork = std::chrono::milliseconds(50);
   if (!backend.available()) return false;
-  const auto& ahead = backend.main_link(session.flavor, session.id.place).pendings();
+  const auto& ahead = relay::main_link_of(session, backend, session.flavor).pendings();
   return !ahead.empty() && ahead.front().arrival + kAtWork <= relay.turn.now();
 }
 

@@ -35,6 +35,7 @@ void append_module(std::string& out, const link::ServerModule& module, bool resp
 
 Stop ConnectionCommands::admit_login(Session& session, std::string_view user,
                                      std::string_view password) {
+  if (session.has_commands_of_other_user(user)) return Wait::kAnswered;
   const relay::Logins::Verdict verdict = relay_.logins.admit(session, user, password);
   if (verdict == relay::Logins::Verdict::kCheck) return std::nullopt;
   if (verdict == relay::Logins::Verdict::kWait) return Wait::kLogin;
@@ -121,6 +122,7 @@ DispatchResult ConnectionCommands::hello(const Command& command) {
 
 DispatchResult ConnectionCommands::reset(Session& session) {
   const bool has_connections = session.tracking != nullptr || session.pin != nullptr;
+  if (session.has_commands_of_other_user("default")) return Wait::kAnswered;
   if (has_connections && session.slots.in_flight() != 0) {
     return Wait::kAnswered;  // RESET closes these links, which would lose their replies
   }

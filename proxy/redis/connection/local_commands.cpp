@@ -123,7 +123,7 @@ std::optional<Use> LocalCommands::use_for_ping(const Session& session) {
   link::Backend& backend = relay_.backends[plan.nodes.front()];
   if (!backend.available()) return Use::kShared;         // the client gets the backend's error
   if (session.tracking != nullptr) return Use::kShared;  // PONG must follow earlier invalidations
-  if (backend.main_link(session.flavor, session.id.place).pendings().empty()) return Use::kShared;
+  if (relay::main_link_of(session, backend, session.flavor).pendings().empty()) return Use::kShared;
   if (!seems_busy(relay_, session, backend) || !relay_.links.keep_side_ready(session, backend)) {
     return std::nullopt;
   }

@@ -30,9 +30,8 @@ void Users::begin(Session& session) {
 
 bool Users::renew(Session& session) {
   if (session.is_canary) return true;
-  const bool is_named = session.details != nullptr && session.details->user != kDefault;
-  const std::string_view name = is_named ? std::string_view(session.details->user) : kDefault;
-  const auto before = std::exchange(session.user, find(session, name));
+  const bool is_named = session.user_name() != kDefault;
+  const auto before = std::exchange(session.user, find(session, session.user_name()));
   session.restrict_commands();
   if (session.user == nullptr) return !is_named;
   if (!session.user->enabled) return false;
@@ -131,7 +130,7 @@ DispatchResult Users::acl(const Command& command) {
   const auto& users = relay_.pools[session.listener_pool].plan->users;
   text_.clear();
   if (command.spec.id == RedisCommand::kAclWhoami) {
-    wire::append_bulk(text_, session.details != nullptr ? session.details->user : kDefault);
+    wire::append_bulk(text_, session.user_name());
     return replies_.send(session, text_);
   }
   AclUser unlimited{.name = std::string(kDefault), .enabled = true};

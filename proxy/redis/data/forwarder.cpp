@@ -14,7 +14,7 @@ using wire::RedisCommand;
 namespace {
 
 const link::Link& likely_link(const Session& session, link::Backend& backend) {
-  const link::Link* likely = &backend.main_link(session.flavor, session.id.place);
+  const link::Link* likely = &relay::main_link_of(session, backend, session.flavor);
   session.for_each_lent([&](const link::Link& lent) {
     if (lent.backend() == backend.number()) likely = &lent;
   });

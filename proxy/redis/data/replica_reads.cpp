@@ -51,7 +51,7 @@ link::Backend* ReplicaReads::find_replica(const Session& session,
 
 bool ReplicaReads::is_usable(const Session& session, link::Backend& server) const {
   if (!server.available()) return false;
-  const link::Link& link = server.main_link(session.flavor, session.id.place);
+  const link::Link& link = relay::main_link_of(session, server, session.flavor);
   return link.state() != link::LinkState::kClosed || relay_.turn.now() >= link.times.not_before;
 }
 

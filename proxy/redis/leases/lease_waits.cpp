@@ -115,7 +115,8 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
     return true;
   }
   link::Backend& backend = relay_.backends.for_only_key(pool, name.key);
-  if (relay_.primaries.holds_commands(backend)) return false;
+  if (relay_.primaries.holds_commands(backend) || !relay_.users.admits(*session, backend))
+    return false;
 
   // A repeated call counts a miss twice, which is safe. So the request is no write.
   const link::Pending pending{.owner = reader.session,
@@ -127,9 +128,9 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
   const bool is_hopeless = backend.counters.failures_in_a_row != 0 &&
                            relay_.turn.now() > reader.deadline + backend.limits().wait_limit();
   link::Link* link = backend.available() && !backend.is_paused() && !is_hopeless
-                         ? &backend.main_link(reader.flavor, reader.session.place)
+                         ? relay_.links.open_main(*session, backend, reader.flavor)
                          : nullptr;
-  if (link == nullptr || !relay_.backends.ensure_open(*link)) {
+  if (link == nullptr) {
     relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
     return true;
   }
@@ -194,7 +195,9 @@ bool LeaseWaits::poll(Awaited& awaited) {
   const Reader& reader = awaited.readers.front();
   link::Backend& backend = relay_.backends.for_only_key(relay_.pools[name.pool], name.key);
   if (!backend.available() || backend.is_paused()) return false;
-  link::Link& link = backend.main_link(reader.flavor, reader.session.place);
+  const Session* session = relay_.clients.find_live(reader.session);
+  if (session == nullptr || !relay_.users.admits(*session, backend)) return true;
+  link::Link& link = relay::main_link_of(*session, backend, reader.flavor);
   if (!link.takes_requests()) return false;
   if (!link.takes_commands()) return true;
   request_.clear();

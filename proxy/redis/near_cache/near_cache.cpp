@@ -133,9 +133,10 @@ CacheEntry* NearCache::find_hit(PoolCache& cache, const Session& session, const 
   CacheEntry* entry = find_valid(cache, relay_.pools[session.pool], read);
   if (entry == nullptr || !entry->is_filled()) return nullptr;
   link::Backend& backend = relay_.backends[entry->backend];
-  // A link that connects again may reach another server.
+  // A link that connects again may reach another server. A user's link is closed while idle.
   const link::Link* main = backend.plain_link(session.flavor, session.id.place);
-  const bool is_served = main != nullptr && main->state() == link::LinkState::kReady;
+  const bool is_served = main != nullptr ? main->state() == link::LinkState::kReady
+                                         : backend.separates_users() && backend.is_undisturbed();
   return is_served && links_.is_confirmed(backend) ? entry : nullptr;
 }
 
@@ -223,8 +224,7 @@ void NearCache::on_miss(PoolCache& cache, const Session& session, const CachedRe
   if (!writes.is_agreed(relay_.facts.workers) && !base::mutated(NearMutation::kIgnoreOtherWorkers))
     return;
   link::Backend& backend = relay_.backends.for_only_key(pool, read.key);
-  if (backend.plain_link(session.flavor, session.id.place) == nullptr || !links_.prepare(backend))
-    return;
+  if (!backend.is_undisturbed() || !links_.prepare(backend)) return;
   CacheEntry* entry = cache.add(read);
   if (entry == nullptr) return;
   entry->backend = backend.number();

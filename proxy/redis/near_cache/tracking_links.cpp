@@ -57,6 +57,7 @@ bool TrackingLinks::prepare(link::Backend& backend) {
 
 void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
   entry.renew_if_busy = entry.renew_if_used = base::kNever;
+  const relay::Fenced fenced(relay_.fences, backend.tracking_link());
   request_.clear();
   wire::append_command(request_, {"PTTL", entry.key});
   send(backend, Request::kTtl, wire::kIntegerReply, entry.id);
@@ -204,8 +205,10 @@ void TrackingLinks::on_backend_ready(link::Backend& backend, const link::Link& l
     return;
   }
   // The address may lead to another server now, which gets the writes of this link.
-  if (link.opening() > backend.tracking_link().opening())
-    relay_.losses.give_up(backend.tracking_link());
+  link::Link& tracking = backend.tracking_link();
+  const bool is_same_process = link.user != link::kNoUser && !link.redis.run_id.empty() &&
+                               link.redis.run_id == tracking.redis.run_id;
+  if (link.opening() > tracking.opening() && !is_same_process) relay_.losses.give_up(tracking);
 }
 
 void TrackingLinks::on_plan() {

@@ -2,7 +2,8 @@
 // which the server reports the next change of each key that was read there.
 //
 //   CLIENT TRACKING ON     first, once
-//   PTTL key, GET key      a fill; an invalidation before the second reply ends the entry
+//   PTTL key, GET key      a fill; an invalidation before the second reply ends the entry. With
+//                          several users it has fences, so that no key can forge another fill
 //   PING                   only while there are reads, and no fill does the same
 //
 // A server sends an invalidation before its replies to later requests. So each reply *confirms* the

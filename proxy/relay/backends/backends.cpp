@@ -56,10 +56,16 @@ void Backends::limit_queues(size_t bytes) {
   for_each([&count](const Backend& backend) { count += backend.removed() ? 0 : 1; });
   queue_bytes_ = bytes / std::max<size_t>(count, 1);
   for_each([this](Backend& backend) {
-    backend.for_each_link([this](Link& link) {
-      if (!link.is_lent()) link.limit_queue(queue_bytes_);
-    });
+    backend.for_each_link([this](Link& link) { limit_queue(link); });
   });
+}
+
+void Backends::limit_queue(Link& link) const {
+  if (link.is_lent()) return;
+  const Backend& backend = of(link);
+  const uint32_t users =
+      std::clamp(backend.audience().users, 1u, backend.limits().user_connections);
+  link.limit_queue(link.user == link::kNoUser ? queue_bytes_ : queue_bytes_ / users);
 }
 
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
@@ -118,13 +124,26 @@ bool Backends::is_outdated(const Link& link) const {
 
 void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
-  if (!link.is_lent()) link.limit_queue(queue_bytes_);
+  limit_queue(link);
   link.redis.follows_redirects = pool_of(link).plan->follows_servers;
   link.redis.awaits_acks = pool_of(link).plan->may_hold_replies();
   link.redis.first_fence = link.redis.fence = pool_of(link).plan->migration.fence;
   turn_.links_to_open.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
   turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);
+}
+
+void Backends::close(Link& link) {
+  const bool is_of_user = link.user != link::kNoUser;
+  if (is_of_user && link.state() == LinkState::kConnecting)
+    std::erase(turn_.links_to_open, &link);  // the link may be freed before the turn ends
+  // Users may take turns so often that the closed connections would use up the host's ports.
+  const bool resets = is_of_user && link.pendings().empty();
+  link.close(chunks_);
+  if (link.io == nullptr) return;
+  link.wants_close = true;
+  link.wants_reset = resets;
+  turn_.attend(link);
 }
 
 void Backends::preconnect(PoolRuntime& pool) {

@@ -86,6 +86,8 @@ class Backends {
 
   /// Starts to connect a closed link.
   void open(link::Link& link);
+  /// Resets an open link, and has its socket closed. REQUIRES: its requests have ended.
+  void close(link::Link& link);
   /// Returns false if the link is closed and its backoff is not over. Opens a closed link.
   bool ensure_open(link::Link& link);
   /// Opens the pool's main links before a client needs them.
@@ -111,6 +113,7 @@ class Backends {
   void report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss);
 
  private:
+  void limit_queue(link::Link& link) const;
   link::Backend& by_rules(const Session& session, std::string_view key);
   /// Returns the protocol for a link that no client has asked for. A memcached with a password
   /// accepts the login in only one protocol, so failed attempts alternate between the two.

@@ -56,6 +56,11 @@ void Fences::on_given_back(Link& lent) {
   start_interval();
 }
 
+void Fences::add_answered(Link& link, base::SlabId client) {
+  if (link.user == link::kNoUser) return link.fences.answered.add(client);
+  link.fences.answered.add_sparse(client);
+}
+
 void Fences::start_interval() {
   if (std::exchange(is_timed_, true)) return;
   due_ = turn_.now() + kFenceInterval;

@@ -33,7 +33,11 @@ class Fences {
   /// wrong, that client is closed.
   [[gnu::always_inline]] static void note_answered(link::Link& link, base::SlabId client) {
     if (!link.fences.answered.contains(client) && !link.is_lent()) [[unlikely]]
-      link.fences.answered.add(client);
+      add_answered(link, client);
+  }
+  /// Returns true if the link is the proxy's own at a Redis server of several users.
+  bool serves_several_users(const link::Link& link) const {
+    return backends_.of(link).separates_users() && link.user == link::kNoUser && link.speaks_resp();
   }
   /// Starts the interval at whose end every link with unchecked requests gets a fence.
   void start_interval();
@@ -41,6 +45,7 @@ class Fences {
   bool on_time();
 
  private:
+  static void add_answered(link::Link& link, base::SlabId client);
   link::FenceForm form_for(const link::Link& link, link::FencePurpose purpose) const;
   void start_interval_for(const link::Link& link);
 
@@ -61,6 +66,10 @@ class Fenced {
       : fences_(fences), link_(is_needed ? &link : nullptr) {
     if (link_ != nullptr) fences_.add(*link_, link::FencePurpose::kCheck);
   }
+  /// For a request of the proxy that has a known form, but contains a client's bytes, such as a
+  /// key.
+  Fenced(Fences& fences, link::Link& link)
+      : Fenced(fences, link, fences.serves_several_users(link)) {}
   ~Fenced() {
     if (link_ != nullptr) fences_.add(*link_, link::FencePurpose::kCommand);
   }

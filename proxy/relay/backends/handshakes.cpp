@@ -168,6 +168,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
   }
   backend.learn(verdict, turn_.now());
   if (verdict.client_id != 0) link.redis.client_id = verdict.client_id;
+  if (!verdict.run_id.empty()) link.redis.run_id = std::move(verdict.run_id);
   link.greeting_answered();
   if (link.greeting_replies_left() == 0) on_ready(backend, link);
 }

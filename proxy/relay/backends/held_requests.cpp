@@ -169,8 +169,8 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
     // The command's own timeout starts again on the new server.
     pending.arrival = dialects_.of(session).blocking_deadline(text);
   } else {
-    link = &backend.main_link(session.flavor, session.id.place);
-    if (!backends_.ensure_open(*link) || !link->has_room()) return false;
+    link = links_.open_main(session, backend, session.flavor);
+    if (link == nullptr || !link->has_room()) return false;
     pending.arrival = turn_.now();
   }
   if (session.tracking != nullptr) [[unlikely]]

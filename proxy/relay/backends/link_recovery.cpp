@@ -176,14 +176,24 @@ void LinkRecovery::abandon_links(Backend& backend) {
 bool LinkRecovery::renew_links(Backend& backend) {
   if (!backend.renewal.begin(backends_.last_opening(), turn_.now())) return false;
   for (Link* link : open_links_of(backend)) {
-    if (link->is_feed() || link->owner != base::SlabId{}) continue;
-    if (link->pendings().empty()) {
-      losses_.drop(*link, LinkLoss::kUnwanted);
-    } else if (link->state() == LinkState::kReady) {
-      backend.retire(*link);
-    }
+    if (!link->is_feed()) replace_link(backend, *link);
   }
   return true;
+}
+
+void LinkRecovery::on_new_users(Backend& backend) {
+  for (Link* link : open_links_of(backend)) {
+    if (link->kind() == link::LinkKind::kMain || link->is_lent()) replace_link(backend, *link);
+  }
+}
+
+void LinkRecovery::replace_link(Backend& backend, Link& link) {
+  if (link.owner != base::SlabId{}) return;
+  if (link.pendings().empty()) {
+    losses_.drop(link, LinkLoss::kUnwanted);
+  } else if (link.state() == LinkState::kReady) {
+    backend.retire(link);
+  }
 }
 
 void LinkRecovery::close_stale_links(Backend& backend) {

@@ -41,6 +41,8 @@ class LinkRecovery {
   /// Closes the links to former primaries, and asks the primaries for the reads of replicas that
   /// were dropped.
   void on_primaries_changed(const Primaries::Changes& changes);
+  /// Replaces the links that the backend's only user has had, after their last replies.
+  void on_new_users(link::Backend& backend);
   /// Closes the links that wait without a time limit. An ejected backend may be frozen with open
   /// connections, and these links would then wait for ever. A link stays if it has received
   /// bytes after `unless_heard_after`.
@@ -61,6 +63,8 @@ class LinkRecovery {
   /// Returns false if the last renewal was too recent. Commands in flight are answered on their old
   /// links; a lent link is closed when it is given back.
   bool renew_links(link::Backend& backend);
+  /// Closes a link that no session has borrowed, after its last reply.
+  void replace_link(link::Backend& backend, link::Link& link);
   void close_stale_links(link::Backend& backend);
 
   Turn& turn_;

@@ -63,7 +63,7 @@ PinResult Links::lend(const Session& session, Backend& backend, link::Flavor fla
     ++backend.counters.unavailable;
     return PinResult::kUnavailable;
   }
-  Link* free = backend.take(link::LinkKind::kPinned, flavor, turn_.now());
+  Link* free = take(session, backend, link::LinkKind::kPinned, flavor);
   if (free == nullptr) {
     const bool just_failed = backend.has_free(link::LinkKind::kPinned, flavor);
     return just_failed ? PinResult::kUnavailable : PinResult::kAllLent;
@@ -85,27 +85,58 @@ Pick Links::pick_main(const Session& session, Backend& backend, Link*& link) {
   if (!backend.available() || backend.is_paused()) return Pick::kUnavailable;
   const Pick passed = backend.request_fault() ? pass_request_fault(session, backend) : Pick::kLink;
   if (passed != Pick::kLink) return passed;
-  Link& main = backend.main_link(session.flavor, session.id.place);
+  Link* main = open_main(session, backend, session.flavor);
   // Like a resumed waiter, a step may fill the link up to twice its bound.
-  if (!backends_.ensure_open(main) || !main.has_room() || !main.is_within(2)) return Pick::kWait;
-  link = &main;
+  if (main == nullptr || !main->has_room() || !main->is_within(2)) return Pick::kWait;
+  link = main;
   return Pick::kLink;
 }
 
-Link* Links::for_question(Backend& backend) {
+Link* Links::open_main(const Session& session, Backend& backend, link::Flavor flavor) {
+  if (!users_.admits(session, backend)) return nullptr;
+  Link& link = main_link_of(session, backend, flavor);
+  return backends_.ensure_open(link) ? &link : nullptr;
+}
+
+Link* Links::take(const Session& session, Backend& backend, link::LinkKind kind,
+                  link::Flavor flavor) {
+  const link::UserId user = user_of(session, backend);
+  Link* link = backend.take(kind, flavor, user, turn_.now());
+  if (link == nullptr || link->user == user) return link;
+  if (link->state() != LinkState::kClosed) {
+    // A free link has no request and no owner, so it needs no more of Losses::drop() than this.
+    receivers_.notify(&Receiver::take_requests, *link, LinkLoss::kUnwanted);
+    receivers_.notify(&Receiver::on_link_closing, *link, LinkLoss::kUnwanted);
+    backend.count_closed(*link);
+    backends_.close(*link);
+  }
+  link->user = user;
+  return link;
+}
+
+Link* Links::for_question(const Session& session, Backend& backend) {
+  return users_.admits(session, backend) ? for_question(backend, user_of(session, backend))
+                                         : nullptr;
+}
+
+Link* Links::for_question(Backend& backend, link::UserId user) {
   if (!backend.available()) return nullptr;
-  Link& link = backend.main_link(link::Flavor::kResp2, 0);
+  Link& link = backend.main_link(link::Flavor::kResp2, 0, user);
   if (!backends_.ensure_open(link)) return nullptr;
   return link.pendings().size() < limits::kPendingPerLink ? &link : nullptr;
 }
 
 bool Links::keep_side_ready(const Session& session, Backend& backend) {
   if (!backend.available()) return false;
-  Link* link = backend.take(link::LinkKind::kSide, session.flavor, turn_.now());
+  const link::UserId user = user_of(session, backend);
+  Link* link = backend.take(link::LinkKind::kSide, session.flavor, user, turn_.now());
   if (link == nullptr) return false;
-  if (link->state() == LinkState::kClosed) backends_.open(*link);
+  if (link->state() == LinkState::kClosed) {
+    link->user = user;
+    backends_.open(*link);
+  }
   backend.give_back(*link);
-  return link->state() == LinkState::kReady;
+  return link->state() == LinkState::kReady && link->user == user;
 }
 
 bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) {
@@ -210,7 +241,7 @@ void Links::serve_side_waiters(Backend& backend) {
     if (session != nullptr) {
       Link* side = session->side;
       if (side == nullptr) {
-        side = backend.take(link::LinkKind::kSide, session->flavor, turn_.now());
+        side = take(*session, backend, link::LinkKind::kSide, session->flavor);
         if (side == nullptr) return;
         side->owner = session->id;
         session->set_side(side);
@@ -301,7 +332,7 @@ OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, 
     }
   } else if (large || (session.bulky > 0 && use == Use::kAny)) [[unlikely]] {
     if (session.slots.in_flight() == 0) {
-      chosen = backend.take(link::LinkKind::kSide, session.flavor, turn_.now());
+      chosen = take(session, backend, link::LinkKind::kSide, session.flavor);
       if (chosen != nullptr) {
         chosen->owner = session.id;
         session.set_side(chosen);
@@ -317,7 +348,8 @@ OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, 
     if (backend.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
       return Wait::kAnswered;
     }
-    chosen = &backend.main_link(session.flavor, session.id.place);
+    if (backend.separates_users() && users_.must_wait(session, backend)) return Wait::kBackend;
+    chosen = &main_link_of(session, backend, session.flavor);
   }
   if (!backends_.ensure_open(*chosen)) return refuse();
   if (waits_for(session, *chosen)) [[unlikely]]

@@ -1,6 +1,6 @@
 // Links: chooses the link for a request, and wakes the sessions that wait for a link.
 //
-//   main link     shared by all sessions
+//   main link     shared by the sessions of one user (user_links.h)
 //   side link     lent to one session for large values, so that no other client waits behind them
 //   pinned link   lent to one session for state on the server: a transaction, a blocking command
 //
@@ -21,6 +21,7 @@
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/pick.h"
 #include "proxy/relay/backends/requests.h"
+#include "proxy/relay/backends/user_links.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
@@ -31,15 +32,18 @@ namespace quorate::relay {
 
 class Links {
  public:
-  Links(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Backends& backends,
-        Clients& clients, Memory& memory, Requests& requests, Primaries& primaries)
+  Links(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
+        Backends& backends, Clients& clients, Memory& memory, Requests& requests, UserLinks& users,
+        Primaries& primaries)
       : chunks_(chunks),
         dialects_(dialects),
+        receivers_(receivers),
         turn_(turn),
         backends_(backends),
         clients_(clients),
         memory_(memory),
         requests_(requests),
+        users_(users),
         primaries_(primaries) {}
 
   /// Chooses the link for the session's next request to `backend`.
@@ -53,8 +57,18 @@ class Links {
   /// may use wait_to_open().
   PinResult lend(const Session& session, link::Backend& backend, link::Flavor flavor,
                  link::Link*& link);
-  /// Returns a main link for a question about the server, or nullptr if no link takes a request.
-  link::Link* for_question(link::Backend& backend);
+  /// Returns the session's main link for a request that is sent again, or nullptr if the link is in
+  /// backoff or its user is not connected. Opens a closed link.
+  link::Link* open_main(const Session& session, link::Backend& backend, link::Flavor flavor);
+  /// Returns the proxy's own main link for a question about the server, or nullptr if no link takes
+  /// a request. A question with a client's bytes must be Fenced.
+  link::Link* for_question(link::Backend& backend) { return for_question(backend, link::kNoUser); }
+  /// Like the function above, but returns the link of the session's user, if that is connected.
+  link::Link* for_question(const Session& session, link::Backend& backend);
+  /// See UserLinks::must_wait().
+  bool waits_for_user(const Session& session, const link::Backend& backend) {
+    return users_.must_wait(session, backend);
+  }
   /// Returns true if a side link is open and free. Otherwise opens a side link, if the limit
   /// allows.
   bool keep_side_ready(const Session& session, link::Backend& backend);
@@ -94,6 +108,10 @@ class Links {
   static std::string all_lent_error(const link::Backend& backend);
 
  private:
+  link::Link* for_question(link::Backend& backend, link::UserId user);
+  /// Like Backend::take(), but closes the connection of another user.
+  link::Link* take(const Session& session, link::Backend& backend, link::LinkKind kind,
+                   link::Flavor flavor);
   Session* find_waiter();
   /// Returns kLink if the backend's request_fault() lets the command pass. After kWait the session
   /// must wait with Wait::kPrimary.
@@ -104,11 +122,13 @@ class Links {
 
   base::ChunkPool& chunks_;
   Dialects& dialects_;
+  Receivers& receivers_;
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
   Memory& memory_;
   Requests& requests_;
+  UserLinks& users_;
   Primaries& primaries_;
   std::vector<link::Link*> offering_;
   base::SlabId resumed_waiter_{};

@@ -33,11 +33,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
   // A dead session must forget the link too: the link may be lent again before the session is
   // freed.
   Session* owner = link.is_lent() ? clients_.find(link.owner) : nullptr;
-  link.close(chunks_);
-  if (link.io != nullptr) {
-    link.wants_close = true;
-    turn_.attend(link);
-  }
+  backends_.close(link);
   if (link.is_lent()) {
     if (owner != nullptr) lose_lent(*owner, link);
     if (link.owner != base::SlabId{}) backend.give_back(link);
@@ -52,7 +48,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
-  } else if (backend.available() && backend.limits().preconnect &&
+  } else if (backend.available() && backend.limits().preconnect && link.user == link::kNoUser &&
              !primaries_.has_other_primary(backend) && turn_.now() >= link.times.not_before) {
     backends_.open(link);
   }
@@ -68,8 +64,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
 void Losses::record(Link& link, LinkLoss loss, bool served) {
   Backend& backend = backends_.of(link);
   const bool was_down = backend.down();
-  if (served) --backend.counters.connected;
-  if (!served && link.kind() == link::LinkKind::kPinned) --backend.waiters.pinned_opening;
+  backend.count_closed(link);
   // A link that no session has waited for may time out on a busy server. That is not a failure.
   const bool was_ahead_of_need =
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};

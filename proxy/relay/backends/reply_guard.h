@@ -6,6 +6,7 @@
 //   bytes between their replies are held. If they are not one reply, only this command fails.
 // - Requests of a quorum pool are treated in the same way, in batches. Those of a byzantine pool
 //   are not: they hold no client's command, and each answer is checked.
+// - So are the proxy's own requests for a client's key, if they serve several users (user_links.h).
 // - A lent link gets a fence between two clients. Replies before it are dropped.
 // - Replies to all other commands pass at once. A fence follows within 100 ms, also if the link is
 //   idle by then. A wrong fence, type, key or opaque, or a reply without a request, closes the

@@ -142,6 +142,10 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
       return Outcome::kGoOn;
     report(link, "not one reply for each command between two fences", 0);
   }
+  if (link.kind() != link::LinkKind::kMain) {  // the dropped bytes may hold invalidations
+    losses_.give_up(link);
+    return Outcome::kClosed;
+  }
   link.framer.read_from(link.framer.unread().substr(size));
   const uint64_t opening = link.opening();
   for (uint32_t i = 0; i < count; ++i) {

@@ -28,12 +28,13 @@ namespace quorate::relay {
 
 class ScriptErrors {
  public:
-  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients,
+  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients, Fences& fences,
                Requests& requests, Links& links, Primaries& primaries)
       : dialects_(dialects),
         turn_(turn),
         backends_(backends),
         clients_(clients),
+        fences_(fences),
         requests_(requests),
         links_(links),
         primaries_(primaries) {}
@@ -51,6 +52,7 @@ class ScriptErrors {
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
+  Fences& fences_;
   Requests& requests_;
   Links& links_;
   Primaries& primaries_;

@@ -27,7 +27,7 @@ struct NotedKey {
 link::Link* ready_link_to(link::Backend& backend) {
   link::Link* found = nullptr;
   backend.for_each_link([&found](link::Link& link) {
-    if (found == nullptr && link.kind() == link::LinkKind::kMain &&
+    if (found == nullptr && link.kind() == link::LinkKind::kMain && link.user == link::kNoUser &&
         link.state() == link::LinkState::kReady && link.has_room()) {
       found = &link;
     }
@@ -167,6 +167,7 @@ void DeleteReplay::replay() {
 }
 
 void DeleteReplay::send(link::Link& link, Replay& replay, std::string_view request) {
+  const Fenced fenced(relay_.fences, link);
   relay_.requests.send(
       link, request, *this,
       {.detail = link.speaks_resp() ? link.redis.database : 0, .arrival = relay_.turn.now()});

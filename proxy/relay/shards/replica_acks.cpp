@@ -150,6 +150,8 @@ void ReplicaAcks::send_rounds() {
   for (Link* link : core_.turn.attention_links) {
     if (!link->redis.awaits_acks || !servers_[link->backend()].is_primary) continue;
     if (!examine(*link) || link->is_lent() || !link->takes_requests()) continue;
+    // A user's bytes could forge the answer to a round, and so release the replies of other users.
+    if (link->user != link::kNoUser) continue;
     ShardAcks& shard = *servers_[link->backend()].shard;
     shard.on_commands(*link);
     list(shard);

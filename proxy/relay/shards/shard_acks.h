@@ -4,7 +4,7 @@
 // All rounds go on one main link, the *ack link*, behind the turn's commands. A reply on the ack
 // link belongs to the first round behind it. A reply on any other link belongs to the next round
 // that is sent. The ack link moves to the link that has commands as soon as its last round is
-// answered.
+// answered. With several users it is always the proxy's own link, which costs a round trip more.
 //
 // A round on a main link is answered behind all replies of its turn, and these may be gigabytes. So
 // while many bytes wait, the ack link is the *bypass*: a link to the primary that has only rounds.

@@ -176,10 +176,19 @@ void Stage::set_policies(std::string_view name, std::string_view value) {
   if (!value.ends_with("@off")) prefixes.push_back({feature, std::string(prefix), stage});
 }
 
+void Stage::set_logins(std::string_view names) {
+  std::string text = "user default off\n";
+  while (!names.empty())
+    text.append("user ").append(base::cut_at(names, ',')).append(" on nopass ~* &* +@all\n");
+  settings_.users = wire::parse_acl_users(text).value();
+}
+
 bool Stage::set_option(std::string_view name, std::string_view value) {
   const auto number = [value] { return base::parse_integer<uint32_t>(value).value_or(0); };
   if (name == "connections")
     settings_.limits.connections = number();
+  else if (name == "user_connections")
+    settings_.limits.user_connections = number();
   else if (name == "side_connections")
     settings_.limits.side_connections = number();
   else if (name == "pinned_connections")
@@ -258,6 +267,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.epoch = number();
   else if (name == "users")
     settings_.users = wire::parse_acl_users("user app on >" + std::string(value)).value();
+  else if (name == "logins")
+    set_logins(value);
   else if (name == "operators" && value == "yes")
     settings_.users = wire::parse_acl_users("user default on nopass ~* &* +@all").value();
   else if (name == "version")
@@ -556,6 +567,14 @@ std::string Stage::name_for(const Socket& socket) const {
       const std::string name = base + mark + std::to_string(number);
       if (!is_used(name)) return name;
     }
+  }
+  if (link.user != link::kNoUser) {
+    std::string_view user;
+    loop_->core().clients.for_each([&](const session::Session& session) {
+      if (relay::user_of(session, loop_->core().backends.of(link)) == link.user)
+        user = session.user_name();
+    });
+    return base.append("@").append(user);
   }
   for (uint32_t place = 1; place < settings_.limits.connections; ++place) {
     if (&loop_->core().backends[socket.backend].main_link(link.flavor(), place) == &link) {

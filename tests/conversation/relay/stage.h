@@ -9,6 +9,7 @@
 //                                 or the last. The keys have the ids "key2" and "key1"; ? is
 //                                 missing
 //   pool redis A leases=u:,v: near_cache=*    lists of prefixes; * means all keys
+//   pool redis A logins=app,bank  the pool's only users; they need no password
 //   pool redis A admit_after=1 max_staleness=10s    settings of the near cache
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
 //                                 states: copying, paused, cleaning, none
@@ -38,7 +39,7 @@
 //   show                          counters that are not zero
 //   stats · samples · record 7 · busy · 1 canary     what the meter counts (stats_words.h)
 //
-// Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
+// Connection names: A is the main connection to backend A, A:2 the second, and A@app a user's. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
 // E^ is the feed for acks, A3! is the tracking link, A? the urgent link, A3% checks the keys of
 // pops, and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from
@@ -83,6 +84,7 @@ class Stage {
   bool set_option(std::string_view name, std::string_view value);
   void set_consistency(std::string_view mode);
   void set_policies(std::string_view name, std::string_view value);
+  void set_logins(std::string_view names);
   void set_reads(std::string_view from);
   void set_migration(std::string_view state);
   void set_fencing(uint64_t epoch);

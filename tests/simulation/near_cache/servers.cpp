@@ -62,6 +62,8 @@ std::string Servers::execute(uint32_t server, Connection& connection, const Word
   } else if (name == "hello") {
     connection.is_resp3 = command.size() > 1 && command[1] == "3";
     return "*2\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n";
+  } else if (name == "info") {
+    wire::append_bulk(reply, "# Server\r\nrun_id:" + std::to_string(server) + "\r\n");
   } else if (name == "client") {
     connection.tracks = command[2] == "ON";
   } else if (name == "echo") {

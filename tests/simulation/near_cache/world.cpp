@@ -82,6 +82,7 @@ class World {
 
   base::Random random_;
   const bool verbose_;
+  const bool has_users_;
   /// Clients of the proxy seldom write, so its counters do not hide the faults of invalidations.
   const bool is_quiet_ = one_in(3);
   const uint64_t read_weight_ = is_quiet_ ? 200 : 2 + random_.below(12);
@@ -100,7 +101,8 @@ class World {
   uint64_t trace_ = 0;
 };
 
-World::World(uint64_t seed, bool verbose) : random_(seed), verbose_(verbose) {
+World::World(uint64_t seed, bool verbose)
+    : random_(seed), verbose_(verbose), has_users_(seed % 2 == 1) {
   const auto facts = std::make_shared<relay::ProcessFacts>();
   facts->workers = loops_.size();
   for (uint32_t worker = 0; worker < loops_.size(); ++worker)
@@ -108,6 +110,7 @@ World::World(uint64_t seed, bool verbose) : random_(seed), verbose_(verbose) {
   servers_.now = loops_[0]->now();
   for (uint32_t number = 0; number < 5; ++number)
     clients_.push_back({.worker = number % 2, .socket = &loops_[number % 2]->accept(0)});
+  if (!has_users_) return;
   clients_.back().may_read = false;
   send(clients_.back(), {"AUTH", "limited", "password"}, {});
 }
@@ -115,7 +118,7 @@ World::World(uint64_t seed, bool verbose) : random_(seed), verbose_(verbose) {
 std::shared_ptr<const relay::ServingPlan> World::plan_for(uint32_t worker) const {
   static const auto users = wire::parse_acl_users("user limited on >password ~other +@all").value();
   relay::PoolPlan settings = simulation::default_settings(cluster::Protocol::kRedis);
-  settings.users = users;
+  if (has_users_) settings.users = users;
   settings.limits.request_timeout = 400ms;
   settings.limits.near_cache_admit_after = 1;
   settings.limits.near_cache_max_staleness = kMaxStaleness;

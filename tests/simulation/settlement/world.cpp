@@ -60,6 +60,7 @@ class World {
 
   base::Random random_;
   const bool verbose_;
+  const uint32_t connected_users_;  // of three; 0 for a pool without users
   const bool is_clean_ = one_in(2);
   const bool closes_on_failure_ = one_in(2);
   const uint32_t main_links_ = one_in(3) ? 2 : 1;
@@ -74,7 +75,8 @@ class World {
   uint64_t trace_ = 0;
 };
 
-World::World(uint64_t seed, bool verbose) : random_(seed), verbose_(verbose) {
+World::World(uint64_t seed, bool verbose)
+    : random_(seed), verbose_(verbose), connected_users_(seed % 4 == 3 ? 1 + seed / 4 % 3 : 0) {
   const auto facts = std::make_shared<relay::ProcessFacts>();
   facts->workers = loops_.size();
   for (uint32_t worker = 0; worker < loops_.size(); ++worker)
@@ -106,6 +108,15 @@ std::shared_ptr<const relay::ServingPlan> World::plan() const {
   pool.consistency = cluster::Consistency::kAll;
   pool.closes_on_failure = closes_on_failure_;
   pool.limits = {.connections = main_links_};
+  if (connected_users_ != 0) {
+    static const auto users = wire::parse_acl_users(
+                                  "user 0 on nopass ~* &* +@all\n"
+                                  "user 1 on nopass ~* &* +@all\n"
+                                  "user 2 on nopass ~* &* +@all")
+                                  .value();
+    pool.users = users;
+    pool.limits.user_connections = connected_users_ * main_links_;
+  }
   pool.epoch = shard_.since;
   pool.shards = {shard_};
   pool.replicas = {shard_.awaited};
@@ -326,6 +337,8 @@ void World::take_replies(Client& client) {
     if (is_clean_) throw kit::Violation{"a clean failover has closed a client"};
   }
   client = {client.loop, client.pops, &client.loop->accept(0), ++connections_};
+  if (connected_users_ != 0)
+    send(client, Call::Kind::kOther, {"AUTH", std::to_string(connections_ % 3), "any"});
   client.loop->flush();
 }
 

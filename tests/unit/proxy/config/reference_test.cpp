@@ -175,9 +175,9 @@ TEST_CASE("ranges that the reference file states are those that are checked") {
     check(keys_of<PoolSettings>());
   }
   CHECK(seen == std::set<std::string>{"workers", "backlog", "connections", "side_connections",
-                                      "pinned_connections", "max_pipeline", "moving_slots",
-                                      "sweep_rate", "max_handshakes", "near_cache_admit_after",
-                                      "database", "slowlog_max_len"});
+                                      "pinned_connections", "user_connections", "max_pipeline",
+                                      "moving_slots", "sweep_rate", "max_handshakes",
+                                      "near_cache_admit_after", "database", "slowlog_max_len"});
 }
 
 }  // namespace quorate::config::testing
