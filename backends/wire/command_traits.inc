@@ -86,7 +86,7 @@ TRAITS(kExists,         split(kSum), kNoWrite,  kInteger, kSplit,       kOnlyDat
 TRAITS(kExpire,         kToKey,      kMayWrite, kInteger, kDelta,       options(3, "NX XX GT LT"))
 TRAITS(kExpireat,       kToKey,      kMayWrite, kInteger, kDelta,       options(3, "NX XX GT LT"))
 TRAITS(kExpiretime,     kToKey,      kNoWrite,  kInteger, kRead,        kNoOptions, kMetaOnly)
-TRAITS(kMigrate,        kDenied,     kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kMigrate,        kDenied,     kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 TRAITS(kMove,           kToKey,      kMayWrite, kInteger, kUnsupported, kNoOptions, kNamesDatabase)
 TRAITS(kObject,         kToKey,      kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kObjectEncoding, kToKey,      kNoWrite,  kAnyType, kUnsupported, kNoOptions)
@@ -304,7 +304,7 @@ TRAITS(kScriptExists,    to_all(kEachMinimum),  kNoWrite,  kAnyType, kUnsupporte
 TRAITS(kScriptFlush,     to_all(kAllOk),        kMayWrite, kStatus,  kUnsupported, options(2, "ASYNC SYNC"))
 TRAITS(kScriptHelp,      kToAny,                kNoWrite,  kAnyType, kUnsupported, kNoOptions)
 TRAITS(kScriptKill,      to_all(kFirstSuccess), kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kScriptLoad,      to_all(kSame),         kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kScriptLoad,      to_all(kSame),         kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 
 // Transactions. Quorum pools do serve these commands: proxy/redis handles them before it reads the
 // column "quorum".
@@ -410,7 +410,7 @@ TRAITS(kConfigGet,       kToAny,         kNoWrite,  kAnyType, kUnsupported, kOnl
 TRAITS(kConfigHelp,      kToAny,         kNoWrite,  kAnyType, kUnsupported, kNoOptions)
 TRAITS(kConfigResetstat, to_all(kAllOk), kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kConfigRewrite,   kDenied,        kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kConfigSet,       kDenied,        kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kConfigSet,       kDenied,        kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 
 // Users. The proxy has its own users, and hides the users of the backends.
 //     command      route     effect     reply     quorum        forms, traits
@@ -472,13 +472,13 @@ TRAITS(kFailover,     kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kModule,       kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kModuleHelp,   kToAny,  kNoWrite,  kAnyType, kUnsupported, kNoOptions)
 TRAITS(kModuleList,   kToAny,  kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kModuleLoad,   kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kModuleLoadex, kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kModuleUnload, kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kModuleLoad,   kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
+TRAITS(kModuleLoadex, kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
+TRAITS(kModuleUnload, kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 TRAITS(kPsync,        kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)
 TRAITS(kReplconf,     kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)
-TRAITS(kReplicaof,    kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kReplicaof,    kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 TRAITS(kSave,         kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kShutdown,     kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
-TRAITS(kSlaveof,      kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
+TRAITS(kSlaveof,      kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
 TRAITS(kSync,         kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "backends/link/error_replies.h"
-#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/common/script_loads.h"
 #include "proxy/redis/common/script_probes.h"
 #include "proxy/redis/connection/transactions.h"
 
@@ -129,10 +129,8 @@ void ShardRetries::load_script(Session& session, link::Link& link, std::string_v
   loaded_at_ = relay_.turn.now();
   const std::string lower = base::lower(name);
   const auto body = relay_.facts.scripts.find(session.listener_pool, lower);
-  if (body == nullptr || !loaded_.insert(lower).second) return;
-  std::string load;
-  wire::append_command(load, {"SCRIPT", "LOAD", *body});
-  relay_.requests.forward_quietly(session, link, load, link.redis.database);
+  if (body != nullptr && loaded_.insert(lower).second)
+    load_script_quietly(relay_, session, link, *body);
 }
 
 }  // namespace quorate::redis

@@ -40,10 +40,14 @@ void QuestionReceiver::on_reply(link::Link& link, link::Pending& question,
 }
 
 void QuestionReceiver::on_no_reply(link::Backend& backend, const link::Pending& question,
-                                   RequestEnd) {
+                                   RequestEnd end) {
   Session* session = core_.clients.find_live(question.owner);
   if (session == nullptr) return;
-  on_no_answer(*session, backend, question);
+  if (end == RequestEnd::kUnknown) {  // a question is no write, so no lost link ends it so
+    on_broken_answer(*session, backend, question);
+  } else {
+    on_no_answer(*session, backend, question);
+  }
   if (session->wait == Wait::kQuestion) core_.clients.resume(*session);
 }
 

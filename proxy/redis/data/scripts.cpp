@@ -7,6 +7,7 @@
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
 #include "proxy/redis/busy/script_calls.h"
+#include "proxy/redis/common/script_loads.h"
 #include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
@@ -65,12 +66,14 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   if (session.slots.in_flight() != 0) {  // the load must not overtake a SCRIPT FLUSH
     return Wait::kAnswered;
   }
-  link::Link* link = relay_.links.for_question(backend);
+  if (relay_.links.waits_for_user(session, backend)) return Wait::kBackend;
+  link::Link* link = relay_.links.for_question(session, backend);
   if (link == nullptr) return std::nullopt;  // sending the command will report the failure
   if (relay_.links.waits_for(session, *link)) return Wait::kBackend;
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
   loading_[session] = std::move(name);
+  const relay::Fenced fenced(relay_.fences, *link, true);
   ask(session, *link, question, link->redis.database);
   return Wait::kQuestion;
 }
@@ -78,10 +81,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
 void Scripts::load_queued(Session& session) {
   for (const std::string& name : std::exchange(session.transaction->scripts, {})) {
     const auto body = relay_.facts.scripts.find(session.listener_pool, name);
-    if (body == nullptr) continue;
-    std::string load;
-    wire::append_command(load, {"SCRIPT", "LOAD", *body});
-    relay_.requests.forward_quietly(session, *session.pin, load, session.database);
+    if (body != nullptr) load_script_quietly(relay_, session, *session.pin, *body);
   }
 }
 
@@ -124,9 +124,7 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
       backend.is_paused() || relay_.backends.migration_of(backend).fence != 0) {
     return relay_.held.hold_unexecuted(backend, missing->pending, missing->request, false);
   }
-  std::string load;
-  wire::append_command(load, {"SCRIPT", "LOAD", *body});
-  relay_.requests.forward_quietly(session, *link, load, link->redis.database);
+  load_script_quietly(relay_, session, *link, *body);
   relay_.requests.select_database(*link, missing->pending.detail);
   relay_.requests.before_command(*link, missing->pending.is_write);
   if (wire::Request framed; frame_again(missing->request, framed)) {
@@ -140,8 +138,10 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
 void Scripts::pass_to_replicas(const Command& command) {
   for (const relay::ShardPlan& shard : relay_.pools[command.session.pool].plan->shards) {
     for (const cluster::BackendId replica : shard.replicas) {
-      link::Link* link = relay_.links.for_question(relay_.backends[replica]);
-      if (link != nullptr && link->takes_commands()) ask_in_background(*link, command.raw);
+      link::Link* link = relay_.links.for_question(command.session, relay_.backends[replica]);
+      if (link == nullptr || !link->takes_commands()) continue;
+      const relay::Fenced fenced(relay_.fences, *link, !command.form().is_known);
+      ask_in_background(*link, command.raw);
     }
   }
 }
@@ -227,8 +227,11 @@ void Scripts::on_answer(Session* session, link::Link& link, const link::Pending&
   if (question.opcode == kAsksExistence) {
     return on_existence(*session, &link, answer == "*1\r\n:0\r\n");
   }
-  const link::Backend& backend = relay_.backends.of(link);
-  if (const auto name = loading_.take(*session)) note_of(backend, *name) = loaded_note(backend);
+  end_load(*session, relay_.backends.of(link));
+}
+
+void Scripts::end_load(const Session& session, const link::Backend& backend) {
+  if (const auto name = loading_.take(session)) note_of(backend, *name) = loaded_note(backend);
 }
 
 void Scripts::on_no_answer(Session& session, link::Backend& backend,

@@ -90,6 +90,11 @@ class Scripts final : public QuestionReceiver {
                  std::string_view answer) override;
   void on_no_answer(Session& session, link::Backend& backend,
                     const link::Pending& question) override;
+  /// Notes the end of SCRIPT LOAD. If the server has refused the script, EVALSHA gets -NOSCRIPT.
+  void end_load(const Session& session, const link::Backend& backend);
+  void on_broken_answer(Session& session, link::Backend& backend, const link::Pending&) override {
+    end_load(session, backend);
+  }
 
   Core& relay_;
   ScriptGuards& guards_;
