@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim settlement-sim messages-sim migration-sim near-cache-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-byzantine bench-failovers bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  bench-byzantine bench-failovers bench-partitions bench-upgrade bench-tls bench-migration bench-codec bench-leases bench-near-cache bench-users screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -43,6 +43,7 @@ make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min
 make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
 make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (4 min)
 make bench-leases   count the stale reads and database queries of a real application, with and without leases (3 min)
+make bench-users    compare a pool of several users with a pool of one (2 min)
 make bench-near-cache  the part of make bench with a Zipf load, with and without the near cache (5 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
@@ -121,7 +122,7 @@ bench-near-cache: deps-bench
 	$(NEAR_CACHE_BENCH)
 bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
-bench-byzantine bench-codec bench-drills bench-leases bench-partitions bench-upgrade: bench-%: deps-bench
+bench-byzantine bench-codec bench-drills bench-leases bench-partitions bench-upgrade bench-users: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 # Sentinel and Redis Cluster mostly wait for their timers, so they run at the same time.
 bench-failovers: deps-bench build
