@@ -47,7 +47,7 @@ struct Fence {
   base::SlabId client{};  ///< kReuse: the session that had the link
   FenceForm form{};
   FencePurpose purpose{};
-  bool follows_unknown = false;  ///< kReuse: that session sent a command of an unknown form
+  bool follows_unknown = false;  ///< the replies before the fence may forge its refusal
   uint8_t replies_left = 1;
   std::array<char, kWordPrefix.size() + 16> letters{};
 

@@ -48,6 +48,8 @@ enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kReti
 using UserId = uint64_t;
 /// The link is the proxy's own, or its backend has only one user.
 inline constexpr UserId kNoUser = 0;
+/// The client of a lent link has logged in as another user, so nobody else may get the link.
+inline constexpr UserId kMixedUsers = 2;
 
 /// The database of a link whose SELECT is not answered yet. No session has this number.
 inline constexpr uint16_t kOpenDatabase = UINT16_MAX;
@@ -279,7 +281,7 @@ class Link : public Channel {
   bool has_answered() const { return answered_ != 0; }
 
   base::SlabId owner{};   ///< the session that a lent link is lent to, if any
-  UserId user = kNoUser;  ///< no other user's command ever takes this connection
+  UserId user = kNoUser;  ///< no client of another user gets this connection
   /// A lent link is not read, because the reply to its oldest request waits for replicas.
   bool is_gated = false;
   base::ByteChain gated_reply;  ///< the last piece of that reply

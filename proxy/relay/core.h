@@ -60,7 +60,7 @@ struct Core {
   Fences fences;
   Requests requests{chunks, turn, pools, backends, clients, fences, receivers};
   Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
-  UserLinks users{turn, pools, backends, clients};
+  UserLinks users{turn, pools, backends, clients, fences};
   Links links{chunks,  dialects, receivers, turn,  backends,
               clients, memory,   requests,  users, primaries};
   HeldRequests held{chunks, dialects, turn,     pools, backends, clients,  memory,

@@ -161,6 +161,17 @@ class Attacks(UsersTest):
             return proxy.metric("quorate_near_cache_hits_total") > before
         wait_until(hits, "a hit")
 
+    def test_a_value_that_is_too_large_for_the_near_cache_is_not_held(self):
+        proxy, server = self.serve("none", users=users("app", "bank"), near_cache_prefixes=["app:"], near_cache_admit_after=1)
+        with Resp(server.address) as direct:
+            direct.ask("SETRANGE", "app:k", 30 << 20, "x")
+            app, before = self.login(proxy, "app"), proxy.peak()
+            self.assertEqual(len(app.ask("GET", "app:k")), (30 << 20) + 1)
+            direct.ask("SET", "app:small", 1)
+        wait_until(lambda: app.ask("GET", "app:small") and proxy.metric("quorate_near_cache_hits_total"), "a hit")
+        if not harness.SANITIZED:
+            self.assertLess(proxy.peak() - before, 25 << 20)
+
     def test_no_ack_round_takes_the_connection_of_a_user(self):
         proxy, primary = self.serve("all", users=users("app", "bank"))
         monitor = self.enterContext(Resp(primary.address))

@@ -18,7 +18,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     return std::nullopt;
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
-  if (relay_.links.waits_for_user(session, backend)) return Wait::kBackend;
+  if (relay_.links.waits_for_user(session, backend, link::Flavor::kResp2)) return Wait::kBackend;
   Read& read = reads_[session];
   const bool was_asked = !read.words.empty() && read.backend == backend.number();
   if (read.words.empty()) read.words.assign(arguments.begin(), arguments.end());

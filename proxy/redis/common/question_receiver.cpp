@@ -43,7 +43,8 @@ void QuestionReceiver::on_no_reply(link::Backend& backend, const link::Pending& 
                                    RequestEnd end) {
   Session* session = core_.clients.find_live(question.owner);
   if (session == nullptr) return;
-  if (end == RequestEnd::kUnknown) {  // a question is no write, so no lost link ends it so
+  // Only a mismatch makes a question unknown. After a lost link, it counts as not executed.
+  if (end == RequestEnd::kUnknown) {
     on_broken_answer(*session, backend, question);
   } else {
     on_no_answer(*session, backend, question);

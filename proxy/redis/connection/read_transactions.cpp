@@ -111,10 +111,12 @@ bool ReadTransactions::follow(Session& session, const link::Link& from, Sent& se
   if (target == nullptr || !target->available() || sent.redirections == kMaxRedirections) {
     return false;
   }
-  link::Link* link = relay_.links.open_main(session, *target, session.flavor);
-  if (link == nullptr || !link->has_room()) return false;
-  relay_.requests.select_database(*link, sent.exec.detail);
-  send(*link, sent, to.kind == Redirection::Kind::kAsk);
+  link::Link& link = relay::main_link_of(session, *target, session.flavor);
+  // The transaction cannot wait. If its user is not admitted, the link closes after the reply.
+  relay_.users.admits(session, link);
+  if (!relay_.backends.ensure_open(link) || !link.has_room()) return false;
+  relay_.requests.select_database(link, sent.exec.detail);
+  send(link, sent, to.kind == Redirection::Kind::kAsk);
   ++target->counters.retried;
   session.keeps_order = true;  // the next commands use the session's own links again
   if (++sent.redirections > 1) return true;

@@ -290,7 +290,7 @@ DispatchResult Transactions::exec(const Command& command) {
 
 void Transactions::show_as_empty(Session& session, std::string_view exec) {
   link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
-  link::Link* link = relay_.links.for_question(any);
+  link::Link* link = relay_.links.for_question(session, any);
   if (link == nullptr) return;
   relay_.requests.forward_quietly(session, *link, session.transaction->multi, link->redis.database);
   relay_.requests.forward_quietly(session, *link, exec, link->redis.database);

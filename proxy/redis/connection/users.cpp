@@ -72,6 +72,11 @@ bool Users::authenticate(Session& session, std::string_view user, std::string_vi
   const bool is_for_sentinel = is_sentinel_login(session, user, password);
   if (is_for_sentinel) session.own_details().has_sentinel_login = true;
   if (!password_matches(session, user, password)) return is_for_sentinel;
+  if (user != session.user_name()) {  // WATCH and CLIENT TRACKING keep their links
+    session.for_each_lent([](link::Link& lent) {
+      if (lent.user != link::kNoUser) lent.user = link::kMixedUsers;
+    });
+  }
   session.user = find(session, user);
   session.authenticated = true;
   session.restrict_commands();

@@ -66,7 +66,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   if (session.slots.in_flight() != 0) {  // the load must not overtake a SCRIPT FLUSH
     return Wait::kAnswered;
   }
-  if (relay_.links.waits_for_user(session, backend)) return Wait::kBackend;
+  if (relay_.links.waits_for_user(session, backend, link::Flavor::kResp2)) return Wait::kBackend;
   link::Link* link = relay_.links.for_question(session, backend);
   if (link == nullptr) return std::nullopt;  // sending the command will report the failure
   if (relay_.links.waits_for(session, *link)) return Wait::kBackend;

@@ -115,8 +115,7 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
     return true;
   }
   link::Backend& backend = relay_.backends.for_only_key(pool, name.key);
-  if (relay_.primaries.holds_commands(backend) || !relay_.users.admits(*session, backend))
-    return false;
+  if (relay_.primaries.holds_commands(backend)) return false;
 
   // A repeated call counts a miss twice, which is safe. So the request is no write.
   const link::Pending pending{.owner = reader.session,
@@ -128,9 +127,10 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
   const bool is_hopeless = backend.counters.failures_in_a_row != 0 &&
                            relay_.turn.now() > reader.deadline + backend.limits().wait_limit();
   link::Link* link = backend.available() && !backend.is_paused() && !is_hopeless
-                         ? relay_.links.open_main(*session, backend, reader.flavor)
+                         ? &relay::main_link_of(*session, backend, reader.flavor)
                          : nullptr;
-  if (link == nullptr) {
+  if (link != nullptr && !relay_.users.admits(*session, *link)) return false;
+  if (link == nullptr || !relay_.backends.ensure_open(*link)) {
     relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
     return true;
   }
@@ -196,10 +196,10 @@ bool LeaseWaits::poll(Awaited& awaited) {
   link::Backend& backend = relay_.backends.for_only_key(relay_.pools[name.pool], name.key);
   if (!backend.available() || backend.is_paused()) return false;
   const Session* session = relay_.clients.find_live(reader.session);
-  if (session == nullptr || !relay_.users.admits(*session, backend)) return true;
+  if (session == nullptr) return true;
   link::Link& link = relay::main_link_of(*session, backend, reader.flavor);
   if (!link.takes_requests()) return false;
-  if (!link.takes_commands()) return true;
+  if (!link.takes_commands() || !relay_.users.admits(*session, link)) return true;
   request_.clear();
   wire::append_command(request_, {"HGET", std::string(kLeaseRecordPrefix) + name.key, "busy"});
   relay_.requests.select_database(link, name.database);

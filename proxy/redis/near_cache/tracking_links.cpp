@@ -57,7 +57,7 @@ bool TrackingLinks::prepare(link::Backend& backend) {
 
 void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
   entry.renew_if_busy = entry.renew_if_used = base::kNever;
-  const relay::Fenced fenced(relay_.fences, backend.tracking_link());
+  const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, backend.tracking_link());
   request_.clear();
   wire::append_command(request_, {"PTTL", entry.key});
   send(backend, Request::kTtl, wire::kIntegerReply, entry.id);

@@ -55,7 +55,7 @@ void Delivery::retry_postponed(Session& session) {
       held_.hold_unexecuted(from, read.pending, read.request, is_outdated);
       continue;
     }
-    if (links_.waits_for_user(session, from)) return reads.add(std::move(read));
+    if (links_.waits_for_user(session, from, read.flavor)) return reads.add(std::move(read));
     Link* link = from.available() ? links_.open_main(session, from, read.flavor) : nullptr;
     if (link == nullptr) {
       losses_.end_request(from, read.pending, RequestEnd::kNotExecuted);

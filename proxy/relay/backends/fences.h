@@ -67,9 +67,10 @@ class Fenced {
     if (link_ != nullptr) fences_.add(*link_, link::FencePurpose::kCheck);
   }
   /// For a request of the proxy that has a known form, but contains a client's bytes, such as a
-  /// key.
-  Fenced(Fences& fences, link::Link& link)
-      : Fenced(fences, link, fences.serves_several_users(link)) {}
+  /// key. It gets fences only if the link serves several users.
+  static Fenced if_shared_by_users(Fences& fences, link::Link& link) {
+    return {fences, link, fences.serves_several_users(link)};
+  }
   ~Fenced() {
     if (link_ != nullptr) fences_.add(*link_, link::FencePurpose::kCommand);
   }

@@ -69,7 +69,6 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
     return;
   }
   if (session.monitor != nullptr && lent.framer.expects_lines()) return;
-  // The client may have logged in as another user while it had the link.
   if (backend.renewal.is_stale(lent.opening()) || lent.user != user_of(session, backend))
     return losses_.drop(lent, LinkLoss::kUnwanted);
   if (&lent == session.pin) {

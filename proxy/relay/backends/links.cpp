@@ -93,9 +93,8 @@ Pick Links::pick_main(const Session& session, Backend& backend, Link*& link) {
 }
 
 Link* Links::open_main(const Session& session, Backend& backend, link::Flavor flavor) {
-  if (!users_.admits(session, backend)) return nullptr;
   Link& link = main_link_of(session, backend, flavor);
-  return backends_.ensure_open(link) ? &link : nullptr;
+  return users_.admits(session, link) && backends_.ensure_open(link) ? &link : nullptr;
 }
 
 Link* Links::take(const Session& session, Backend& backend, link::LinkKind kind,
@@ -115,13 +114,14 @@ Link* Links::take(const Session& session, Backend& backend, link::LinkKind kind,
 }
 
 Link* Links::for_question(const Session& session, Backend& backend) {
-  return users_.admits(session, backend) ? for_question(backend, user_of(session, backend))
-                                         : nullptr;
+  if (!backend.separates_users()) return for_question(backend);
+  Link* link = backend.available() ? open_main(session, backend, link::Flavor::kResp2) : nullptr;
+  return link != nullptr && link->pendings().size() < limits::kPendingPerLink ? link : nullptr;
 }
 
-Link* Links::for_question(Backend& backend, link::UserId user) {
+Link* Links::for_question(Backend& backend) {
   if (!backend.available()) return nullptr;
-  Link& link = backend.main_link(link::Flavor::kResp2, 0, user);
+  Link& link = backend.main_link(link::Flavor::kResp2, 0);
   if (!backends_.ensure_open(link)) return nullptr;
   return link.pendings().size() < limits::kPendingPerLink ? &link : nullptr;
 }
@@ -348,8 +348,10 @@ OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, 
     if (backend.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
       return Wait::kAnswered;
     }
-    if (backend.separates_users() && users_.must_wait(session, backend)) return Wait::kBackend;
     chosen = &main_link_of(session, backend, session.flavor);
+    const Pick admitted = backend.separates_users() ? users_.admit(session, *chosen) : Pick::kLink;
+    if (admitted == Pick::kWait) return Wait::kBackend;
+    if (admitted == Pick::kUnavailable) return refuse();
   }
   if (!backends_.ensure_open(*chosen)) return refuse();
   if (waits_for(session, *chosen)) [[unlikely]]

@@ -58,16 +58,18 @@ class Links {
   PinResult lend(const Session& session, link::Backend& backend, link::Flavor flavor,
                  link::Link*& link);
   /// Returns the session's main link for a request that is sent again, or nullptr if the link is in
-  /// backoff or its user is not connected. Opens a closed link.
+  /// backoff or its user is not admitted. Opens a closed link.
   link::Link* open_main(const Session& session, link::Backend& backend, link::Flavor flavor);
   /// Returns the proxy's own main link for a question about the server, or nullptr if no link takes
   /// a request. A question with a client's bytes must be Fenced.
-  link::Link* for_question(link::Backend& backend) { return for_question(backend, link::kNoUser); }
-  /// Like the function above, but returns the link of the session's user, if that is connected.
+  link::Link* for_question(link::Backend& backend);
+  /// Like the function above, but returns a RESP2 link of the session's user, if that is admitted.
   link::Link* for_question(const Session& session, link::Backend& backend);
-  /// See UserLinks::must_wait().
-  bool waits_for_user(const Session& session, const link::Backend& backend) {
-    return users_.must_wait(session, backend);
+  /// Returns true if the session must wait with Wait::kBackend, until its user is admitted to its
+  /// main link of this flavor.
+  bool waits_for_user(const Session& session, link::Backend& backend, link::Flavor flavor) {
+    return backend.separates_users() && backend.available() &&
+           users_.admit(session, main_link_of(session, backend, flavor)) == Pick::kWait;
   }
   /// Returns true if a side link is open and free. Otherwise opens a side link, if the limit
   /// allows.
@@ -108,7 +110,6 @@ class Links {
   static std::string all_lent_error(const link::Backend& backend);
 
  private:
-  link::Link* for_question(link::Backend& backend, link::UserId user);
   /// Like Backend::take(), but closes the connection of another user.
   link::Link* take(const Session& session, link::Backend& backend, link::LinkKind kind,
                    link::Flavor flavor);

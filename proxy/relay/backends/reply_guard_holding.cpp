@@ -23,6 +23,8 @@ constexpr size_t kNoFenceReply = std::string_view::npos;
 /// Above this size, or without room in max_memory, a batch's replies are passed on at once, and the
 /// fence is checked later.
 constexpr size_t kHeldBatchBytes = 8 * limits::kMiB;
+/// The near cache keeps no reply of this size, so it is passed on at once, too.
+constexpr size_t kHeldFillBytes = 128 * limits::kKiB;
 /// The last bytes of a dropped reply are kept, because the fence's reply may begin in them.
 constexpr size_t kKeptTailBytes = 8 * limits::kKiB;
 /// A server that has lost a fence and goes on answering is never silent, so no other time limit
@@ -205,6 +207,13 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
         memory_.reserve(held.reservation, held.bytes.size()))
       return Outcome::kWait;
     fence.held = 0;
+    read_held_again(link, held);
+    return Outcome::kGoOn;
+  }
+  if (link.kind() == link::LinkKind::kTracking && held.bytes.size() > kHeldFillBytes) {
+    // The fence must still match before the next fill gets a reply.
+    fence.held = 0;
+    fence.follows_unknown = true;
     read_held_again(link, held);
     return Outcome::kGoOn;
   }

@@ -16,16 +16,20 @@ using link::UserId;
 
 namespace {
 
-/// An active user stays connected for at least this long, and gives way only to a user that has
+/// An active user stays admitted for at least this long, and gives way only to a user that has
 /// waited for as long. That bounds the rate of new connections.
 constexpr base::Duration kUserTimeSlice = std::chrono::milliseconds(100);
 constexpr base::Duration kUserQueueInterval = std::chrono::milliseconds(1);
 
 constexpr std::string_view kDefaultUser = "default";
 
-/// The operator chooses the names, so no client can look for a collision.
+/// The operator chooses the names, so no client can look for a collision. Each id is odd.
 UserId user_id_of(cluster::PoolId pool, std::string_view name) {
   return ring::seeded_hash_of(pool, name) | 1;
+}
+
+bool is_open_for_user(const Link& link) {
+  return link.user != link::kNoUser && !link.is_lent() && link.state() != link::LinkState::kClosed;
 }
 
 /// Returns the users that can log in at the pool.
@@ -92,42 +96,70 @@ std::vector<Backend*> UserLinks::adopt() {
   return stale;
 }
 
-size_t UserLinks::max_connected(cluster::PoolId pool) const {
+// --- commands ---
+
+size_t UserLinks::max_admitted(cluster::PoolId pool) const {
   const link::PoolLimits& limits = pools_[pool].plan->limits;
   return std::max(limits.user_connections / limits.connections, 1u);
 }
 
-bool UserLinks::connect(const Session& session, UserId user) {
+bool UserLinks::is_admitted(UserId user) const {
+  return std::ranges::any_of(
+      users_, [user](const auto& one) { return one.second.admitted.contains(user); });
+}
+
+bool UserLinks::admit_user(const Session& session, UserId user) {
   const base::Instant now = turn_.now();
   Users& users = users_[session.listener_pool];
-  const auto known = users.connected.find(user);
-  if (known != users.connected.end() && !known->second.is_draining) [[likely]] {
+  if (const auto known = users.admitted.find(user); known != users.admitted.end()) [[likely]] {
     known->second.last_used = now;
     return true;
   }
-  if (known == users.connected.end() && users.queue.empty() &&
-      users.connected.size() < max_connected(session.listener_pool)) {
-    users.connected.emplace(user, Connected{.since = now, .last_used = now});
+  if (users.queue.empty() && users.admitted.size() < max_admitted(session.listener_pool)) {
+    users.admitted.emplace(user, Admitted{.since = now, .last_used = now});
     check_at(now + kUserLinkIdleTimeout);
     return true;
   }
-  if (users.waiting.try_emplace(user, Waiting{.since = now}).second) {
-    users.queue.push_back(user);
+  if (users.queued.insert(user).second) {
+    users.queue.push_back({user, now});
     ++pools_[session.listener_pool].counters.user_connection_waits;
-    check_at(std::max(now, last_check_ + kUserQueueInterval));
+    check_at(last_check_ + kUserQueueInterval);
   }
   return false;
 }
 
-bool UserLinks::must_wait(const Session& session, const Backend& backend) {
-  if (admits(session, backend)) return false;
-  auto& sessions = users_[session.listener_pool].waiting.at(user_of(session, backend)).sessions;
-  if (sessions.empty() || sessions.back() != session.id) sessions.push_back(session.id);
-  return true;
+bool UserLinks::has_place(const Link& link) const {
+  if (link.state() != link::LinkState::kClosed) [[likely]]
+    return true;
+  Backend& backend = backends_.of(link);
+  uint32_t open = 0;
+  bool will_close = false;
+  backend.for_each_link([&](const Link& other) {
+    if (!is_open_for_user(other) || other.flavor() != link.flavor()) return;
+    ++open;
+    will_close = will_close || !is_admitted(other.user);
+  });
+  return open < backend.limits().user_connections || !will_close;
 }
 
+Pick UserLinks::admit(const Session& session, const Link& link) {
+  if (admits(session, link)) [[likely]]
+    return Pick::kLink;
+  WaitingSession& waiting = sessions_[session.id.place];
+  if (waiting.id != session.id || waiting.slot != session.slots.next()) {
+    waiting = {session.id, session.slots.next(), link.user,
+               turn_.now() + backends_.of(link).limits().wait_limit()};
+  }
+  if (waiting.deadline <= turn_.now()) return Pick::kUnavailable;
+  waiting.is_resumed = false;
+  check_at(last_check_ + kUserQueueInterval);
+  return Pick::kWait;
+}
+
+// --- the timer ---
+
 void UserLinks::check_at(base::Instant time) {
-  next_check_ = std::min(next_check_, time);
+  next_check_ = std::min(next_check_, std::max(time, turn_.now()));
   turn_.wake_at(next_check_);
 }
 
@@ -140,73 +172,92 @@ void UserLinks::on_time(const std::function<void(Link&)>& close) {
   UserSet busy;
   backends_.for_each([&](Backend& backend) {
     backend.for_each_link([&](Link& link) {
-      if (link.user == link::kNoUser || link.is_lent()) return;
+      if (!is_open_for_user(link)) return;
       links.push_back(&link);
       if (!link.pendings().empty()) busy.insert(link.user);
     });
   });
-  UserSet gone;
-  for (auto& [pool, users] : users_) make_room(users, max_connected(pool), busy, gone);
-  for (Link* link : links) {
-    if (gone.contains(link->user)) close(*link);
-  }
+  bool has_new_room = links.size() != open_links_;
+  bool has_work = false;
   for (auto& [pool, users] : users_) {
-    serve_queue(users, max_connected(pool));
-    if (!users.queue.empty() || users.connected.size() > max_connected(pool))
-      check_at(turn_.now() + kUserQueueInterval + base::pause_after_pass(links.size()));
-    for (const auto& [user, state] : users.connected)
+    const size_t max = max_admitted(pool);
+    make_room(users, max, busy);
+    has_new_room = serve_queue(users, max) || has_new_room;
+    has_work = has_work || !users.queue.empty() || users.admitted.size() > max;
+    for (const auto& [user, state] : users.admitted)
       check_at(state.last_used + kUserLinkIdleTimeout);
   }
-  std::erase_if(users_, [](const auto& entry) { return entry.second.connected.empty(); });
+  std::erase_if(users_, [](const auto& entry) { return entry.second.admitted.empty(); });
+
+  open_links_ = links.size();
+  for (Link* link : links) {
+    if (is_admitted(link->user)) continue;
+    if (finish(*link)) {
+      close(*link);
+      --open_links_;
+      has_new_room = true;
+    } else {
+      has_work = true;
+    }
+  }
+  resume_sessions(has_new_room);
+  if (has_work || !sessions_.empty())
+    check_at(turn_.now() + kUserQueueInterval + base::pause_after_pass(links.size()));
 }
 
-void UserLinks::make_room(Users& users, size_t max, const UserSet& busy, UserSet& gone) {
+void UserLinks::make_room(Users& users, size_t max, const UserSet& busy) {
   const base::Instant now = turn_.now();
-  // The users that lack a place, and those of them that have waited for a whole time slice.
-  auto lacking = static_cast<int64_t>(users.connected.size()) - static_cast<int64_t>(max);
-  int64_t overdue = lacking;
-  for (const auto& [user, waiting] : users.waiting) {
-    if (users.connected.contains(user)) continue;
-    ++lacking;
-    if (waiting.since + kUserTimeSlice <= now) ++overdue;
-  }
   std::vector<std::tuple<bool, base::Instant, UserId>> by_activity;
-  for (const auto& [user, state] : users.connected)
+  for (auto& [user, state] : users.admitted) {
+    if (busy.contains(user)) state.last_used = now;
     by_activity.emplace_back(busy.contains(user), state.last_used, user);
+  }
   std::ranges::sort(by_activity);
+  const auto overdue = static_cast<size_t>(std::ranges::count_if(
+      users.queue, [now](const Queued& one) { return one.since + kUserTimeSlice <= now; }));
 
   for (const auto& [is_busy, last_used, user] : by_activity) {
-    Connected& state = users.connected.at(user);
-    const bool is_idle =
-        !is_busy && last_used + (lacking > 0 ? kUserTimeSlice : kUserLinkIdleTimeout) <= now;
-    state.is_draining = is_idle || (overdue > 0 && state.since + kUserTimeSlice <= now);
-    if (!state.is_draining) {
-      if (is_busy && last_used + kUserLinkIdleTimeout <= now) state.last_used = now;
-      continue;
-    }
-    --lacking;
-    --overdue;
-    if (is_busy) continue;
-    gone.insert(user);
-    users.connected.erase(user);
+    const bool is_full = users.admitted.size() + users.queue.size() > max;
+    const bool is_idle = last_used + (is_full ? kUserTimeSlice : kUserLinkIdleTimeout) <= now;
+    const bool has_had_its_turn = users.admitted.size() + overdue > max &&
+                                  users.admitted.at(user).since + kUserTimeSlice <= now;
+    if (is_idle || has_had_its_turn) users.admitted.erase(user);
   }
 }
 
-void UserLinks::serve_queue(Users& users, size_t max) {
-  const base::Instant now = turn_.now();
-  std::erase_if(users.queue, [&](UserId user) {
-    if (users.connected.size() < max)
-      users.connected.try_emplace(user, Connected{.since = now, .last_used = now});
-    const auto connected = users.connected.find(user);
-    if (connected == users.connected.end() || connected->second.is_draining) return false;
-    const auto waiting = users.waiting.extract(user);
-    for (const base::SlabId id : waiting.mapped().sessions) {
-      clients_.on_room(id);
-      Session* session = clients_.find_live(id);
-      if (session != nullptr && session->postponed != nullptr) clients_.schedule(*session);
-    }
-    return true;
-  });
+bool UserLinks::serve_queue(Users& users, size_t max) {
+  const size_t before = users.queue.size();
+  for (; !users.queue.empty() && users.admitted.size() < max; users.queue.pop_front()) {
+    const UserId user = users.queue.front().user;
+    users.queued.erase(user);
+    users.admitted.emplace(user, Admitted{.since = turn_.now(), .last_used = turn_.now()});
+  }
+  return users.queue.size() != before;
+}
+
+bool UserLinks::finish(Link& link) {
+  if (link.state() == link::LinkState::kReady) fences_.add(link, link::FencePurpose::kCheck);
+  // A fence has no timeout of its own.
+  const bool is_silent =
+      link.times.last_received + backends_.of(link).limits().busy_timeout <= turn_.now();
+  return link.pendings().empty() && (link.fences.in_flight.empty() || is_silent);
+}
+
+void UserLinks::resume_sessions(bool has_new_room) {
+  // A session that still has to wait has asked again since it was resumed.
+  std::erase_if(sessions_, [](const auto& entry) { return entry.second.is_resumed; });
+  for (auto& entry : sessions_) {
+    WaitingSession& waiting = entry.second;
+    // A user that has lost its turn while it waited for a place must join the queue again.
+    const bool is_queued = std::ranges::any_of(
+        users_, [&](const auto& one) { return one.second.queued.contains(waiting.user); });
+    waiting.is_resumed = waiting.deadline <= turn_.now() ||
+                         (!is_queued && (has_new_room || !is_admitted(waiting.user)));
+    Session* session = waiting.is_resumed ? clients_.find_live(waiting.id) : nullptr;
+    if (session == nullptr) continue;
+    clients_.on_room(waiting.id);
+    if (session->postponed != nullptr) clients_.schedule(*session);
+  }
 }
 
 }  // namespace quorate::relay

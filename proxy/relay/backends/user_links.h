@@ -4,11 +4,11 @@
 // users reach has main links for each of them. Its other links are the proxy's own, and have fences
 // around each request that names a client's key (fences.h). Quorum pools fence all their requests.
 //
-// A user is *connected* while it may open main links, to any backend. `user_connections` bounds the
-// connected users of a pool. Further users wait in order of arrival. The least recently active user
-// is then *drained*: it sends nothing new, and its links close after their last replies. The bound
-// counts users and not links, so that a command for several backends never holds one and waits for
-// another.
+// A user is *admitted* while it may use main links, to any backend. `user_connections` bounds the
+// admitted users of a pool, and further users wait in order of arrival. The least recently active
+// user then gives way: it sends nothing new, and each of its links closes after its last reply.
+// Until then that link still counts, but only at its own backend, so a slow server delays no other.
+// The queue is for users and not for links, so that a command for several backends gets them all.
 #pragma once
 
 #include <chrono>
@@ -19,6 +19,8 @@
 #include <vector>
 
 #include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/fences.h"
+#include "proxy/relay/backends/pick.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
@@ -41,55 +43,71 @@ inline link::Link& main_link_of(const Session& session, link::Backend& backend,
 
 class UserLinks {
  public:
-  UserLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients)
-      : turn_(turn), pools_(pools), backends_(backends), clients_(clients) {}
+  UserLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients, Fences& fences)
+      : turn_(turn), pools_(pools), backends_(backends), clients_(clients), fences_(fences) {}
 
   /// Returns the backends whose only user is no longer the only one, or is another one. Their
   /// links must be replaced. Tells each backend which users reach it under the adopted plan.
   std::vector<link::Backend*> adopt();
 
-  /// Returns true if the session may use its main links to the backend now. Otherwise its user
-  /// joins the queue, and the caller tries again later.
-  bool admits(const Session& session, const link::Backend& backend) {
-    return !backend.separates_users() || connect(session, user_of(session, backend));
+  /// Returns true if the session may open and use this main link of its user now. Otherwise the
+  /// caller tries again later.
+  bool admits(const Session& session, const link::Link& link) {
+    return link.user == link::kNoUser || (admit_user(session, link.user) && has_place(link));
   }
-  /// Returns the opposite of admits(). After true the session must wait with Wait::kBackend, or
-  /// have postponed reads. It is resumed when its user is connected.
-  bool must_wait(const Session& session, const link::Backend& backend);
+  /// Like admits(), for a session that then waits with Wait::kBackend, or has postponed reads. It
+  /// is resumed after kWait. Returns kUnavailable if the command has waited for its whole timeout.
+  Pick admit(const Session& session, const link::Link& link);
 
-  /// Closes the links of idle and drained users by `close`, and connects the users that wait.
+  /// Admits the users that wait, and closes the links of other users by `close`.
   void on_time(const std::function<void(link::Link&)>& close);
 
  private:
-  struct Connected {
+  struct Admitted {
     base::Instant since;
     base::Instant last_used;
-    bool is_draining = false;
   };
-  struct Waiting {
+  struct Queued {
+    link::UserId user;
     base::Instant since;
-    std::vector<base::SlabId> sessions{};
   };
   /// The users of one listener's pool.
   struct Users {
-    std::map<link::UserId, Connected> connected;
-    std::map<link::UserId, Waiting> waiting;
-    std::deque<link::UserId> queue;  ///< the keys of `waiting`, in order of arrival
+    std::map<link::UserId, Admitted> admitted;
+    std::deque<Queued> queue;
+    std::set<link::UserId> queued;
+  };
+  struct WaitingSession {
+    base::SlabId id{};
+    uint32_t slot = 0;  ///< of the command that waits
+    link::UserId user = link::kNoUser;
+    base::Instant deadline{};
+    bool is_resumed = false;
   };
   using UserSet = std::set<link::UserId>;
 
-  size_t max_connected(cluster::PoolId pool) const;
-  bool connect(const Session& session, link::UserId user);
+  size_t max_admitted(cluster::PoolId pool) const;
+  bool is_admitted(link::UserId user) const;
+  bool admit_user(const Session& session, link::UserId user);
+  /// Returns false if the link is closed, and others must close before it may open.
+  bool has_place(const link::Link& link) const;
   void check_at(base::Instant time);
-  /// Disconnects users that are not `busy`, and adds them to `gone`.
-  void make_room(Users& users, size_t max, const UserSet& busy, UserSet& gone);
-  void serve_queue(Users& users, size_t max);
+  /// `busy` are the users with unanswered requests.
+  void make_room(Users& users, size_t max, const UserSet& busy);
+  /// Returns true if a user was admitted.
+  bool serve_queue(Users& users, size_t max);
+  /// Returns false until all replies on the link have arrived, and have been checked by a fence.
+  bool finish(link::Link& link);
+  void resume_sessions(bool has_new_room);
 
   Turn& turn_;
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
+  Fences& fences_;
   std::map<cluster::PoolId, Users> users_;
+  std::map<uint32_t, WaitingSession> sessions_;  // by the session's place
+  size_t open_links_ = 0;                        // at the last check
   base::Instant last_check_{};
   base::Instant next_check_ = base::kNever;
 };
