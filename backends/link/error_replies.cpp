@@ -126,6 +126,12 @@ ErrorCode code_of_text(std::string_view error) {
   return cause != ErrorCode::kOther ? cause : code_of_word(error);
 }
 
+std::string_view public_part_of(std::string_view error) {
+  const ErrorCode code = code_of_text(error.substr(error.starts_with('-') ? 1 : 0));
+  if (code == ErrorCode::kOther || code == ErrorCode::kErr) return "an error";
+  return kErrorCodeNames[static_cast<size_t>(code)];
+}
+
 std::optional<ErrorCode> code_of_reply(Flavor flavor, std::string_view reply) {
   const auto text = error_text(flavor, reply);
   if (!text) return std::nullopt;

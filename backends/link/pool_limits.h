@@ -34,6 +34,7 @@ struct PoolLimits {
   base::Duration reconnect_backoff_max = std::chrono::seconds(2);
 
   uint32_t max_clients = 10'000;
+  uint32_t wrong_password_rate = 10;  ///< per second, host and user; zero turns the limit off
   uint32_t max_pipeline = 1024;
   uint64_t max_value = 512 * limits::kMiB;
   uint64_t max_split = 64 * limits::kMiB;

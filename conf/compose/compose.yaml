@@ -91,6 +91,7 @@ services:
     stop_signal: SIGTERM
     volumes: ["./haproxy.cfg:/etc/haproxy/haproxy.cfg:ro"]
     ports: ["127.0.0.1:${REDIS_PORT:-6379}:6379"]
+    networks: {default: {ipv4_address: 172.30.63.2}}  # the proxies take the PROXY protocol only from here
     depends_on:
       quorate-1: {condition: service_healthy}
       quorate-2: {condition: service_healthy}
@@ -121,6 +122,11 @@ services:
       - ./grafana-dashboards.yml:/etc/grafana/provisioning/dashboards/quorate.yml:ro
       - ../grafana/quorate.json:/etc/grafana/dashboards/quorate.json:ro
     ports: ["127.0.0.1:3000:3000"]
+
+networks:
+  default:
+    ipam:
+      config: [{subnet: 172.30.63.0/24, ip_range: 172.30.63.128/25, gateway: 172.30.63.1}]
 
 volumes:
   secrets:

@@ -51,7 +51,10 @@ struct Format {
     if (io.version() >= 2) io(m.release);
     if (io.version() >= 3) io(m.zone, m.has_named_pools, m.pools);
   }
-  static void fields(auto& io, Is<PoolKeys> auto& m) { io(m.pool, m.ids); }
+  static void fields(auto& io, Is<PoolKeys> auto& m) {
+    io(m.pool, m.ids);
+    if (io.version() >= 4) io(m.asked);
+  }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
     if (io.version() >= 3) io(m.zone, m.policies_epoch, m.has_named_keys, m.keys);

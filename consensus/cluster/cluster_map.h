@@ -93,6 +93,8 @@ struct Member {
 struct PoolKeys {
   PoolSerial pool{};
   std::vector<KeyId> ids{};
+  /// The encrypt_prefixes of its file, with the stage that the file asks for.
+  std::vector<ListedPrefix> asked{};
 
   bool operator==(const PoolKeys&) const = default;
 };

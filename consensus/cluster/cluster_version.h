@@ -27,7 +27,8 @@
 //                     AdvanceRollout, fences in memcached and quorum pools, epochs in forwards
 //                     Consistency::kByzantine, the ids of MAC keys, RaiseGcWatermarks,
 //                     NoteEvidence, DrainFaultyBackend (changes/faulty_servers.h)
-//   4       0.4.0
+//   4       0.4.0     PoolKeys::asked, the clients' commands in audit notes, client data in the
+//                     notes of CopyAlarms
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

@@ -16,6 +16,8 @@ namespace quorate::cluster {
 
 inline constexpr size_t kMaxListedPrefixes = 64;  ///< in one list of a file
 inline constexpr size_t kMaxEncryptionKeys = 8;   ///< in one pool
+/// Of PoolKeys::asked in all pools of one session. See ListedPrefix::asked_bytes().
+inline constexpr size_t kMaxAskedBytes = 16384;
 
 /// Names an encryption key without revealing it (backends/codec/keyring.h).
 enum class KeyId : uint32_t {};
@@ -34,6 +36,7 @@ struct ListedPrefix {
   std::string prefix{};  ///< empty for all keys
   RolloutStage stage{};
 
+  size_t asked_bytes() const { return prefix.size() + 8; }
   bool operator==(const ListedPrefix&) const = default;
 };
 

@@ -74,7 +74,7 @@ class Pages {
   virtual ~Pages() = default;
   virtual Readiness readiness() = 0;
   virtual void metrics(bool is_full, std::function<void(std::string)> answer) = 0;
-  virtual void status(bool names_clients, std::function<void(std::string json)> answer) = 0;
+  virtual void status(bool shows_client_data, std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
   virtual void history(std::function<void(std::string json)> answer) = 0;

@@ -19,7 +19,11 @@ void hide_client_data(common::loose::Json& value) {
       if (client.is_object()) client.update({{"name", ""}, {"address", "(hidden)"}});
     }
   }
-  if (common::loose::field(value, "label") == "worst hit") {
+  if (value.is_object() && value.erase("client") + value.erase("client_data") != 0)
+    value["client_data_hidden"] = true;
+  // The reports that release 0.3.0 has kept name keys and a client within their texts.
+  if (common::loose::field(value, "label") == "worst hit" &&
+      !value.contains("client_data_hidden")) {
     value["text"] = "`quorate drill show` names the client";
   }
   const std::string text = common::loose::text(value, "text");
@@ -31,9 +35,8 @@ void hide_client_data(common::loose::Json& value) {
 }  // namespace
 
 std::string without_client_data(std::string json) {
-  if (json.find(R"("keys")") == std::string::npos && json.find(R"("worst)") == std::string::npos) {
-    return json;
-  }
+  const auto has = [&json](const char* start) { return json.find(start) != std::string::npos; };
+  if (!has(R"("keys")") && !has(R"("worst)") && !has(R"("client)")) return json;
   common::loose::Json value = common::loose::parse(json);
   if (value.is_discarded()) return "{}\n";
   hide_client_data(value);

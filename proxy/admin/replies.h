@@ -427,6 +427,7 @@ struct IncidentReply {
   std::string next{};
   std::string command{};
   std::vector<std::string> details{};
+  std::string client_data{};  ///< only with the token
 
   void fields(auto& io) {
     io.required("severity", severity);
@@ -437,6 +438,7 @@ struct IncidentReply {
     io.required("next", next);
     io.added("command", command);
     io.added("details", details);
+    io.added("client_data", client_data);
   }
 };
 

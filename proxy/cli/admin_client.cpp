@@ -217,6 +217,18 @@ AdminAnswer admin_get_with_token(const std::string& admin, const std::string& pa
   return ask(admin, "GET " + path, {}, true, timeout, err);
 }
 
+AdminAnswer admin_get_status(const std::string& admin, std::ostream& err) {
+  AdminAnswer answer = admin_get(admin, "/api/v1/status", err);
+  const nlohmann::ordered_json::json_pointer client("/memory/largest_clients/0");
+  if (answer.status != 200 || (!answer.body.contains(client) &&
+                               answer.text.find("\"client_data_hidden\"") == std::string::npos)) {
+    return answer;
+  }
+  std::ostringstream unheard;
+  AdminAnswer whole = admin_get_with_token(admin, "/api/v1/status", unheard);
+  return whole.status == 200 ? whole : answer;
+}
+
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration timeout) {
   return ask(admin, "POST " + path, body, true, timeout, err);

@@ -44,7 +44,9 @@ AdminAnswer admin_get(const std::string& admin, const std::string& path, std::os
 /// Without the token, it asks as the operator of the client certificate.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
                                  std::ostream& err, base::Duration timeout = kAnswerTimeout);
-/// Sends a POST with that proof.
+/// Asks for /api/v1/status. If the reply leaves client data out, asks again with the token, if any.
+AdminAnswer admin_get_status(const std::string& admin, std::ostream& err);
+/// Sends a POST with the proof of the token.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration timeout = kAnswerTimeout);
 

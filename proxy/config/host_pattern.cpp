@@ -61,6 +61,11 @@ std::string problem_with_host_pattern(std::string_view pattern) {
   return R"(takes hosts without a port, as in "a.example.com", "*.example.com" or "10.0.1.0/24")";
 }
 
+std::string problem_with_network(std::string_view pattern) {
+  if (network_bits(pattern)) return {};
+  return R"(takes IP addresses and networks, as in "10.0.1.7" or "10.0.1.0/24")";
+}
+
 bool is_ip_address(std::string_view host) { return address_bits(host).has_value(); }
 
 bool matches_host(const std::vector<std::string>& patterns, std::string_view host) {

@@ -12,6 +12,8 @@ namespace quorate::config {
 
 /// Returns an error text, or an empty string if the pattern is valid.
 std::string problem_with_host_pattern(std::string_view pattern);
+/// The same for a pattern that must be an IP address or a network.
+std::string problem_with_network(std::string_view pattern);
 
 /// Returns true for IPv4 and IPv6. In this file, a `host` has no port and no brackets.
 bool is_ip_address(std::string_view host);

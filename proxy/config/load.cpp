@@ -20,6 +20,13 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   if (!document) return base::Failure{findings.take()};
   Locations locations;
   Settings settings = read_settings(document.value().table, environment, findings, locations);
+  // The keys stay in memory also if the file has an error.
+  if (settings.has_keys() && !settings.allow_core_dumps && environment.forbid_core_dumps)
+    environment.forbid_core_dumps();
+  if (const std::string path(file_name);
+      environment.is_writable_by_all && environment.is_writable_by_all(path)) {
+    findings.warning({}, writable_file_warning(path));
+  }
   make_profiles(settings, file_name, environment, locations, findings);
   assign_profiles(settings);
   run_cross_checks(settings, scope, locations, findings);

@@ -123,13 +123,14 @@ constexpr std::string_view kJoinedWith = "this proxy has entered its cluster wit
 constexpr std::string_view kRaftTimes = "Raft's timers run with it";
 
 using S = Settings;
-constexpr std::array<Key<S>, 6> kTopKeys{{
+constexpr std::array<Key<S>, 7> kTopKeys{{
     {"workers", &S::workers, restarted(kWorkersOwn, live({0, limits::kWorkers}))},
     {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
     {"shutdown_delay", &S::shutdown_delay, live(between(0s, 1h))},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
     {"max_handshakes", &S::max_handshakes, live({1, 1'000'000})},
     {"handshake_timeout", &S::handshake_timeout, live(between(100ms, 1h))},
+    {"allow_core_dumps", &S::allow_core_dumps, live()},
 }};
 
 using L = LogSettings;
@@ -216,7 +217,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 74> kPoolKeys{{
+constexpr std::array<Key<P>, 76> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -239,6 +240,9 @@ constexpr std::array<Key<P>, 74> kPoolKeys{{
     {"resolve_interval", &P::resolve_interval, live(between(100ms, 1h))},
     {"unix_mode", &P::unix_mode, live({0, 0777})},
     {"backlog", &P::backlog, live({1, 65535})},
+    {"proxy_protocol_from",
+     &P::proxy_protocol_from,
+     {.reload = Reload::kDrain, .validator = problem_with_network, .may_be_empty = true}},
 
     {"hash", &P::hash, {.moves_keys = true}},
     {"distribution", &P::distribution, {.moves_keys = true}},
@@ -293,6 +297,7 @@ constexpr std::array<Key<P>, 74> kPoolKeys{{
     {"slowlog_max_len", &PoolLimits::slowlog_max_len, live({0, link::kLongestSlowLog})},
     {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.validator = acl_users, .secret = true}},
+    {"wrong_password_rate", &PoolLimits::wrong_password_rate, live({0, 1'000'000})},
     {"check_script_keys", &PoolLimits::check_script_keys, {.only = Protocol::kRedis}},
     {"database", &PoolLimits::database, {.range = {0, 65535}, .only = Protocol::kRedis}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},

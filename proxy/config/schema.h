@@ -61,7 +61,7 @@ template <class Owner>
 struct FieldTypes;
 template <>
 struct FieldTypes<Settings> {
-  using Type = MemberOf<Settings, uint32_t, uint64_t, Duration>;
+  using Type = MemberOf<Settings, bool, uint32_t, uint64_t, Duration>;
 };
 template <>
 struct FieldTypes<LogSettings> {

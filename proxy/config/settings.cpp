@@ -45,6 +45,14 @@ cluster::KeyPolicies PoolSettings::policies() const {
   return policies;
 }
 
+bool Settings::has_keys() const {
+  const auto has_key = [](const PoolSettings& pool) {
+    return !pool.encrypt_keys.empty() || !pool.mac_key.empty();
+  };
+  return std::ranges::any_of(pools, has_key) ||
+         std::ranges::any_of(tls, [](const TlsSettings& one) { return !one.certificate.empty(); });
+}
+
 std::vector<codec::Key> PoolSettings::available_keys() const {
   std::vector<codec::Key> keys;
   for (const auto* list : {&encrypt_keys, &leaving_keys}) {

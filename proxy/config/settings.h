@@ -145,6 +145,8 @@ struct PoolSettings {
   std::vector<RuleSettings> rules{};
   FileMode unix_mode{0660};
   uint32_t backlog = 512;
+  /// The addresses and networks whose connections begin with a header of the PROXY protocol.
+  std::vector<std::string> proxy_protocol_from{};
 
   HashKind hash = HashKind::kXxh3;
   Distribution distribution = Distribution::kRing;
@@ -301,6 +303,7 @@ struct Settings {
   Duration drain_timeout = 30s;
   uint32_t max_handshakes = 10'000;  ///< clients of all pools whose TLS handshake has not ended
   Duration handshake_timeout = 10s;
+  bool allow_core_dumps = false;  ///< also if has_keys()
   std::vector<TlsSettings> tls{};
   LogSettings log{};
   AdminSettings admin{};
@@ -309,6 +312,9 @@ struct Settings {
 
   SecretKeys secrets{};
   bool operator==(const Settings&) const = default;
+
+  /// Returns true if there is an encryption key, a MAC key or the private key of a certificate.
+  bool has_keys() const;
 };
 
 /// What a file must have.

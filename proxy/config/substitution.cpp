@@ -1,7 +1,9 @@
 #include "proxy/config/substitution.h"
 
 #include <fcntl.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +21,7 @@ namespace {
 using base::Failure;
 using Found = base::Result<std::string, std::string>;
 
+constexpr std::string_view kFileReference = "file:";
 constexpr size_t kLargestSecret = 65536;
 constexpr size_t kLargestPemFile = size_t{4} << 20;
 
@@ -55,12 +58,11 @@ Found content_of_file(const std::string& path, const Environment& environment) {
 // `reference` is the text between "${" and "}".
 Found resolve(std::string_view reference, const Environment& environment) {
   constexpr std::string_view kVariable = "env:";
-  constexpr std::string_view kFile = "file:";
   if (reference.starts_with(kVariable)) {
     return value_of_variable(std::string(reference.substr(kVariable.size())), environment);
   }
-  if (reference.starts_with(kFile)) {
-    return content_of_file(std::string(reference.substr(kFile.size())), environment);
+  if (reference.starts_with(kFileReference)) {
+    return content_of_file(std::string(reference.substr(kFileReference.size())), environment);
   }
   return Failure{
       std::string("\"${\" begins ${env:NAME} or ${file:/path}; write \"$${\" for a plain \"${\"")};
@@ -81,7 +83,32 @@ bool is_readable_by_all(const std::string& path) {
   return true;
 }
 
+/// Kubernetes mounts folders with the mode 0777, but read-only.
+bool may_all_write(const std::filesystem::path& path) {
+  struct stat status {};
+  struct statvfs mount {};
+  if (::stat(path.c_str(), &status) != 0 || (status.st_mode & S_IWOTH) == 0) return false;
+  // In a folder with the sticky bit, only the owner may replace a file.
+  const bool is_open =
+      S_ISDIR(status.st_mode) ? (status.st_mode & S_ISVTX) == 0 : S_ISREG(status.st_mode);
+  return is_open && !(::statvfs(path.c_str(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0);
+}
+
+bool is_writable_by_all(const std::string& path) {
+  std::error_code error;
+  return may_all_write(path) ||
+         may_all_write(std::filesystem::absolute(path, error).parent_path()) ||
+         may_all_write(std::filesystem::canonical(path, error).parent_path());
+}
+
 }  // namespace
+
+void set_dumpable(bool is_dumpable) { ::prctl(PR_SET_DUMPABLE, is_dumpable ? 1L : 0L, 0L, 0L, 0L); }
+
+std::string writable_file_warning(const std::string& path) {
+  return "every user of this machine can change or replace " + path +
+         "; use chmod o-w on the file and on its folder";
+}
 
 base::Result<Substituted, std::string> substitute(std::string_view text,
                                                   const Environment& environment) {
@@ -93,8 +120,11 @@ base::Result<Substituted, std::string> substitute(std::string_view text,
     } else if (text.starts_with("${")) {
       const size_t end = text.find('}');
       if (end == std::string_view::npos) return Failure{std::string("\"${\" has no \"}\"")};
-      auto value = resolve(text.substr(2, end - 2), environment);
+      const std::string_view reference = text.substr(2, end - 2);
+      auto value = resolve(reference, environment);
       if (!value) return Failure{value.error()};
+      if (reference.starts_with(kFileReference))
+        result.files.emplace_back(reference.substr(kFileReference.size()));
       result.text += value.value();
       result.secret = true;
       text.remove_prefix(end + 1);
@@ -156,6 +186,8 @@ Environment environment_without_certificates() {
     return std::string(value);
   };
   environment.file = [](const std::string& path) { return read_file(path, kLargestSecret); };
+  environment.is_writable_by_all = is_writable_by_all;
+  environment.forbid_core_dumps = [] { set_dumpable(false); };
   return environment;
 }
 

@@ -118,6 +118,8 @@ std::optional<PemFile> ProfileMaker::read_pem(const std::string& key,
   const std::string path = folder_ / written;
   const std::string shown = is_secret ? "the file" : path;
   auto file = environment_.pem_file(path);
+  if (file && environment_.is_writable_by_all && environment_.is_writable_by_all(path))
+    table_.warning(key, key + ": " + writable_file_warning(shown));
   if (file && !file.value().content.empty()) return std::move(file).value();
   table_.error(
       key,

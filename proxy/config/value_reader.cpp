@@ -48,6 +48,11 @@ std::optional<Text> ValueReader::read_text(const Value& value, const Field& fiel
     fail(value, field, made.error());
     return std::nullopt;
   }
+  for (const std::string& path : made.value().files) {
+    if (environment_.is_writable_by_all && environment_.is_writable_by_all(path))
+      findings_.warning(value.location,
+                        std::string(field.key) + ": " + writable_file_warning(path));
+  }
   if (made.value().secret) secrets.names.insert(std::string(field.key));
   return Text{made.value().text, *written, made.value().secret};
 }

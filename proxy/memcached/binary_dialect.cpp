@@ -6,6 +6,7 @@
 
 #include "consensus/base/release.h"
 #include "proxy/memcached/binary_request.h"
+#include "proxy/relay/clients/command_audit.h"
 
 namespace quorate::memcached {
 
@@ -169,13 +170,7 @@ DispatchResult BinaryDialect::dispatch_slow_path(Session& session, const char* f
       return kDone;
     case BinaryOpcode::kVersion: return to_one(session, relay_.backends.any(pool, session), frame);
     case BinaryOpcode::kStat:
-    case BinaryOpcode::kFlush:
-      if (pool.plan->nodes.size() == 1) {
-        return to_one(session, relay_.backends[pool.plan->nodes.front()], frame);
-      }
-      return relay_.tracer.trace(session, {frame, request_.size}, [&] {
-        return broadcasts_.send(session, request_, forwarded_form(frame));
-      });
+    case BinaryOpcode::kFlush: return to_all(session, frame);
     case BinaryOpcode::kSaslList:
     case BinaryOpcode::kSaslAuth:
     case BinaryOpcode::kSaslStep:
@@ -244,6 +239,18 @@ void BinaryDialect::render_join(const Session&, const relay::Join& join, base::B
   text_.clear();
   broadcasts_.render(join, text_);
   out.append(relay_.chunks, text_);
+}
+
+[[gnu::noinline]] DispatchResult BinaryDialect::to_all(Session& session, const char* frame) {
+  const relay::CommandAudit audit(relay_, session);
+  const auto& nodes = relay_.pools[session.pool].plan->nodes;
+  const DispatchResult progress =
+      nodes.size() == 1 ? to_one(session, relay_.backends[nodes.front()], frame)
+                        : relay_.tracer.trace(session, {frame, request_.size}, [&] {
+                            return broadcasts_.send(session, request_, forwarded_form(frame));
+                          });
+  if (progress.is_done() && request_.loud == BinaryOpcode::kFlush) audit.record("flush_all");
+  return progress;
 }
 
 }  // namespace quorate::memcached

@@ -68,6 +68,7 @@ class BinaryDialect final : public CommonDialect {
   DispatchResult dispatch_slow_path(Session& session, const char* frame);
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
+  DispatchResult to_all(Session& session, const char* frame);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;

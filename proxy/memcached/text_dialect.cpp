@@ -11,6 +11,7 @@
 #include "proxy/memcached/broadcast.h"
 #include "proxy/memcached/canary_keys.h"
 #include "proxy/memcached/text_request.h"
+#include "proxy/relay/clients/command_audit.h"
 
 namespace quorate::memcached {
 
@@ -296,7 +297,7 @@ DispatchResult TextDialect::dispatch_slow_path(Session& session, const char* fra
       wire::append_retrieval(request_, text_);
       return relay_.tracer.trace(session, {frame, request_.size},
                                  [&] { return multi_gets_.send(session, text_, request_.keys); });
-    case TextVerb::kFlushAll:
+    case TextVerb::kFlushAll: return flush_all(session, frame);
     case TextVerb::kCrawler:
     case TextVerb::kVerbosity:
     case TextVerb::kStats: return to_all(session, frame);
@@ -327,6 +328,14 @@ DispatchResult TextDialect::to_owner(Session& session, const char* frame) {
 
 DispatchResult TextDialect::to_any(Session& session, const char* frame) {
   return to_one(session, relay_.backends.any(relay_.pools[session.pool], session), frame);
+}
+
+[[gnu::noinline]] DispatchResult TextDialect::flush_all(Session& session, const char* frame) {
+  if (session.is_canary) return to_all(session, frame);
+  const relay::CommandAudit audit(relay_, session);
+  const DispatchResult progress = to_all(session, frame);
+  if (progress.is_done()) audit.record("flush_all");
+  return progress;
 }
 
 DispatchResult TextDialect::to_all(Session& session, const char* frame) {

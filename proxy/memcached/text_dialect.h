@@ -72,6 +72,7 @@ class TextDialect final : public CommonDialect {
   DispatchResult to_owner(Session& session, const char* frame);
   DispatchResult to_any(Session& session, const char* frame);
   DispatchResult to_all(Session& session, const char* frame);
+  DispatchResult flush_all(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   bool may_operate(const Session& session);
 

@@ -18,6 +18,8 @@ namespace {
 
 constexpr size_t kLongestAuditText = 1024;
 constexpr cluster::ClusterVersion kVersionOfAuditNotes = 3;
+/// An older member would show the user of a command to everybody.
+constexpr cluster::ClusterVersion kVersionOfCommandNotes = 4;
 
 /// The word stands where a note of CopyAlarms has a serial, and is larger than any.
 const std::string& audit_note_prefix() {
@@ -38,16 +40,36 @@ void AuditLog::add(const admin::AuditRecord& record) {
        {"detail", admin::without_logins(record.detail).substr(0, kLongestAuditText)}});
   // A drill has events of its own at every proxy, which name the operator.
   write(json, !record.is_of_drill);
-  if (record.is_of_drill || !settings_.cluster.grouped() ||
-      topology_.map().cluster_version < kVersionOfAuditNotes)
-    return;
+  if (!record.is_of_drill) share(json, kVersionOfAuditNotes);
+}
+
+void AuditLog::add_commands(base::Instant now) {
+  for (const relay::AuditedCommands::Record& record : facts_.audited_commands.take(now)) {
+    const std::string json = common::loose::dump({{"time_ms", control::cluster_time_ms(facts_)},
+                                                  {"member", settings_.cluster.member},
+                                                  {"pool", record.pool},
+                                                  {"command", record.command},
+                                                  {"user", record.user},
+                                                  {"from", record.address},
+                                                  {"detail", record.detail},
+                                                  {"times", record.count}});
+    write(json, true);
+    share(json, kVersionOfCommandNotes);
+  }
+}
+
+void AuditLog::share(const std::string& json, cluster::ClusterVersion version) {
+  if (!settings_.cluster.grouped() || topology_.map().cluster_version < version) return;
   // The members do not believe an observer that has only observer_secret.
   if (settings_.cluster.secret.empty() && !settings_.cluster.observer_secret.empty()) return;
   Unsent unsent{audit_note_prefix() + json, {}};
   for (const auto& [id, member] : topology_.map().members) {
     if (member.name != settings_.cluster.member) unsent.members.insert(id);
   }
-  if (unsent_.size() == kMaxUnsent) unsent_.pop_front();
+  if (unsent_.size() == kMaxUnsent) {
+    if (version == kVersionOfCommandNotes) return;  // no client pushes an operator's record out
+    unsent_.pop_front();
+  }
   unsent_.push_back(std::move(unsent));
 }
 
@@ -62,6 +84,7 @@ bool AuditLog::take_note(std::string_view bytes) {
 }
 
 void AuditLog::on_tick(const control::Tick& tick) {
+  add_commands(tick.now);
   if (unsent_.empty()) return;
   for (Unsent& unsent : unsent_) {
     std::erase_if(unsent.members, [&](raft::MemberId id) {
@@ -78,23 +101,35 @@ void AuditLog::write(std::string_view json, bool enters_timeline) {
   const auto text = [&record](const char* name) {
     return config::printable(common::loose::text(record, name, kLongestAuditText));
   };
+  const bool is_command = !text("command").empty();
+  const uint64_t times = common::loose::count(record, "times");
   std::vector<common::LogField> fields;
-  for (const char* name : {"by", "from", "member", "outcome", "what", "detail"}) {
+  for (const char* name :
+       {"pool", "command", "user", "by", "from", "member", "outcome", "what", "detail"}) {
     if (!text(name).empty()) fields.emplace_back(name, text(name));
   }
-  common::log_always("operator's change", fields);
+  if (is_command) fields.emplace_back("times", times);
+  common::log_always(is_command ? "client's command" : "operator's change", fields);
   if (!enters_timeline) return;
-  // Everybody may read the timeline, so it has no address of an operator and no line of the file.
-  const std::string member = text("member");
-  timeline_.add(
-      {.time_ms =
-           std::min(common::loose::count(record, "time_ms"), control::cluster_time_ms(facts_)),
-       .kind = control::EventKind::kOperatorChange,
-       .level =
-           text("outcome") == "succeeded" ? control::EventLevel::kInfo : control::EventLevel::kWarn,
-       .member = member,
-       .text = fmt::format("change by {}{}{} ({}): {}", text("by"), member.empty() ? "" : " at ",
-                           member, text("outcome"), text("what"))});
+  // Everybody may read the text, so it has no address, no line of the file and no client data.
+  control::TimelineEvent event{
+      .time_ms =
+          std::min(common::loose::count(record, "time_ms"), control::cluster_time_ms(facts_)),
+      .kind = is_command ? control::EventKind::kClientCommand : control::EventKind::kOperatorChange,
+      .level =
+          text("outcome") == "succeeded" ? control::EventLevel::kInfo : control::EventLevel::kWarn,
+      .pool = text("pool"),
+      .member = text("member"),
+      .count = times,
+      .client_user = text("user"),
+      .client_address = is_command ? text("from") : ""};
+  const std::string place = event.member.empty() ? "" : " at " + event.member;
+  event.text = is_command
+                   ? fmt::format("a client{} has sent {} to {}{}", place, text("command"),
+                                 event.pool, times > 1 ? fmt::format(" ({} times)", times) : "")
+                   : fmt::format("change by {}{} ({}): {}", text("by"), place, text("outcome"),
+                                 text("what"));
+  timeline_.add(std::move(event));
 }
 
 }  // namespace quorate::process

@@ -1,6 +1,7 @@
-// AuditLog: writes each operator's change to the log and the timeline, and tells the other members,
-// which do the same. A record travels as a note of CopyAlarms does: in a forward with an empty
-// header. It may be lost, so only the log of the proxy that was asked is complete.
+// AuditLog: writes each operator's change and the clients' AuditedCommands to the log and the
+// timeline, and tells the other members, which do the same. A record travels as a note of
+// CopyAlarms does: in a forward with an empty header. It may be lost, so only the log of the proxy
+// that was asked is complete.
 //
 // Runs on the control loop. A component of Process.
 #pragma once
@@ -22,7 +23,7 @@ namespace quorate::process {
 class AuditLog final : public control::Component {
  public:
   /// The references must outlive this object.
-  AuditLog(const config::Settings& settings, const relay::ProcessFacts& facts,
+  AuditLog(const config::Settings& settings, relay::ProcessFacts& facts,
            const control::Topology& topology, control::Timeline& timeline)
       : settings_(settings), facts_(facts), topology_(topology), timeline_(timeline) {}
 
@@ -31,6 +32,7 @@ class AuditLog final : public control::Component {
   /// Returns false if the forward is no record. REQUIRES: its sender may change the cluster.
   bool take_note(std::string_view bytes);
   void on_tick(const control::Tick& tick) override;
+  void close() override { add_commands(base::kNever); }
 
  private:
   /// So many records wait for members that have no connection. The oldest leave first.
@@ -41,10 +43,14 @@ class AuditLog final : public control::Component {
     std::set<raft::MemberId> members;
   };
 
+  /// Writes the clients' commands that are due.
+  void add_commands(base::Instant now);
+  /// Tells the other members, if the cluster has at least this version.
+  void share(const std::string& json, cluster::ClusterVersion version);
   void write(std::string_view json, bool enters_timeline);
 
   const config::Settings& settings_;
-  const relay::ProcessFacts& facts_;
+  relay::ProcessFacts& facts_;
   const control::Topology& topology_;
   control::Timeline& timeline_;
   std::deque<Unsent> unsent_;

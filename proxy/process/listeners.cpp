@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "proxy/common/log.h"
+#include "proxy/config/host_pattern.h"
 
 namespace quorate::process {
 
@@ -37,6 +38,16 @@ io::HandshakeLimits handshake_limits(const config::Settings& settings) {
       .max = static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
       .timeout = settings.handshake_timeout,
       .high_descriptor = static_cast<int>(std::min<rlim_t>(files.rlim_cur / 8 * 7, INT_MAX))};
+}
+
+worker::IsLoadBalancer load_balancers_of(const config::PoolSettings& pool) {
+  if (pool.proxy_protocol_from.empty()) return {};
+  return [networks = pool.proxy_protocol_from](const std::string& ip) {
+    // A dual-stack socket shows an IPv4 address with this prefix.
+    constexpr std::string_view kMapped = "::ffff:";
+    return config::matches_host(networks, ip) ||
+           (ip.starts_with(kMapped) && config::matches_host(networks, ip.substr(kMapped.size())));
+  };
 }
 
 struct WantedSocket {
@@ -111,6 +122,7 @@ std::string Listeners::prepare(const config::Settings& settings, uint32_t worker
     const std::string why = open(*one.pool, *one.address, one.spec, workers, is_trial);
     if (!why.empty()) return why + " (pool " + one.pool->name + ")";
     next_.back().handshakes = handshake_limits(settings);
+    if (!one.address->is_unix()) next_.back().is_load_balancer = load_balancers_of(*one.pool);
   }
   return {};
 }
@@ -199,7 +211,8 @@ std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingP
                       .is_tcp = bound.socket->is_tcp(),
                       .backlog = bound.backlog,
                       .tls = bound.tls,
-                      .handshakes = bound.handshakes});
+                      .handshakes = bound.handshakes,
+                      .is_load_balancer = bound.is_load_balancer});
     if (!bound.copies.empty()) orders.back().descriptors = std::exchange(bound.copies[worker], {});
   }
   return orders;

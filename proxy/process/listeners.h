@@ -43,6 +43,7 @@ class Listeners {
     uint32_t mode;
     tls::Choice tls;
     io::HandshakeLimits handshakes{};
+    worker::IsLoadBalancer is_load_balancer{};
     std::vector<std::vector<int>> copies{};  ///< by worker, of a new socket, until take_orders()
   };
 

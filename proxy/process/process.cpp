@@ -196,6 +196,7 @@ void Process::list_components() {
   components_.add(migrations_);
   components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
   components_.emplace<control::RolloutRunner>(settings_, topology_);
+  components_.add(stages_file_);
   components_.add(discoverer_);
   components_.add(resolver_);
   components_.add(service_);
@@ -407,8 +408,14 @@ bool Process::inherit_sockets() {
 }
 
 bool Process::bind_ports() {
+  std::string why = stages_file_.read(settings_.cluster.data_dir);
+  if (!why.empty()) {
+    return cannot_start(
+        "cannot read the stages of encryption",
+        {{"why", why}, {"hint", "if `quorate diff` shows no difference, delete the file"}});
+  }
   topology_.build_plan(settings_, {}, {});
-  std::string why = listeners_.prepare(settings_, facts_.workers, false);
+  why = listeners_.prepare(settings_, facts_.workers, false);
   if (!why.empty()) {
     listeners_.abandon();
     return cannot_start(why, {});
@@ -544,6 +551,9 @@ void Process::on_exit_finished(relay::FinishedExit exit) {
 void Process::apply_settings(config::Settings next) {
   const config::LogSettings old_log = settings_.log;
   if (next.pools.size() > settings_.pools.size()) check_descriptor_limit(next, facts_.workers);
+  // load() forbids core dumps for a file with keys. Keys that leave the file stay in memory.
+  if (next.allow_core_dumps || (settings_.allow_core_dumps && settings_.has_keys()))
+    config::set_dumpable(next.allow_core_dumps);
   settings_ = std::move(next);
   if (!(settings_.log == old_log) && !common::open_log(settings_.log)) {
     common::log_error("cannot open log file", {{"file", settings_.log.file}});

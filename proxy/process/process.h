@@ -38,6 +38,7 @@
 #include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/control/quorum/io/quorum_controller.h"
+#include "proxy/control/rollout/io/stages_file.h"
 #include "proxy/control/shards/io/shard_service.h"
 #include "proxy/drill/api/io/drill_service.h"
 #include "proxy/process/admin_commands.h"
@@ -161,6 +162,10 @@ class Process {
                               [this] { publish_plan(); }};
   Reloader reloader_;
   Signals signals_;
+  control::StagesFile stages_file_{&loop_, topology_.minimum_stages(), [this] {
+                                     return !takeover_.predecessor().is_taking_over() &&
+                                            membership_.handover().owns_data_dir();
+                                   }};
 
   control::Components components_{phase_};
 };

@@ -189,8 +189,8 @@ struct Alarms {
   /// Slots that this worker does not hold, although no other proxy is their recorded owner.
   uint32_t unowned_slots = 0;
   std::vector<ServerDamage> damage;  ///< for each server the last one, and then that of a drill
-  /// A key that a committed transaction cannot write, and the reason, as printable text; or empty.
-  std::string locked_key{};
+  /// A key that a committed transaction cannot write, and the reason; or empty.
+  base::Problem locked_key{};
   /// The longest time for which an expired key or a tombstone has been waiting to be freed.
   base::Duration gc_lag{};
 };

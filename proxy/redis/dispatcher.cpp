@@ -9,6 +9,7 @@
 #include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/audited_commands.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/byzantine/served_commands.h"
 #include "proxy/redis/common/errors.h"
@@ -40,8 +41,14 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
   if (session.user == nullptr && users_.needs_named_user(command)) [[unlikely]] {
     return replies_.refuse_and_abort(session, no_permission(command.spec));
   }
-  return listener_filters_.run(session.listener_pool, command,
-                               [this](const Command& passed) { return dispatch_in_pool(passed); });
+  const auto filter = [&] {
+    return listener_filters_.run(session.listener_pool, command, [this](const Command& passed) {
+      return dispatch_in_pool(passed);
+    });
+  };
+  if (concerns_audit(command.spec.id)) [[unlikely]]
+    return dispatch_with_audit(relay_, command, filter);
+  return filter();
 }
 
 DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,

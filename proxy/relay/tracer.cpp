@@ -29,10 +29,12 @@ bool is_blocked_in(const Session& session, uint32_t slot) {
 }
 
 bool may_encrypt(const ServingPlan& plan, const PoolPlan& pool) {
-  return pool.policies.has(cluster::Feature::kEncrypt) ||
-         std::ranges::any_of(pool.prefixes, [&plan](const PrefixPlan& rule) {
+  const auto encrypts = [](const PoolPlan& one) {
+    return one.policies.has(cluster::Feature::kEncrypt) || !one.unencrypted_prefixes.empty();
+  };
+  return encrypts(pool) || std::ranges::any_of(pool.prefixes, [&](const PrefixPlan& rule) {
            const PoolPlan* target = plan.pool_named(rule.pool);
-           return target != nullptr && target->policies.has(cluster::Feature::kEncrypt);
+           return target != nullptr && encrypts(*target);
          });
 }
 

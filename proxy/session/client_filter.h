@@ -25,6 +25,7 @@ struct PeerAddress {
   std::string text(const std::string& local) const;
   /// Returns "127.0.0.1" or "::1", and "" for a unix socket.
   std::string ip_text() const;
+  bool operator==(const PeerAddress&) const = default;
 };
 
 /// A client of any worker of this process.

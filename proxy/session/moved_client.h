@@ -9,6 +9,7 @@
 #include "backends/link/link.h"
 #include "backends/link/selection.h"
 #include "consensus/base/limits.h"
+#include "proxy/session/client_filter.h"
 
 namespace quorate::session {
 
@@ -40,6 +41,7 @@ struct MovedClient {
   bool has_sentinel_login = false;
   std::string unread;  ///< bytes that were read from the socket, but not executed
   std::string tls;     ///< the keys and the state of a TLS connection; empty for a plain one
+  PeerAddress peer{};  ///< from a header of the PROXY protocol; without an IP for other clients
 
   bool operator==(const MovedClient&) const = default;
 };

@@ -7,6 +7,7 @@
 
 #include <bit>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -99,6 +100,11 @@ struct Transaction {
   std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
   std::vector<redis::ScriptCall> script_calls;  ///< if the pool fails over; some of many
   size_t held_bytes = 0;                        ///< size of `own` and `queued`
+  struct Audited {
+    std::string detail;  ///< of the last one
+    uint64_t count = 0;
+  };
+  std::map<std::string_view, Audited> audited;  ///< the queued commands for the audit log, by name
   uint32_t first_watch = 0;                     ///< the slot of the first WATCH
   uint32_t watches = 0;           ///< WATCH commands that have not been refused so far
   size_t watched_keys = 0;        ///< the keys that these commands have named

@@ -178,6 +178,7 @@ void Worker::drain() {
   mailbox_.post([this] {
     draining_ = true;
     listeners_.close();
+    proxy_headers_.close();
     handshakes_.close();
     relay_.drain(now());
   });
@@ -195,6 +196,7 @@ void Worker::close_everything() {
   uv_close(reinterpret_cast<uv_handle_t*>(&prepare_), nullptr);
   mailbox_.close();
   dialer_.close();
+  proxy_headers_.close();
   handshakes_.close();
   // Only streams are left, and a stream frees itself when it is closed.
   uv_walk(
@@ -326,8 +328,14 @@ void Worker::accept(ListenHandle& listener) {
                                        : io::Stream::pipe(&loop_, client_side_, buffer_);
   if (uv_accept(&listener.stream, stream->handle()) != 0) return stream->close();
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
-  if (listener.tls) return shake_hands(*stream, listener);
+  if (listener.is_load_balancer && listener.is_load_balancer(stream->peer_ip()))
+    return read_proxy_header(*stream, listener);
+  if (listener.tls) return shake_hands(*stream, {*core_.pools[listener.pool].plan, listener});
   admit(*stream, listener.pool, listener.address);
+}
+
+session::PeerAddress Worker::peer_of(io::Stream& stream) {
+  return socket_address(stream, uv_tcp_getpeername);
 }
 
 Session* Worker::admit(io::Stream& stream, cluster::PoolId pool, const std::string* address) {
@@ -355,7 +363,7 @@ Session& Worker::open_session(io::Stream& stream, cluster::PoolId pool, uint64_t
   stream.tune(static_cast<unsigned>(keepalive.count()));
   Session& session = relay_.open_session(pool, client_id, now());
   session.listener = address;
-  session.peer = socket_address(stream, uv_tcp_getpeername);
+  session.peer = peer_of(stream);
   session.io = &stream;
   stream.owner = &session;
   faults_.on_client(session);

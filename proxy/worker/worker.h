@@ -18,9 +18,11 @@
 #include <vector>
 
 #include "backends/io/dialer.h"
+#include "backends/io/proxy_header_reader.h"
 #include "backends/io/stream.h"
 #include "backends/io/tls_acceptor.h"
 #include "proxy/common/mailbox.h"
+#include "proxy/common/refusals.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
 #include "proxy/quorum/ownership/drain_stage.h"
@@ -109,6 +111,22 @@ class Worker {
     size_t allowed = 0;
     std::optional<uint32_t> reported;  // the last TransferBatch::staying
   };
+  /// A connection that is no client yet. Its listener may close meanwhile.
+  struct Arrival {
+    Arrival(const relay::PoolPlan& plan, const ListenHandle& listener)
+        : pool(plan.name),
+          protocol(plan.protocol),
+          address(*listener.address),
+          tls(listener.tls),
+          handshakes(listener.handshakes) {}
+
+    std::string pool;
+    cluster::Protocol protocol;
+    std::string address;
+    tls::Choice tls;
+    io::HandshakeLimits handshakes;
+    std::optional<session::PeerAddress> peer;  // from a header of the PROXY protocol
+  };
   class ClientSide : public io::Stream::Listener {
    public:
     explicit ClientSide(Worker& worker) : worker_(worker) {}
@@ -151,7 +169,13 @@ class Worker {
   void arm_timer();
 
   void accept(ListenHandle& listener);
-  void shake_hands(io::Stream& stream, const ListenHandle& listener);
+  void read_proxy_header(io::Stream& stream, const ListenHandle& listener);
+  void shake_hands(io::Stream& stream, Arrival arrival);
+  /// Returns nullptr if a reload has removed the pool since the client has arrived.
+  const relay::PoolPlan* served_pool(const std::string& name) const;
+  /// Like admit(), after a header or a handshake.
+  relay::Session* admit_arrival(io::Stream& stream, const Arrival& arrival);
+  static session::PeerAddress peer_of(io::Stream& stream);
   void bound_partial_records() const;
   /// Opens a session, or refuses the client and returns nullptr.
   relay::Session* admit(io::Stream& stream, cluster::PoolId pool, const std::string* address);
@@ -193,6 +217,8 @@ class Worker {
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
   io::TlsAcceptor handshakes_{&loop_, tls::Party::kClient, {}};
+  io::ProxyHeaderReader proxy_headers_{&loop_, client_side_};
+  common::Refusals refused_headers_{"PROXY protocol failed", {"header"}};
   std::unique_ptr<Export> export_;  // only after give_clients()
   std::vector<link::Link*> flushing_links_;
   std::map<uint64_t, base::SlabId> delivering_;  // by client id

@@ -20,6 +20,7 @@ void WorkerListeners::set(const std::vector<ListenerConfig>& configs) {
       handle->pool = config->pool;
       handle->tls = config->tls;
       handle->handshakes = config->handshakes;
+      handle->is_load_balancer = config->is_load_balancer;
       return false;
     }
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->stream),
@@ -49,7 +50,8 @@ void WorkerListeners::open(const ListenerConfig& config, int descriptor) {
                                   .is_tcp = config.is_tcp,
                                   .address = keep_address(config.address),
                                   .tls = config.tls,
-                                  .handshakes = config.handshakes};
+                                  .handshakes = config.handshakes,
+                                  .is_load_balancer = config.is_load_balancer};
   int status = 0;
   if (config.is_tcp) {
     uv_tcp_init(loop_, &handle->tcp);

@@ -18,6 +18,9 @@
 
 namespace quorate::worker {
 
+/// Returns true for an IP address in the pool's proxy_protocol_from. Unset if that list is empty.
+using IsLoadBalancer = std::function<bool(const std::string& ip)>;
+
 /// Tells a worker to accept the clients of a pool on one address.
 struct ListenerConfig {
   std::string key;      ///< ListenSpec::key
@@ -27,6 +30,7 @@ struct ListenerConfig {
   int backlog = 0;
   tls::Choice tls{};
   io::HandshakeLimits handshakes{};
+  IsLoadBalancer is_load_balancer{};
   std::vector<int> descriptors{};  ///< only in the first config for a key; the worker owns them
 };
 
@@ -43,6 +47,7 @@ struct ListenHandle {
   const std::string* address;  ///< lives as long as a session points to it
   tls::Choice tls;
   io::HandshakeLimits handshakes;
+  IsLoadBalancer is_load_balancer;
 };
 
 class WorkerListeners {

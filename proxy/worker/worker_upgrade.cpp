@@ -56,12 +56,16 @@ void Worker::export_clients() {
       if (!socket.is_open()) break;  // a later turn tries again
       batch.leaving.push_back({std::move(socket), export_->transfer.export_session(*session)});
       batch.leaving.back().client.tls = stream.hand_over();
+      // A socket that its peer has reset has no address any more.
+      if (const auto own_peer = peer_of(stream);
+          own_peer.ip_bytes != 0 && own_peer != session->peer)
+        batch.leaving.back().client.peer = session->peer;
       sent.push_back(session);
     }
   });
   for (relay::Session* session : sent) close_session(*session);
   export_->allowed -= sent.size();
-  batch.staying = core_.clients.count() + handshakes_.count();
+  batch.staying = core_.clients.count() + proxy_headers_.count() + handshakes_.count();
   const bool has_changed = std::exchange(export_->reported, batch.staying) != batch.staying;
   if (has_changed || !sent.empty()) export_->take(std::move(batch));
 }
@@ -75,8 +79,8 @@ void Worker::take_client(TransferredClient transferred) {
 /// The client was admitted long ago, so neither max_clients nor max_memory refuses it here.
 void Worker::import_client(TransferredClient& transferred) {
   const session::MovedClient& client = transferred.client;
-  const relay::PoolPlan* pool = core_.pools.plan().pool_named(client.pool);
-  if (pool == nullptr || pool->presence != relay::Presence::kServed) return;
+  const relay::PoolPlan* pool = served_pool(client.pool);
+  if (pool == nullptr) return;
   auto records = tls::Records::restore(client.tls);
   if (records == nullptr && !client.tls.empty()) {
     return common::log_warn("a TLS client of the old process cannot be served",
@@ -95,6 +99,7 @@ void Worker::import_client(TransferredClient& transferred) {
   facts_.pool_clients[pool->id].fetch_add(1, std::memory_order_relaxed);
   relay::Session& session =
       open_session(*stream, pool->id, client.id, listeners_.keep_address(client.listener));
+  if (client.peer.ip_bytes != 0) session.peer = client.peer;
   if (!relay::import_session(core_, session, client)) return close_session(session);
   const base::SlabId id = session.id;
   for (std::string_view rest = client.unread; !rest.empty();) {

@@ -43,6 +43,7 @@ quorate_fuzz_target(peer_connection quorate_peer)
 quorate_fuzz_target(quorum_command)
 quorate_fuzz_target(stream_tail)
 quorate_fuzz_target(value_codec)
+quorate_fuzz_target(proxy_header)
 quorate_fuzz_target(tls_stream quorate_tls PkgConfig::LIBUV)
 # The rest of quorate_io would need the whole program.
 foreach(file stream tls_layer fault_layer)

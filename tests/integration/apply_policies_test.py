@@ -73,6 +73,8 @@ class Policies(ApplyTest):
                    "the old key to be retired")
 
         self.edit(members, encrypt_prefixes=[], encrypt_keys=[])
+        self.assertIn("still ask for this encryption in pool p: b", self.refused(a))
+        self.ok(b.proxy.reload())
         self.assertIn("--allow-plaintext", self.refused(a))
         self.applied(a, "--allow-plaintext")
         self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({PLAIN}, len(KEYS)))

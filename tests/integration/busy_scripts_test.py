@@ -121,6 +121,9 @@ class BusyScripts(ShardsTest, QuorumTest):
                 self.assertEqual([is_busy(one) for one in servers], [True, False])
                 self.serves_scripts(members[2])
                 wait_until(lambda: f"send {kind} KILL" in self.status(members[2]), "status to tell")
+                self.assertEqual("spin" in self.status(members[2]), kind == "FUNCTION")
+                for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose"):
+                    self.assertNotIn("spin", members[2].get(path)[1])
                 self.assertEqual(clients[2].ask(kind, "KILL"), b"OK")
                 self.wait_for_copies(members[0], [servers])
 

@@ -1,6 +1,7 @@
 """Operating a pool with consistency = "byzantine": a faulty server is named, drained or replaced, a
 proxy with another mac_key stays out, and backups and upgrades work."""
 
+import json
 import base64
 import shlex
 import socket
@@ -94,7 +95,11 @@ class FaultyServer(OperationsTest):
         self.fill(member)
         evidence = self.forge(member, faulty)
         self.assertEqual(evidence["seen_by"], "a")
-        self.assertIn(evidence["key"], KEYS)
+        key = json.loads(member.proxy.get("/api/v1/status", member.proxy.token())[1])["pools"][0]["backends"][0]["evidence"]["key"]
+        self.assertIn(key, KEYS)
+        self.assertIn(f"key '{key}'", member.cli("status").stdout)
+        for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose", "/metrics"):
+            self.assertNotIn(key, member.get(path)[1], path)
         wait_until(lambda: self.backend(member, faulty).get("drained"), "its slots to move", 60)
         for text in (member.cli("status").stdout, self.ok(member.cli("backend", "list")),
                      *member.proxy.events("backend is faulty")):

@@ -1,7 +1,7 @@
 """Runs the services of a compose file as processes, where no container engine runs.
 
 Each service gets a jail with its own volumes and user, a network namespace on a bridge, and a name in DNS while it
-runs. It gets a new address at each start. The machine's /usr stands in for the images of other projects."""
+runs. It gets a new address at each start, unless the file fixes one. The machine's /usr stands in for the images of other projects."""
 
 import itertools
 import json
@@ -17,7 +17,8 @@ from harness import docker_compose, run, wait_until
 from jail import USER, jailed
 from packages import read
 
-GATEWAY = "10.9.0.1"
+NETWORK = "172.30.63"
+GATEWAY = f"{NETWORK}.1"
 
 
 class Compose:
@@ -27,7 +28,7 @@ class Compose:
         model = test.must(docker_compose(), "-f", file, "config", "--format", "json", env={"HOME": test.folder})
         self.services = json.loads(model.replace("$$", "$"))["services"]
         self.context, = test.pack("container/image")
-        self.addresses, self.children, self.numbers = {}, {}, itertools.count(2)
+        self.addresses, self.children, self.numbers = {}, {}, itertools.count(128)
         test.must("ip", "-batch", "-", stdin=f"link add name hub up type bridge\naddr add {GATEWAY}/24 dev hub\n"
                                               "link set hub address 02:00:00:00:00:01\n")
         self.resolv_conf = test.write("resolv.conf", f"nameserver {GATEWAY}\n")
@@ -104,7 +105,8 @@ class Compose:
 
     def _start(self, name):
         number = next(self.numbers)
-        self.addresses[name] = f"10.9.0.{number}"
+        network = self.services[name].get("networks", {}).get("default") or {}
+        self.addresses[name] = network.get("ipv4_address", f"{NETWORK}.{number}")
         script = f"""ip link add name eth0 type veth peer name v{number} netns {os.getpid()}
             nsenter -t {os.getpid()} -n ip link set v{number} master hub up
             ip addr add {self.addresses[name]}/24 dev eth0; ip link set eth0 up; ip link set lo up; exec "$@" """

@@ -7,7 +7,7 @@ import urllib.request
 
 import yaml
 
-from compose import Compose
+from compose import GATEWAY, Compose
 from harness import listens, main, slow, wait_until
 from packages import SOURCE, PackageTest, read
 from resp import Resp
@@ -59,6 +59,7 @@ class Services(PackageTest):
         self.assertNotEqual(compose.exec("redis-1a", "cat", "/secrets/cluster").returncode, 0)
         self.wait_for_replicas()
         self.assertEqual(self.ask("MSET", *sorted(KEYS * 2)), b"OK")
+        self.assertIn(f" addr={GATEWAY}:".encode(), self.ask("CLIENT", "INFO"))
         self.assertEqual(compose.exec("quorate-1", "quorate", "diff").returncode, 0)
 
         compose.stop("redis-1a", "quorate-1", number=signal.SIGKILL)

@@ -10,6 +10,7 @@ from resp import Resp
 from shards import ShardsTest
 
 RECIPE = f"{SOURCE}/conf/haproxy/haproxy.cfg"
+SOURCE_IP = "127.0.0.2"
 
 
 class HAProxy(ShardsTest):
@@ -20,7 +21,7 @@ class HAProxy(ShardsTest):
         self.address = f"{HOST}:{free_port()}"
         text = read(RECIPE).replace(" :6379", " " + self.address).replace("/run/haproxy", self.folder)
         text = re.sub(r"(?m)^ *(user|group|maxconn) .*", "", text).replace("/dev/log", "stderr")
-        text = text.replace("inter 1s", "inter 100ms").replace(" 1m\n", " 1s\n")
+        text = text.replace("inter 1s", "inter 100ms").replace(" 1m\n", " 1s\n").replace("30s send-proxy-v2", f"30s send-proxy-v2 source {SOURCE_IP}")
         for member in members:
             text = re.sub(r"10[.\d]+:6380 port 9180", f"{member.proxy.address()} port {member.admin.split(':')[1]}", text, count=1)
         child = self.spawn(["/usr/sbin/haproxy", "-n", "100", "-f", self.write("haproxy.cfg", text)], self.path("haproxy.log"))
@@ -36,9 +37,10 @@ class HAProxy(ShardsTest):
     def test_silent_clients_stay_and_a_rolling_restart_refuses_no_connection(self):
         checked = run("/usr/sbin/haproxy", "-c", "-dW", "-f", RECIPE)
         self.assertEqual(checked.returncode, 0, checked.stderr)
-        members = self.found_with_shards(self.shard_servers(), names="abc")
+        members = self.found_with_shards(self.shard_servers(), names="abc", proxy_protocol_from=[SOURCE_IP])
         haproxy = self.start_haproxy(members)
         with Resp(self.address) as subscriber, Resp(self.address) as blocked, Resp(self.address) as other:
+            self.assertIn(b" addr=%s:%d " % (other.socket.getsockname()[0].encode(), other.socket.getsockname()[1]), other.ask("CLIENT", "INFO"))
             subscriber.ask("SUBSCRIBE", "news")
             blocked.send("BLPOP", "jobs", 0)
             self.assertIsNone(other.ask("BLPOP", "nothing", 1.5))  # longer than `timeout client`

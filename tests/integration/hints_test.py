@@ -151,7 +151,7 @@ class Servers(HintsTest):
         ask(server, "SET", "u:1", "old")
         ask(server, "CONFIG", "SET", "min-replicas-to-write", 1)
         self.answers(proxy, [("DEL", "u:1")])
-        self.assertIn("has missed 1 delete; the last attempt failed: NOREPLICAS",
+        self.assertIn("has missed 1 delete; the last attempt failed with NOREPLICAS",
                       self.hint(proxy, "deletes_kept:p", "accept writes")["why"])
         ask(server, "CONFIG", "SET", "min-replicas-to-write", 0)
         wait_until(lambda: not proxy.metric("quorate_pool_incident", kind="deletes_kept"), "the replay")
@@ -256,6 +256,17 @@ class Servers(HintsTest):
 
 class Values(HintsTest):
     ENCRYPTED = {"encrypt_prefixes": ["k"], "encrypt_keys": POLICIES["encrypt_keys"]}
+
+    @slow
+    @covers("encryption_not_applied")
+    def test_a_prefix_that_a_proxy_has_started_with_is_applied(self):
+        member = self.one_member([self.redis()])
+        member.end()
+        member.pools["p"].update(self.ENCRYPTED)
+        member.write_config()
+        member.start()
+        self.obey(self.hint(member.proxy, "encryption_not_applied:p", "if the file is wrong"), "--yes")
+        self.assert_repaired(member.proxy)
 
     @covers("encryption_key_missing")
     def test_a_proxy_with_another_key_gets_the_key_of_the_pool(self):
@@ -605,7 +616,10 @@ class Copies(HintsTest):
         with Resp(member.proxy.address()) as client:
             client.ask_all([("MULTI",), ("SADD", "a", 2), ("SADD", "b", 2)])
             client.send("EXEC")
-            self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")
+            self.assertTrue(self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")["client_data_hidden"])
+            self.assertRegex(member.cli("status").stdout, "key '[ab]': ")
+            for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose"):
+                self.assertNotIn("key '", member.get(path)[1])
         for server in servers:
             ask(server, "ACL", "SETUSER", "default", "+pexpiretime")
         self.assert_repaired(member.proxy)

@@ -62,8 +62,8 @@ class Variants(ChartTest):
         self.upgrade("servers.maxMemoryMiB=100,servers.redisConfig=maxmemory-policy allkeys-lru")
         self.check_keys()
         self.secret("keys", {"key": base64.b64encode(os.urandom(32)).decode()})
-        self.upgrade("proxies.extraSecret=keys,pool.encrypt_keys[0]=${file:/run/secrets/extra/key}",
-                     "--set-string", "pool.encrypt_prefixes={1}")
+        self.upgrade("proxies.extraSecret=keys,pool.encrypt_keys[0]=${file:/run/secrets/extra/key}")
+        self.upgrade("pool.encrypt_keys[0]=${file:/run/secrets/extra/key}", "--set-string", "pool.encrypt_prefixes={1}")
         self.assertEqual(self.pool()["policies"]["encrypt"], [{"prefix": "1", "stage": "strict"}])
         self.check_refused("pool.encrypt_prefixes={other}", "upgrade.allowPlaintext")
         self.check_keys(allows_errors=True)

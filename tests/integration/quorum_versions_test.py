@@ -86,15 +86,17 @@ class VersionsTest(MovesTest):
             wait_until(lambda one=member: all(text in one.get("/readyz?verbose")[1] for text in texts),
                        f"{member.name} to tell {texts}", 30)
 
-    def expect_refusal(self, server, members, why):
-        """Checks that every member reports `why`, and that the resync stays incomplete."""
+    def expect_refusal(self, server, members, why, client_data):
+        """Checks that every member reports `why`, and with the token `client_data`, and that the resync stays incomplete."""
         self.wait_until_told(members, f"[!]pool p: copies fail at {server.address}: ", why)
         for member in members:
             replication, backends = self.replication(member)
             self.assertLess(replication["slots"]["in_place"], 4096)
             self.assertEqual(backends[server.address]["state"], "joining")
             wait_until(lambda one=member: 'event="copies fail"' in one.proxy.log(), "the log line")
-        wait_until(lambda: why in members[0].cli("backend", "list").stderr, "`backend list` to tell")
+            wait_until(lambda one=member: client_data in one.cli("backend", "list").stderr, "`backend list` to tell")
+            for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose"):
+                self.assertNotIn("key '", member.get(path)[1])
 
 
 @slow
@@ -133,8 +135,7 @@ class Versions(VersionsTest):
 
         self.write(members[0], ("XADD", "orders", "IDMP", "shop", "order 1", "*", "a", 1))
         servers[0] = self.restart(servers[0], members, *releases["7.4"])
-        self.expect_refusal(servers[0], members, "key 'orders': a stream with idempotent producers "
-                                                 "(XADD IDMP) needs Redis 8.6")
+        self.expect_refusal(servers[0], members, "a stream with idempotent producers (XADD IDMP) needs Redis 8.6", "key 'orders'")
         self.write(members[0], ("DEL", "orders"))
         expect_filled(servers[0])
         for number in range(3):
@@ -154,7 +155,7 @@ class FailedCopies(VersionsTest):
             wait_until(lambda one=member: "refuses RESTORE" in one.cli("status").stdout, "the reason")
         with Resp(server.address) as direct:
             direct.ask("ACL", "SETUSER", "default", "(+restore ~~q:0)")  # enough for the trial
-        self.expect_refusal(server, members, r"key 'a\x0ahash': ERR The user executing the script")
+        self.expect_refusal(server, members, "a server answers with", r"key 'a\x0ahash': ERR The user executing the script")
         self.assertGreater(sum(one.proxy.metric("quorate_replication_failed_copies_total")
                                for one in members), 0)
         with Resp(server.address) as direct:
@@ -167,7 +168,7 @@ class FailedCopies(VersionsTest):
         self.write(members[0], *[("SET", f"key {i}", "x" * 50_000) for i in range(200)])
         small = self.redis("--maxmemory", "4mb")
         self.ok(members[0].cli("backend", "add", "--yes", small.address, "--no-wait"))
-        self.expect_refusal(small, members, "OOM")
+        self.expect_refusal(small, members, "OOM", "OOM")
         self.ok(members[0].cli("backend", "remove", small.address, "--yes"))
         self.wait_until_settled(members)
         with Resp(members[0].proxy.address()) as client:

@@ -57,6 +57,7 @@ proxies:
   # The pause between two proxies of a rolling update. Keep it above the time for which DNS caches a name.
   minReadySeconds: 35
   # A Secret whose keys become files in /run/secrets/extra, such as encryption keys.
+  # Add a key to pool.encrypt_keys in one upgrade, and its pool.encrypt_prefixes in the next.
   extraSecret: ""
   persistence:
     size: 2Gi

@@ -132,7 +132,10 @@ ClusterVersion version_needed(const CancelMigration&) { return 3; }
 ClusterVersion version_needed(const EndMigration&) { return 3; }
 ClusterVersion version_needed(const NoteOrphans&) { return 3; }
 ClusterVersion version_needed(const SetPolicies&) { return 3; }
-ClusterVersion version_needed(const NotePolicies&) { return 3; }
+ClusterVersion version_needed(const NotePolicies& change) {
+  const auto is_old = [](const PoolKeys& keys) { return keys.asked.empty(); };
+  return std::ranges::all_of(change.keys, is_old) ? 3 : 4;
+}
 ClusterVersion version_needed(const AdvanceRollout&) { return 3; }
 ClusterVersion version_needed(const RaiseGcWatermarks&) { return 3; }
 ClusterVersion version_needed(const NoteEvidence&) { return 3; }

@@ -72,6 +72,26 @@ std::optional<std::string> missing_key_problem(const ClusterMap& map, const Pool
   return std::nullopt;
 }
 
+/// Returns why some proxy would keep a higher stage of encryption than `to` has.
+std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& pool,
+                                            const KeyPolicies& to) {
+  const KeyPolicies& from = pool.spec.policies;
+  const std::string names = names_of_sessions(map, [&](const Session& session) {
+    const PoolKeys* keys = keys_of(session, pool.serial);
+    if (keys == nullptr || keys->asked.empty()) return false;
+    const KeyPolicies asked{.prefixes = keys->asked};
+    const auto is_lowered = [&](const ListedPrefix& listed) {
+      const std::string& key = listed.prefix;
+      return to.of(key).encrypt < std::min(from.of(key).encrypt, asked.of(key).encrypt);
+    };
+    return std::ranges::any_of(asked.prefixes, is_lowered) ||
+           std::ranges::any_of(from.prefixes, is_lowered);
+  });
+  if (names.empty()) return std::nullopt;
+  return "the files of these proxies still ask for this encryption in pool " + pool.spec.name +
+         ": " + names + "; change encrypt_prefixes or encrypt in their files, and reload them";
+}
+
 }  // namespace
 
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
@@ -207,7 +227,10 @@ Verdict check(const ClusterMap& map, const SetPolicies& change) {
   const bool goes_back = !pool.rollout.is_complete() && to == pool.rollout.former;
   if (!pool.rollout.is_complete() && !goes_back)
     return refuse(RefusalKind::kConflict, rollout_waits_for(map, pool));
-  if (change.force || goes_back) return std::nullopt;
+  if (change.force) return std::nullopt;
+  if (auto problem = lowering_problem(map, pool, to))
+    return refuse(RefusalKind::kConflict, *problem);
+  if (goes_back) return std::nullopt;
   if (auto problem = missing_key_problem(map, pool, to))
     return refuse(RefusalKind::kConflict, *problem);
   if (pool.rollout.state == RolloutState::kRewritten || !needs_rewrite(from, to))
@@ -240,10 +263,13 @@ Applied carry_out(ClusterMap& map, const SetPolicies& change) {
 Verdict check(const ClusterMap& map, const NotePolicies& change) {
   if (!map.sessions.contains(change.session)) return no_such("session");
   PoolSerial last{};
+  size_t asked_bytes = 0;
   for (const PoolKeys& keys : change.keys) {
     if (!map.pools.contains(keys.pool)) return no_such("pool");
+    for (const ListedPrefix& listed : keys.asked) asked_bytes += listed.asked_bytes();
     // A process has the keys of its file, and those that the map has named before a reload.
-    if (keys.pool <= last || keys.ids.size() > 3 * kMaxEncryptionKeys)
+    if (keys.pool <= last || keys.ids.size() > 3 * kMaxEncryptionKeys ||
+        keys.asked.size() > kMaxListedPrefixes || asked_bytes > kMaxAskedBytes)
       return refuse(RefusalKind::kInvalid, "the lists of keys are not valid");
     last = keys.pool;
   }

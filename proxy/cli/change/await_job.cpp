@@ -66,7 +66,7 @@ int await_job(const Job& job, std::ostream& err) {
 
 std::optional<nlohmann::ordered_json> poll_status(const std::string& admin) {
   std::ostringstream ignored;
-  AdminAnswer answer = admin_get(admin, "/api/v1/status", ignored);
+  AdminAnswer answer = admin_get_status(admin, ignored);
   if (answer.exit_code != kExitOk || answer.status != 200 || !answer.body.is_object())
     return std::nullopt;
   return std::make_optional(std::move(answer.body));

@@ -54,7 +54,9 @@ std::string new_refusals(const Json& pool, std::set<std::string>& printed) {
     const std::string address = backend.value("address", "");
     const std::string failure = backend.value("copy_failure", "");
     if (!failure.empty() && printed.insert(address).second) {
-      lines += fmt::format("copies fail at {}: {}\n", address, failure);
+      const std::string data = backend.value("client_data", "");
+      lines += fmt::format("copies fail at {}: {}{}\n", address, failure,
+                           data.empty() ? "" : "; " + data);
     }
     const std::string why = backend.value("refusal", "");
     const std::string line = fmt::format("{} cannot receive keys: {}\n", address, why);

@@ -151,8 +151,11 @@ class InitCall {
     Survey::Options survey{.user = options_.user, .ask_password = [this](const std::string& text) {
                              return ask(text, true);
                            }};
-    for (const std::string& file : options_.password_files)
+    for (const std::string& file : options_.password_files) {
       survey.passwords.push_back(backup::password_of({.password_file = file}, nullptr));
+      if (config::process_environment().is_writable_by_all(file))
+        err_ << "warning: " << config::printable(config::writable_file_warning(file)) << "\n";
+    }
     for (const char* variable : {"QUORATE_PASSWORD", "REDISCLI_AUTH"})
       survey.passwords.push_back(backup::password_of({}, variable));
     std::erase(survey.passwords, "");
@@ -277,7 +280,7 @@ class InitCall {
     environment.file = [this](const std::string& path) -> base::Result<std::string, std::string> {
       return std::ranges::find(files_, path.substr(path.rfind('/') + 1), &NewFile::name)->text;
     };
-    const auto loaded = config::load(files_.front().text, files_.front().name, environment);
+    const auto loaded = config::load(files_.front().text, path_of(files_.front()), environment);
     if (!loaded) {
       err_ << config::render(loaded.error(), config::Colour::kNever);
       throw backup::Error("these options give no valid configuration", kExitUsage);

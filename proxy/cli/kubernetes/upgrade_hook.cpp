@@ -17,7 +17,9 @@
 #include "proxy/cli/kubernetes/cluster_access.h"
 #include "proxy/cli/kubernetes/server_state.h"
 #include "proxy/client/blocking_socket.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/apply/policy_steps.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli::kubernetes {
@@ -84,6 +86,34 @@ std::string refusal_for_plan(const ApplyOptions& options, FileAndCluster sides) 
   return {};
 }
 
+/// A pod that starts with a new prefix refuses its writes until the cluster encrypts it. So the
+/// encryption begins before any pod changes, and the proxies need its key from an earlier upgrade.
+int begin_encryption(const std::string& admin, const config::PoolSettings& file,
+                     std::ostream& err) {
+  const cluster::KeyPolicies wanted = file.policies();
+  while (true) {
+    const auto map = fetch_map(admin, err);
+    if (!map.ok()) return map.error();
+    const cluster::Pool* pool = map.value().find_pool(file.name);
+    if (pool == nullptr || !config::newly_plain_keys(wanted, pool->spec.policies)) return kExitOk;
+    const auto step = control::next_policy_step(*pool, wanted, /*are_rules_set=*/false);
+    if (!step) return kExitOk;
+    ChangeOptions request;
+    request.admin = admin;
+    request.yes = true;
+    request.what = step->action;
+    request.pool = file.name;
+    request.texts = step->texts;
+    request.listed_prefixes = step->listed_prefixes;
+    std::istringstream no_input;
+    if (const int code = run_change(request, no_input, err, err); code != kExitOk) {
+      err << "quorate: a new prefix to encrypt needs two upgrades: first one with only the key in "
+             "pool.encrypt_keys, and, when every proxy has it, one with pool.encrypt_prefixes\n";
+      return code;
+    }
+  }
+}
+
 int remove_unlisted_voters(const FileAndCluster& sides, const config::ClusterSettings& wanted,
                            std::ostream& err) {
   for (const auto& [id, member] : sides.map.members) {
@@ -140,14 +170,14 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
   const std::set<std::string> agreed = agreed_servers(sides.map, pool.name);
   std::set<std::string> leaving = agreed;
   for (const config::BackendSettings& server : pool.backends) leaving.erase(server.address.text());
-  if (!leaving.empty()) {
-    if (const std::string why = why_new_server_is_absent(pool, agreed); !why.empty()) {
-      return refuse_upgrade(*leaving.begin() + " would leave, while " + why +
-                                ". Add servers in one upgrade, and remove servers in another",
-                            err);
-    }
-    if (!apply_within(3, options, err)) return kExitFailed;
+  if (const std::string why = leaving.empty() ? "" : why_new_server_is_absent(pool, agreed);
+      !why.empty()) {
+    return refuse_upgrade(*leaving.begin() + " would leave, while " + why +
+                              ". Add servers in one upgrade, and remove servers in another",
+                          err);
   }
+  if (const int code = begin_encryption(observer->admin, pool, err); code != kExitOk) return code;
+  if (!leaving.empty() && !apply_within(3, options, err)) return kExitFailed;
   return remove_unlisted_voters(sides, observer->file.cluster, err);
 }
 

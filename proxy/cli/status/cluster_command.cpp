@@ -20,6 +20,7 @@
 #include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
+#include "proxy/config/utf8.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/exit_code.h"
 
@@ -54,6 +55,11 @@ void write_warnings(const Json& owner, std::ostream& err) {
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
     if (pool.contains("replication")) write_warnings(pool.at("replication"), err);
+    for (const Json& backend : pool.at("backends")) {
+      if (!backend.contains("client_data")) continue;
+      err << "note: "
+          << config::printable(at(backend, "address") + ": " + at(backend, "client_data")) << "\n";
+    }
   }
 }
 
@@ -77,10 +83,6 @@ void write_differences(const Json& status, std::ostream& err) {
   err << "note: the running pools apply until `quorate apply` changes them; `quorate pool export` "
          "prints what to write into "
       << at(status, "config_file") << " on the host of this proxy\n";
-}
-
-bool lists_clients(const Json& status) {
-  return status.contains(Json::json_pointer("/memory/largest_clients/0"));
 }
 
 /// Writes the proxy's memory, and the clients that hold most of it.
@@ -160,12 +162,7 @@ std::string member_state(const Json& row) {
 }  // namespace
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
-  if (answer.status == 200 && lists_clients(answer.body)) {  // only the token shows who they are
-    std::ostringstream unheard;
-    AdminAnswer named = admin_get_with_token(options.admin, "/api/v1/status", unheard);
-    if (named.status == 200) answer = std::move(named);
-  }
+  const AdminAnswer answer = admin_get_status(options.admin, err);
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }
@@ -208,7 +205,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
 }
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
+  const AdminAnswer answer = admin_get_status(options.admin, err);
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }

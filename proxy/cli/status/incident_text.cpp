@@ -34,7 +34,9 @@ void write_incident(const admin::IncidentReply& incident, uint64_t now_ms, size_
   out << painted(head, is_down ? kRed : kYellow, has_colour) << config::printable(incident.what)
       << " (for " << length << "): " << config::printable(incident.why) << "\n";
   const std::string margin(indent, ' ');
-  for (const auto& detail : incident.details) {
+  std::vector<std::string> details = incident.details;
+  if (!incident.client_data.empty()) details.insert(details.begin(), incident.client_data);
+  for (const auto& detail : details) {
     std::string lead = margin;
     for (const std::string& line : wrapped(config::printable(detail), kColumns - indent - 2)) {
       out << lead << line << "\n";

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/base/problem.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::keys {
@@ -14,9 +15,18 @@ class Error : public std::runtime_error {
  public:
   explicit Error(const std::string& sentence, int exit_code = kExitFailed)
       : std::runtime_error(sentence), exit_code_(exit_code) {}
+  /// For a `sentence` with client data. `summary` says the same without any.
+  Error(const std::string& sentence, const std::string& summary, int exit_code = kExitFailed)
+      : std::runtime_error(sentence), summary_(summary), exit_code_(exit_code) {}
   int exit_code() const { return exit_code_; }
+  /// A proxy must use this, because everybody may read what it reports. A command prints what().
+  base::Problem problem() const {
+    const std::string summary = summary_.what();
+    return summary.empty() ? base::Problem{what()} : base::Problem{summary, what()};
+  }
 
  private:
+  std::runtime_error summary_{""};  // unlike a string, it is copied without an exception
   int exit_code_;
 };
 
@@ -29,7 +39,7 @@ class TransientError : public Error {
 /// A TransientError that has not passed within the time of its RetryPolicy.
 class RepeatedError : public Error {
  public:
-  using Error::Error;
+  explicit RepeatedError(const TransientError& last) : Error(last) {}
 };
 
 /// What a command says after std::bad_alloc.

@@ -15,7 +15,8 @@ void Input::require_room(uint64_t bytes) const {
 
 int64_t Reply::number() const {
   const auto value = base::parse_integer<int64_t>(text);
-  if (!value) throw Error("a number was expected, not \"" + printable(text) + "\"");
+  if (!value)
+    throw Error("a number was expected, not \"" + printable(text) + "\"", "a number was expected");
   return *value;
 }
 
@@ -94,7 +95,9 @@ Reply Input::element(int depth, uint64_t& bytes) {
   const bool has_size = type == '$' || (has_elements && depth < kDeepest);
   const int64_t size =
       has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
-  if (size < -1) throw Error("\"" + printable(head) + "\" is not Redis' protocol");
+  if (size < -1)
+    throw Error("\"" + printable(head) + "\" is not Redis' protocol",
+                "a reply is not Redis' protocol");
   if (size == -1) return {};
   const size_t count = static_cast<size_t>(size) * (type == '%' ? 2 : 1);
   require_room(count);  // so that the product cannot overflow
@@ -110,7 +113,9 @@ std::vector<std::string> Input::command(size_t max_words) {
     const std::string head = line();
     const auto size =
         head.starts_with(type) ? base::parse_integer<size_t>(head.substr(1)) : std::nullopt;
-    if (!size) throw Error("\"" + printable(head) + "\" is not Redis' protocol");
+    if (!size)
+      throw Error("\"" + printable(head) + "\" is not Redis' protocol",
+                  "a reply is not Redis' protocol");
     if (*size <= max) return *size;
     throw Error("the file has a command that no backup has: " + printable(head));
   };

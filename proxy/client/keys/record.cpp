@@ -32,7 +32,9 @@ EntryId entry_id(std::string_view text) {
   const size_t dash = text.find('-');
   const auto time = base::parse_integer<uint64_t>(text.substr(0, dash));
   const auto sequence = base::parse_integer<uint64_t>(text.substr(dash + 1));
-  if (!time || !sequence) throw Error("\"" + printable(text) + "\" is not the id of an entry");
+  if (!time || !sequence)
+    throw Error("\"" + printable(text) + "\" is not the id of an entry",
+                "a stream has an entry without a valid id");
   return {*time, *sequence};
 }
 

@@ -20,7 +20,7 @@ void RetryPolicy::run(const std::function<void()>& step) {
     } catch (const TransientError& error) {
       if (!length_) throw;
       if (deadline && common::monotonic_now() >= *deadline) {
-        throw RepeatedError(error.what(), error.exit_code());
+        throw RepeatedError(error);
       }
       if (!deadline) deadline = common::monotonic_now() + *length_;
       if (failures == 1) callbacks_.note(std::string(error.what()) + "; trying again");

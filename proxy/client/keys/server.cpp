@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/link/error_replies.h"
 #include "backends/redis/info.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
@@ -90,10 +91,11 @@ void Server::refuse(std::string_view error, std::string_view subject) const {
   std::string sentence = name() + ": ";
   if (!subject.empty()) sentence.append(subject).append(": ");
   sentence += printable(error.substr(0, error.find(", with args")));  // these may be a password
-  if (may_pass(error)) throw TransientError(sentence);
+  const std::string summary = name() + " answers with " + std::string(link::public_part_of(error));
+  if (may_pass(error)) throw TransientError(sentence, summary);
   const bool needs_login = error.starts_with("NOAUTH") || error.starts_with("NOPERM") ||
                            error.starts_with("CLIENT_ERROR unauthenticated");
-  throw Error(needs_login ? sentence + " (" + endpoint_.login_advice + ")" : sentence);
+  throw Error(needs_login ? sentence + " (" + endpoint_.login_advice + ")" : sentence, summary);
 }
 
 bool Server::has_input() const {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/wire/acl.h"
 #include "consensus/base/limits.h"
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/address.h"
@@ -200,6 +201,31 @@ void check_admin(const Settings& settings, const Locations& locations, Findings&
       "the admin address has no password: anyone who can connect to it sees the pools");
 }
 
+bool admits_anonymous(const PoolSettings& pool) {
+  const auto users = wire::parse_acl_users(pool.users);
+  const wire::AclUser* anonymous = users.ok() ? users.value()->find("default") : nullptr;
+  if (anonymous != nullptr) return anonymous->enabled && anonymous->needs_no_password;
+  return pool.protocol == Protocol::kRedis ? pool.password.empty() : pool.users.empty();
+}
+
+void check_open_listeners(const Settings& settings, const PoolSettings& pool,
+                          const TableFindings& table) {
+  if (!table.are_valid({"protocol", "listen", "password", "users"}) || !admits_anonymous(pool))
+    return;
+  const auto is_open = [&settings](const Address& address) {
+    const TlsSettings* profile = find_profile(settings, address.tls.name);
+    return !is_loopback(address) &&
+           (profile == nullptr || profile->clients != tls::Clients::kRequired);
+  };
+  if (std::ranges::none_of(pool.listen, is_open)) return;
+  table.warning("listen",
+                std::string("listen: this pool needs no password, so anyone who can connect to it "
+                            "from another host may read and write; ") +
+                    (!pool.users.empty()                 ? "give the user \"default\" a password"
+                     : pool.protocol == Protocol::kRedis ? "set \"password\" or \"users\""
+                                                         : "set \"users\""));
+}
+
 void check_memory(const Settings& settings, const Locations& locations, Findings& findings) {
   const uint64_t needed = uint64_t{settings.workers} * limits::kMemoryPerWorker;
   if (settings.max_memory == 0 || settings.max_memory >= needed) return;
@@ -229,6 +255,10 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
   }
   check_bounds(settings, locations, findings);
   check_listeners(settings, locations, findings);
+  for (const PoolSettings& pool : settings.pools) {
+    if (!findings.has_errors())
+      check_open_listeners(settings, pool, TableFindings("pool." + pool.name, locations, findings));
+  }
   check_shared_servers(settings, locations, findings);
   check_admin(settings, locations, findings);
   check_memory(settings, locations, findings);

@@ -171,6 +171,7 @@ void PlanSimulator::load_keys(const config::PoolSettings& pool) {
       return std::ranges::count(map_.pools.at(serial).spec.policies.key_ids, one) == 0;
     });
     for (const codec::Key& key : pool.available_keys()) keys->ids.push_back(key.id);
+    keys->asked = pool.policies().prefixes;
   }
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "backends/link/error_replies.h"
 #include "consensus/base/format.h"
 
 namespace quorate::control {
@@ -29,9 +30,11 @@ std::optional<Finding> assess_kept_deletes(const Situation& situation,
                          pool.has_leases() ? "all its keys under lease_prefixes will be deleted"
                                            : "it will get flush_all");
     }
-    if (!kept.error.empty())
-      line += fmt::format("; the last attempt failed: {}",
-                          base::printable(kept.error, kShownErrorBytes));
+    if (!kept.error.empty()) {
+      line += fmt::format("; the last attempt failed with {}", link::public_part_of(kept.error));
+      if (incident.client_data.empty())
+        incident.client_data = base::printable(kept.error, kShownErrorBytes);
+    }
     if (incident.why.empty()) {
       incident.why = std::move(line);
       incident.backend = kept.server;

@@ -73,9 +73,21 @@ void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
         .severity = Severity::kDown,
         .pool = pool.name,
         .what = "keeps a key locked, because a committed transaction cannot write it",
-        .why = locked->second,
+        .why = locked->second.text,
         .advice = "remove the reason at the servers; the transaction is then finished",
-        .hits_all_proxies = true}});
+        .hits_all_proxies = true,
+        .client_data = locked->second.client_data}});
+}
+
+/// Returns a SHA-1 as it is. The name of a function is client data, and so goes into that field.
+std::string shown_script_name(const std::string& name, Incident& incident) {
+  constexpr size_t kSha1Digits = 40;
+  constexpr size_t kShownBytes = 200;
+  if (name.size() == kSha1Digits && name.find_first_not_of("0123456789abcdef") == std::string::npos)
+    return name;
+  incident.client_data += incident.client_data.empty() ? "FUNCTION is " : ", then ";
+  incident.client_data += base::printable(name, kShownBytes);
+  return "FUNCTION";
 }
 
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
@@ -87,13 +99,14 @@ void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
     if (record.pool != pool.name || !record.refuses()) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
       if (!names.insert(pattern.name).second || names.size() > kMaxScripts) continue;
+      const std::string shown = shown_script_name(pattern.name, incident);
       incident.details.push_back(
-          fmt::format("{}  {}  {}", pattern.name, record.backend,
+          fmt::format("{}  {}  {}", shown, record.backend,
                       pattern.arguments == 0 ? "every call" : "only some arguments"));
       if (names.size() > 1) continue;
-      incident.why = fmt::format("script {} has kept {} busy", pattern.name, record.backend);
-      incident.command = fmt::format("quorate script allow {} -p {}{}", pattern.name, pool.name,
-                                     situation.admin_option);
+      incident.why = fmt::format("script {} has kept {} busy", shown, record.backend);
+      incident.command =
+          fmt::format("quorate script allow {} -p {}{}", shown, pool.name, situation.admin_option);
     }
   }
   if (names.empty()) return;

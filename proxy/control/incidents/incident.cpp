@@ -35,6 +35,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"deletes_kept", "deletes are kept for a server", "no more deletes are kept"},
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
     {"encryption_key_missing", "encryption key is missing", "encryption key is no longer missing"},
+    {"encryption_not_applied", "encryption is not applied", "encryption is applied"},
     {"decode_errors", "values cannot be decoded", "no more decode errors"},
     {"rollout", "rollout is stuck", "rollout is no longer stuck"},
     {"unleased_fills", "writes without a miss store nothing", "no more writes without a miss"},

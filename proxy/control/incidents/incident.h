@@ -39,6 +39,7 @@ enum class IncidentKind : uint8_t {
   kDeletesKept,           ///< servers have missed deletes, which this proxy keeps for them
   kOrphans,               ///< a change of the ring has left keys on servers that do not own them
   kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool
+  kEncryptionNotApplied,  ///< the cluster encrypts less than this proxy's file asks for
   kDecodeErrors,          ///< stored values cannot be decompressed or decrypted
   kRollout,               ///< a change of the key policies waits for a proxy or a server
   kUnleasedFills,         ///< SETs under lease_prefixes follow no miss, and so store nothing
@@ -92,6 +93,8 @@ struct Incident {
   /// True if the cause lies in the servers' data or in the owners of slots. Only some proxies see
   /// such an incident, but it would hit the commands of any other proxy as well.
   bool hits_all_proxies = false;
+  /// The keys and the errors that the incident is about. No other field has any (base::Problem).
+  std::string client_data{};
 
   /// Returns a text such as "unavailable:sessions", which is the same at every proxy.
   std::string id() const;

@@ -37,6 +37,7 @@ void tell_beginning(const Incident& incident, uint64_t time_ms, EventBatch& batc
                           {"member", incident.member},
                           {"what", incident.what},
                           {"because", incident.why},
+                          {"client_data", incident.client_data},
                           {"next", incident.next()},
                           {"incident", incident.id()}}});
   batch.events.push_back(std::move(event));

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/phrases.h"
@@ -29,7 +30,9 @@ std::string for_peer(std::string_view text) {
   return std::string(text.substr(0, group::kMaxSummaryTextBytes));
 }
 
-std::string from_peer(std::string_view text) { return base::printable(text, text.size()); }
+std::string from_peer(std::string_view text) {
+  return base::Problem::of_any_release(base::printable(text, text.size())).text;
+}
 
 bool is_explained(const group::IncidentSummary& theirs, const std::vector<Finding>& findings) {
   return std::ranges::any_of(findings, [&](const Finding& one) {

@@ -65,6 +65,37 @@ void assess_keys(const Situation& situation, const relay::PoolPlan& pool,
        Certainty::kPassing});
 }
 
+void assess_minimum_stages(const Situation& situation, const relay::PoolPlan& pool,
+                           std::vector<Finding>& findings) {
+  std::vector<std::string> prefixes;
+  const auto add = [&prefixes](const std::string& prefix) {
+    prefixes.push_back("'" + base::printable(prefix, kListedPrefixBytes) + "'");
+  };
+  for (const relay::UnencryptedPrefix& one : pool.unencrypted_prefixes) {
+    if (one.refuses_writes) add(one.prefix);
+  }
+  const bool refuses = !prefixes.empty();
+  if (!refuses) std::ranges::for_each(pool.kept_prefixes, add);
+  if (prefixes.empty()) return;
+  const std::string keys =
+      prefixes.front() == "''" ? kAllKeys : "keys that begin with " + listed(prefixes);
+  findings.push_back(
+      {{.kind = IncidentKind::kEncryptionNotApplied,
+        .severity = refuses ? Severity::kDown : Severity::kDegraded,
+        .pool = pool.name,
+        .what = (refuses ? "refuses writes of " : "keeps its stage of encryption for ") + keys,
+        .why = refuses
+                   ? "this proxy's file has them in encrypt_prefixes, and the cluster does not "
+                     "encrypt them yet"
+                   : "the cluster has lowered that stage, and this proxy's file still asks for it",
+        .advice = "if the file is wrong, correct it and reload; if it is right, give its "
+                  "encrypt_keys to every proxy, then",
+        .command = "quorate apply " + situation.config_file + situation.admin_option,
+        // The proxy stays ready: other proxies would store the plaintext.
+        .hits_all_proxies = true},
+       Certainty::kPassing});
+}
+
 void assess_decode_errors(const Situation& situation, const relay::PoolPlan& pool,
                           std::vector<Finding>& findings) {
   Finding finding{{.kind = IncidentKind::kDecodeErrors,
@@ -179,6 +210,7 @@ void assess_near_cache(const Situation& situation, const relay::PoolPlan& pool,
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
                      std::vector<Finding>& findings) {
   assess_keys(situation, pool, findings);
+  assess_minimum_stages(situation, pool, findings);
   assess_decode_errors(situation, pool, findings);
   assess_rollout(situation, pool, findings);
   const CacheSymptoms* symptoms = situation.workers.of_caches(pool.id);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/base/problem.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/changes/orphan_schedule.h"
 #include "proxy/control/incidents/causes.h"
@@ -28,7 +29,8 @@ std::string command_for_pool(const Situation& situation, const cluster::Pool& po
 /// Returns why the migration does not advance, or "". Its epoch is `age_ms` old.
 std::string why_stuck(const cluster::Migration& migration, uint64_t age_ms) {
   const cluster::MigrationProgress& progress = migration.progress;
-  if (!progress.problem.empty()) return config::printable(progress.problem);
+  if (!progress.problem.empty())
+    return config::printable(base::Problem::of_any_release(progress.problem).text);
   if (migration.is_before_cutover() && progress.attempts > kMaxMigrationAttempts) {
     return fmt::format("it has begun its copy {} times, after failures of servers or runners",
                        progress.attempts);

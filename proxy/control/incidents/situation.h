@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
 #include "proxy/control/fleet/slow_pools.h"
@@ -56,9 +57,10 @@ struct Situation {
   std::vector<std::string> renewal_problems{};
   std::vector<cluster::BusyScripts> busy_scripts{};
   std::vector<relay::KeptDeletes::Summary> kept_deletes{};
-  std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
-  std::set<std::string> dns_pools{};                 ///< those with `resolve = "all"`
-  std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
+  std::map<std::string, base::Problem> locked_keys{};    ///< by pool: why a key stays locked
+  std::map<std::string, base::Problem> copy_failures{};  ///< by pool: one of them
+  std::set<std::string> dns_pools{};                     ///< those with `resolve = "all"`
+  std::set<cluster::PoolId> unacked_pools{};             ///< see ProcessFacts::pool_unacked
   /// By Migration::epoch and Rollout::epoch: when this proxy has first seen it.
   std::map<uint64_t, uint64_t> epoch_seen_ms{};
   std::vector<SlowPool> slow_pools{};  ///< at this proxy

@@ -83,6 +83,9 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
       IncidentKind::kFewerCopies, Severity::kDegraded,
       fmt::format("has fewer than {} copies of {}", agreed.spec.replicas, slots_text(thin)), ids);
   finding.is_covered = frozen + lacking != 0;
+  if (const auto failure = situation_.copy_failures.find(pool_.name);
+      failure != situation_.copy_failures.end())
+    finding.incident.client_data = failure->second.client_data;
   if (!ids.empty()) return;
   finding.incident.why = "the copies of a former backend have no new server yet";
   finding.incident.advice = "wait for the resync; if the pool has too few backends";
@@ -229,6 +232,8 @@ void PoolAssessment::assess_damage() {
   }
   Incident& incident =
       add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", causes).incident;
+  incident.client_data =
+      damaged_key_text(situation_.workers.damage_at(causes.front().backend->serial)->key);
   // A restart would load the damage again, and emptying several servers would lose keys.
   incident.advice = "stop other writers and evictions at the server; then replace it";
   incident.command =
@@ -257,6 +262,7 @@ bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
         "the pool outvotes only one faulty server of a key: with two, a reply can be wrong");
   }
   const cluster::Backend& first = *faulty.front();
+  incident.client_data = damaged_key_text(first.evidence.key);
   const auto refusal = cluster::validate(map, cluster::DrainFaultyBackend{first.serial});
   const bool drains = first.state == cluster::BackendState::kDraining;
   const auto takers = std::ranges::count_if(map.backends, [&](const auto& one) {

@@ -25,6 +25,7 @@ const char* to_string(EventKind kind) {
     case EventKind::kFaultEnded: return "fault_ended";
     case EventKind::kDrillEnded: return "drill_ended";
     case EventKind::kOperatorChange: return "operator_change";
+    case EventKind::kClientCommand: return "client_command";
   }
   return "?";
 }
@@ -41,7 +42,12 @@ const char* to_string(EventLevel level) {
 void Timeline::add(TimelineEvent event) {
   if (event.text.size() > kMaxTextBytes) event.text.resize(kMaxTextBytes);
   const auto place = std::ranges::upper_bound(events_, event.time_ms, {}, &TimelineEvent::time_ms);
-  events_.insert(place, std::move(event));
+  const EventKind kind = events_.insert(place, std::move(event))->kind;
+  if (kind == EventKind::kClientCommand &&
+      std::cmp_greater(std::ranges::count(events_, kind, &TimelineEvent::kind),
+                       kMaxClientCommands)) {
+    events_.erase(std::ranges::find(events_, kind, &TimelineEvent::kind));
+  }
   if (events_.size() <= kMaxEvents) return;
   forgotten_until_ms_ = std::max(forgotten_until_ms_, events_.front().time_ms);
   events_.pop_front();

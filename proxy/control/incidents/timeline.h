@@ -2,7 +2,8 @@
 // instance, on the control thread. /api/v1/timeline, the page and a drill's report read it.
 //
 // Invariants: the events ascend by time; there are at most kMaxEvents, and the oldest leave first;
-// no text is longer than kMaxTextBytes.
+// no text is longer than kMaxTextBytes; at most kMaxClientCommands events are commands of clients,
+// so that no client pushes the others out.
 #pragma once
 
 #include <cstddef>
@@ -32,6 +33,7 @@ enum class EventKind : uint8_t {
   kFaultEnded,
   kDrillEnded,
   kOperatorChange,  ///< an operator has asked `member` for a change
+  kClientCommand,   ///< a client of `member` has sent FLUSHALL, CONFIG SET or the like
 };
 
 enum class EventLevel : uint8_t { kInfo, kWarn, kError };
@@ -49,7 +51,7 @@ struct TimelineEvent {
   std::string member{};   ///< the name
   std::vector<std::string> seen_by{};
   uint64_t epoch = 0;  ///< the pool's epoch after the event; 0 if no ring has changed
-  std::string text{};  ///< one sentence for a person
+  std::string text{};  ///< one sentence for a person, without client data
 
   // Only for kWritesLost.
   uint64_t number = 0;              ///< the failover's number in its pool
@@ -58,12 +60,17 @@ struct TimelineEvent {
   std::vector<std::string> keys{};  ///< some of the keys; only `member` knows them
   std::string file{};               ///< has the lost writes; in the data_dir of `member`
 
+  // Only for kClientCommand, whose `count` is the number of commands.
+  std::string client_user{};
+  std::string client_address{};
+
   bool operator==(const TimelineEvent&) const = default;
 };
 
 class Timeline {
  public:
   static constexpr size_t kMaxEvents = 8192;
+  static constexpr size_t kMaxClientCommands = 1024;
   static constexpr size_t kMaxTextBytes = 512;
 
   /// Inserts the event after all events that are not later.

@@ -33,8 +33,7 @@ constexpr size_t kRefusalBytes = 300;
 }  // namespace
 
 std::string damage_text(const quorum::ServerDamage& damage) {
-  if (damage.key.empty()) return fmt::format("slot {}: {}", damage.slot, damage.what);
-  return fmt::format("slot {}: {} (key \"{}\")", damage.slot, damage.what, damage.key);
+  return fmt::format("slot {}: {}", damage.slot, damage.what);
 }
 
 void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,

@@ -31,7 +31,8 @@ constexpr CounterMetric<PoolCounters> kPoolMetrics[] = {
     {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
      &PoolCounters::clients_accepted},
     {"quorate_clients_refused_total", "counter",
-     "Client connections refused because of max_clients or max_memory.",
+     "Client connections refused because of max_clients, max_memory or a missing PROXY protocol "
+     "header.",
      &PoolCounters::clients_refused},
     {"quorate_kept_deletes", "gauge",
      "Deletes that servers have missed, and that are kept for them.", &PoolCounters::kept_deletes},

@@ -51,6 +51,7 @@ struct CopierResult {
   End end = End::kDone;
   std::string text{};  ///< why the task is not done; after a round, what it has copied
   std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
+  std::string client_data{};  ///< belongs to `text`; only the log of the runner gets it
 };
 
 /// The keys that a copier has handled so far.

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/problem.h"
 #include "consensus/cluster/shard_name.h"
 
 namespace quorate::control {
@@ -23,7 +24,7 @@ admin::MigrationReply reply_with_progress(uint64_t id, const char* state,
           .pause_ms = progress.pause_ms,
           .attempts = progress.attempts,
           .pauses = progress.pauses,
-          .problem = progress.problem};
+          .problem = base::Problem::of_any_release(progress.problem).text};
 }
 
 /// Returns the address of each node that `ring` has, and `without` lacks.

@@ -391,7 +391,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     if (backend.state != cluster::BackendState::kRemoved)
       backends_by_pool_[backend.pool].push_back(&backend);
   }
-  std::vector<relay::PoolPlan*> routing;
+  std::vector<relay::PoolPlan*> built;
   const std::vector<cluster::PoolId> ids = registry_.update(settings, map);
   for (size_t i = 0; i < ids.size(); ++i) {
     const config::PoolSettings& from = settings.pools[i];
@@ -422,11 +422,12 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     }
     pool->is_drilled = drill.is_running();
     if (pool->reserves_keys()) add_key_refuser(*plan, *pool);
-    if (pool->routes_keys) routing.push_back(pool.get());
+    built.push_back(pool.get());
     if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
     plan->pools[pool->id] = std::move(pool);
   }
-  for (relay::PoolPlan* pool : routing) find_holders(*plan, *pool);
+  for (relay::PoolPlan* pool : built) find_holders(*plan, *pool);
+  if (is_in_cluster_) minimum_stages_.enforce(settings, map, built);
   for (const cluster::PoolId id : ids) {
     const relay::PoolPlan& pool = *plan->pools[id];
     if (!pool.is_quorum() && pool.shards.empty()) free_old_ids(id);

@@ -18,6 +18,7 @@
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
 #include "proxy/control/plan/id_allocator.h"
+#include "proxy/control/plan/minimum_stages.h"
 #include "proxy/control/plan/pool_registry.h"
 #include "proxy/control/plan/ready_proxies.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -47,6 +48,7 @@ class PlanBuilder {
   /// Gives backends the ids that they have in another process. REQUIRES: no plan was built.
   void keep_backend_ids(std::map<std::string, cluster::BackendId> ids);
   PoolRegistry& registry() { return registry_; }
+  MinimumStages& minimum_stages() { return minimum_stages_; }
 
  private:
   struct KnownBackend {
@@ -114,6 +116,7 @@ class PlanBuilder {
   /// The last table of each pool that keeps replicas.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> replicas_;
   PoolRegistry registry_;
+  MinimumStages minimum_stages_;
   std::map<cluster::PoolId, PoolIds> backend_ids_;
   /// During build(): the backends of the map, without the removed ones.
   std::map<cluster::PoolSerial, std::vector<const cluster::Backend*>> backends_by_pool_;

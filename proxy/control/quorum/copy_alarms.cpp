@@ -6,6 +6,7 @@
 
 #include "consensus/base/format.h"
 #include "consensus/base/little_endian.h"
+#include "consensus/base/text.h"
 #include "proxy/relay/shared/forward.h"
 
 namespace quorate::control {
@@ -24,10 +25,21 @@ constexpr size_t kNoteTextOffset = relay::kForwardHeaderBytes + sizeof(uint32_t)
 /// In place of a backend's serial: this bit and a pool's serial. The text is about a locked key.
 constexpr uint32_t kNoteOfPool = 0x8000'0000;
 
-std::string note_of(uint32_t subject, const std::string& failure) {
+/// From this version on, a NUL and the client data follow the text. An older member shows it all.
+constexpr cluster::ClusterVersion kVersionOfClientData = 4;
+
+std::string note_of(uint32_t subject, const base::Problem& failure,
+                    const cluster::ClusterMap& map) {
   std::string note(kNoteTextOffset, '\0');
   base::store_u32(note.data() + relay::kForwardHeaderBytes, subject);
-  return note + failure;
+  note += failure.text;
+  return map.cluster_version < kVersionOfClientData ? note : note + '\0' + failure.client_data;
+}
+
+base::Problem problem_in_note(std::string_view bytes) {
+  const std::string text = base::printable(base::cut_at(bytes, '\0'), kNoteTextBytes);
+  if (bytes.empty()) return base::Problem::of_any_release(text);
+  return {text, base::printable(bytes, kNoteTextBytes)};
 }
 
 }  // namespace
@@ -45,7 +57,7 @@ CopyAlarms::EventBatch CopyAlarms::on_reports(const std::vector<relay::WorkerRep
   EventBatch news;
   std::erase_if(locked_keys_, [](const auto& one) { return one.second.reports_left == 0; });
   for (auto& [pool, locked] : locked_keys_) --locked.reports_left;
-  std::map<cluster::BackendSerial, std::string> failures;
+  std::map<cluster::BackendSerial, base::Problem> failures;
   for (const relay::WorkerReport& report : reports) {
     read_versions(report, plan);
     for (const relay::WorkerReport::Pool& pool : report.pools) {
@@ -56,20 +68,20 @@ CopyAlarms::EventBatch CopyAlarms::on_reports(const std::vector<relay::WorkerRep
       if (agreed == nullptr || pool.alarms.locked_key.empty()) continue;
       locked_keys_[agreed->serial] = {pool.alarms.locked_key, kFailureReports};
       news.notes.push_back(
-          note_of(kNoteOfPool | cluster::number(agreed->serial), pool.alarms.locked_key));
+          note_of(kNoteOfPool | cluster::number(agreed->serial), pool.alarms.locked_key, map));
     }
   }
   for (const auto& [backend, failure] : failures) {
     servers_[backend].failure = failure;
     servers_[backend].reports_left = kFailureReports;
-    news.notes.push_back(note_of(cluster::number(backend), failure));
+    news.notes.push_back(note_of(cluster::number(backend), failure, map));
   }
   std::erase_if(servers_, [&](const auto& one) { return !map.backends.contains(one.first); });
   for (auto& [backend, server] : servers_) {
     if (server.reports_left > 0) {
       --server.reports_left;
     } else {
-      server.failure.clear();
+      server.failure = {};
       server.next_log = {};
     }
     if (server.failure.empty() || now < server.next_log) continue;
@@ -105,39 +117,41 @@ bool CopyAlarms::take_note(std::string_view bytes, const cluster::ClusterMap& ma
   if (bytes.size() < kNoteTextOffset) return false;
   if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
   const uint32_t subject = base::load_u32(bytes.data() + relay::kForwardHeaderBytes);
-  std::string text = base::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
+  base::Problem problem = problem_in_note(bytes.substr(kNoteTextOffset));
   if ((subject & kNoteOfPool) != 0) {
     const cluster::PoolSerial pool{subject & ~kNoteOfPool};
-    if (map.pools.contains(pool)) locked_keys_[pool] = {std::move(text), kFailureReports};
+    if (map.pools.contains(pool)) locked_keys_[pool] = {std::move(problem), kFailureReports};
     return true;
   }
   const cluster::BackendSerial backend{subject};
   if (!map.backends.contains(backend)) return true;
-  servers_[backend].failure = std::move(text);
+  servers_[backend].failure = std::move(problem);
   servers_[backend].reports_left = kFailureReports;
   return true;
 }
 
-std::string CopyAlarms::failure_at(cluster::BackendSerial backend) const {
+base::Problem CopyAlarms::failure_at(cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
-  return found == servers_.end() ? std::string() : found->second.failure;
+  return found == servers_.end() ? base::Problem() : found->second.failure;
 }
 
-std::string CopyAlarms::failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const {
+base::Problem CopyAlarms::failure_in(const cluster::ClusterMap& map,
+                                     cluster::PoolSerial pool) const {
   for (const auto& [serial, server] : servers_) {
     const auto backend = map.backends.find(serial);
     if (server.failure.empty() || backend == map.backends.end() || backend->second.pool != pool)
       continue;
-    return "copies fail at " + backend->second.spec.address + ": " + server.failure;
+    return {"copies fail at " + backend->second.spec.address + ": " + server.failure.text,
+            server.failure.client_data};
   }
   return {};
 }
 
-std::map<std::string, std::string> CopyAlarms::locked_keys(const cluster::ClusterMap& map) const {
-  std::map<std::string, std::string> by_name;
+std::map<std::string, base::Problem> CopyAlarms::locked_keys(const cluster::ClusterMap& map) const {
+  std::map<std::string, base::Problem> by_name;
   for (const auto& [serial, locked] : locked_keys_) {
     const auto pool = map.pools.find(serial);
-    if (pool != map.pools.end()) by_name[pool->second.spec.name] = locked.text;
+    if (pool != map.pools.end()) by_name[pool->second.spec.name] = locked.problem;
   }
   return by_name;
 }
@@ -156,7 +170,7 @@ std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,
     if (!server.failure.empty()) {
       lines.push_back(prefix);
       lines.back().append("copies fail at ").append(backend.spec.address);
-      lines.back().append(": ").append(server.failure);
+      lines.back().append(": ").append(server.failure.text);
     }
     if (server.version.empty()) continue;
     versions.insert(server.version);

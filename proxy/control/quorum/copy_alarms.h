@@ -45,12 +45,12 @@ class CopyAlarms {
   /// Returns false if `bytes`, which another member has forwarded, are not a note.
   bool take_note(std::string_view bytes, const cluster::ClusterMap& map);
 
-  /// Returns a key and why its copy fails at this backend, or "".
-  std::string failure_at(cluster::BackendSerial backend) const;
-  /// Returns a failure at any server of the pool, or "". It may be the source of a resync.
-  std::string failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const;
+  /// Returns why a copy fails at this backend; empty if none does.
+  base::Problem failure_at(cluster::BackendSerial backend) const;
+  /// Returns a failure at any server of the pool, if any. It may be the source of a resync.
+  base::Problem failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const;
   /// Returns quorum::Alarms::locked_key of any member, by the name of the pool.
-  std::map<std::string, std::string> locked_keys(const cluster::ClusterMap& map) const;
+  std::map<std::string, base::Problem> locked_keys(const cluster::ClusterMap& map) const;
   /// Returns the warnings about `pool`, each a line such as "pool p: server versions differ: ...".
   std::vector<std::string> warnings(const cluster::ClusterMap& map,
                                     const cluster::Pool& pool) const;
@@ -58,13 +58,13 @@ class CopyAlarms {
  private:
   struct Server {
     std::string version;
-    std::string failure;
+    base::Problem failure;
     uint32_t reports_left = 0;  ///< reports until `failure` is cleared, unless repeated
     base::Instant next_log{};
   };
 
   struct LockedKey {
-    std::string text;
+    base::Problem problem;
     uint32_t reports_left = 0;
   };
 

@@ -54,9 +54,12 @@ std::vector<cluster::Change> due_drains(const cluster::ClusterMap& map,
 }
 
 std::string evidence_text(const cluster::FaultEvidence& evidence) {
-  return fmt::format("{} ({}seen by proxy {} at {})", evidence.what,
-                     evidence.key.empty() ? "" : "key \"" + evidence.key + "\", ", evidence.seen_by,
+  return fmt::format("{} (seen by proxy {} at {})", evidence.what, evidence.seen_by,
                      base::format_date_ms(static_cast<int64_t>(evidence.unix_seconds * 1000)));
+}
+
+std::string damaged_key_text(const std::string& key) {
+  return key.empty() ? "" : "key '" + key + "'";
 }
 
 std::string render_faulty_metrics(const cluster::ClusterMap& map, bool is_compact) {

@@ -24,6 +24,8 @@ std::vector<cluster::Change> due_drains(const cluster::ClusterMap& map,
 
 /// Returns what the server did, to which key, and who saw it when.
 std::string evidence_text(const cluster::FaultEvidence& evidence);
+/// Returns the client data for the key of a damage or of evidence, which may be empty.
+std::string damaged_key_text(const std::string& key);
 
 /// Returns quorate_backend_faulty.
 std::string render_faulty_metrics(const cluster::ClusterMap& map, bool is_compact);

@@ -16,6 +16,7 @@ namespace quorate::drill {
 struct ReportLine {
   std::string label;
   std::string text;
+  std::string client_data{};  ///< see base::Problem
 };
 
 struct PoolMeasurements {

@@ -45,9 +45,8 @@ std::string latency_text(const PoolMeasurements& measured) {
   return parts.empty() ? "" : fmt::format("p50 / p99: {}", fmt::join(parts, "; "));
 }
 
-std::string client_text(const AffectedClient& client) {
-  std::string text =
-      client.name.empty() ? client.address : fmt::format("{} ({})", client.name, client.address);
+ReportLine worst_client_line(const AffectedClient& client) {
+  std::string text = "a client";
   if (client.proxy != "-") text += " at proxy " + client.proxy;
   text += fmt::format(": {}, {} unknown", base::counted(client.errors, "error"),
                       base::format_count(client.unknown));
@@ -56,7 +55,9 @@ std::string client_text(const AffectedClient& client) {
         fmt::format(", longest pause {}; {} took over 50 ms", wording::time_us(client.longest_us),
                     base::counted(client.waited, "command"));
   }
-  return text;
+  return {
+      "worst hit", std::move(text),
+      client.name.empty() ? client.address : fmt::format("{} ({})", client.name, client.address)};
 }
 
 void describe_clients(const PoolMeasurements& measured, std::vector<ReportLine>& lines) {
@@ -91,7 +92,7 @@ void describe_clients(const PoolMeasurements& measured, std::vector<ReportLine>&
     lines.push_back({"latency", std::move(text)});
   }
   if (!measured.traffic->worst.empty()) {
-    lines.push_back({"worst hit", client_text(measured.traffic->worst.front())});
+    lines.push_back(worst_client_line(measured.traffic->worst.front()));
   }
 }
 
@@ -129,11 +130,11 @@ void describe_losses(const PoolMeasurements& measured, std::vector<ReportLine>& 
   for (const ObservedEvent* loss : measured.losses) {
     if ((loss->is_exact && loss->count == 0) || ++losses > kMaxLossesTold) continue;
     std::string text = loss->text;
-    if (!loss->keys.empty()) text += "; keys: " + wording::listed(loss->keys, 10);
     if (!loss->file.empty() && text.find(loss->file) == std::string::npos) {
       text += fmt::format("; the writes are in {} at proxy {}", loss->file, loss->member);
     }
     lines.push_back({"lost", std::move(text)});
+    if (!loss->keys.empty()) lines.back().client_data = "keys: " + wording::listed(loss->keys, 10);
   }
   if (losses > kMaxLossesTold) {
     lines.push_back({"lost", "and in " + base::counted(losses - kMaxLossesTold, "more failover")});

@@ -44,6 +44,8 @@ void add_lines(const common::loose::Json& json, Section& section) {
     section.lines.push_back(
         {wording::harmless(common::loose::text(line, "label"), kLabelColumns - 4),
          words_of(line, "text")});
+    if (const std::string data = words_of(line, "client_data"); !data.empty())
+      section.lines.back().text += "; " + data;
   }
 }
 

@@ -29,6 +29,7 @@ common::loose::Json lines_json(const std::vector<ReportLine>& lines) {
   common::loose::Json json = common::loose::Json::array();
   for (const ReportLine& line : lines) {
     json.push_back({{"label", line.label}, {"text", wording::harmless(line.text)}});
+    if (!line.client_data.empty()) json.back()["client_data"] = wording::harmless(line.client_data);
   }
   return json;
 }

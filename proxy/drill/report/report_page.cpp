@@ -111,7 +111,9 @@ std::string lines_of(const Json& object) {
   for (const Json& line : list(object, "lines")) {
     const std::string label = text(line, "label");
     if (out.empty() || label != last_label) out += "<dt>" + label + "</dt>";
-    out += "<dd>" + with_units_kept(text(line, "text")) + "</dd>\n";
+    const std::string data = text(line, "client_data");
+    out += "<dd>" + with_units_kept(text(line, "text")) + (data.empty() ? "" : "; " + data) +
+           "</dd>\n";
     last_label = label;
   }
   return out.empty() ? out : "<dl>" + out + "</dl>";

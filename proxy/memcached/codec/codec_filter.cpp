@@ -1,6 +1,7 @@
 #include "proxy/memcached/codec/codec_filter.h"
 
 #include <algorithm>
+#include <array>
 #include <memory>
 
 #include "backends/wire/memcached/memcached_line.h"
@@ -55,7 +56,10 @@ void CodecFilter::change(wire::TextRequest& request, std::optional<link::ClientL
   const relay::ListedKey key = relay_.values.find(*session_, request.key());
   if (!key && !exceeded) return;
   is_silent_ = request.noreply;
-  if (!serves(key)) return;
+  const bool is_arithmetic = request.verb == TextVerb::kIncr || request.verb == TextVerb::kDecr ||
+                             request.verb == TextVerb::kMetaArithmetic;
+  if (!serves(key, wire::is_storage(request.verb) || is_arithmetic)) return;
+  if (!key.has_policy() && !exceeded) return;
   if (const std::string_view name = refused_name(request, key); !name.empty())
     return refuse_command(name, key);
   if (request.verb == TextVerb::kMetaGet || request.verb == TextVerb::kMetaSet) {
@@ -126,7 +130,7 @@ void CodecFilter::change_meta(wire::TextRequest& request, const relay::ListedKey
 void CodecFilter::note_retrieval(std::span<const std::string_view> keys) {
   for (const std::string_view name : keys) {
     const relay::ListedKey key = relay_.values.find(*session_, name);
-    if (!serves(key)) return;
+    if (!serves(key, false)) return;
     note_key(HookedRequest::Kind::kRetrieval, key, name);
   }
   // A server could add a listed key to the reply, behind a large value.
@@ -147,7 +151,9 @@ void CodecFilter::change(wire::BinaryRequest& request, std::optional<link::Clien
   hooked_.opcode = request.opcode;
   hooked_.opaque = request.opaque;
   hooked_.is_quiet = request.quiet;
-  if (!serves(key)) return;
+  constexpr std::array kStoring{kSet, kAdd, kReplace, kAppend, kPrepend, kIncrement, kDecrement};
+  if (!serves(key, std::ranges::count(kStoring, request.loud) != 0)) return;
+  if (!key.has_policy() && !exceeded) return;
   switch (request.loud) {
     case kGet:
     case kGetK:
@@ -211,14 +217,15 @@ void CodecFilter::begin(Session& session, const char* frame) {
 void CodecFilter::note_key(HookedRequest::Kind kind, const relay::ListedKey& key,
                            std::string_view name) {
   if (session_->is_raw) return;
-  append_noted_key(note_, key, name);
-  if (!key) return;
+  append_noted_key(note_, {key, key.pool}, name);  // a read ignores `awaits_encryption`
+  if (!key.has_policy()) return;
   hooked_.kind = kind;
   hooked_.policy = key;
 }
 
-bool CodecFilter::serves(const relay::ListedKey& key) {
-  const auto refusal = relay_.values.refusal_for(key);
+bool CodecFilter::serves(const relay::ListedKey& key, bool stores_value) {
+  auto refusal = relay_.values.refusal_for(key);
+  if (key.awaits_encryption && stores_value) refusal = relay::Values::kAwaitsEncryption;
   if (refusal) refuse(BinaryStatusCode::kTemporary, *refusal);
   return !refusal;
 }

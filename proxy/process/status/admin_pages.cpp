@@ -177,13 +177,14 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
       });
 }
 
-void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {
-  from_.fleet.refresh(
-      [this, names_clients, answer = std::move(answer)] { gather_status(names_clients, answer); });
+void AdminPages::status(bool shows_client_data, std::function<void(std::string)> answer) {
+  from_.fleet.refresh([this, shows_client_data, answer = std::move(answer)] {
+    gather_status(shows_client_data, answer);
+  });
 }
 
-void AdminPages::gather_status(bool names_clients, std::function<void(std::string)> answer) {
-  queries_.gather_reports([this, names_clients, answer = std::move(answer)](
+void AdminPages::gather_status(bool shows_client_data, std::function<void(std::string)> answer) {
+  queries_.gather_reports([this, shows_client_data, answer = std::move(answer)](
                               const std::vector<relay::WorkerReport>& reports) {
     StatusPage page{
         .facts = from_.facts,
@@ -208,7 +209,7 @@ void AdminPages::gather_status(bool names_clients, std::function<void(std::strin
         .listen = listen_addresses_,
         .differences = {},
         .config_file = from_.incident_tracker.config_file(),
-        .names_clients = names_clients};
+        .shows_client_data = shows_client_data};
     for (const auto& [serial, backend] : from_.topology.map().backends) {
       page.refusals[serial] = from_.admission.refusal_for(serial);
     }

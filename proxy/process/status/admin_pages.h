@@ -74,7 +74,7 @@ class AdminPages final : public admin::Pages, public control::Component {
   }
   void set_shutting_down() { is_shutting_down_ = true; }
   void metrics(bool is_full, std::function<void(std::string)> answer) override;
-  void status(bool names_clients, std::function<void(std::string)> answer) override;
+  void status(bool shows_client_data, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
   void history(std::function<void(std::string)> answer) override;
@@ -94,7 +94,7 @@ class AdminPages final : public admin::Pages, public control::Component {
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
-  void gather_status(bool names_clients, std::function<void(std::string)> answer);
+  void gather_status(bool shows_client_data, std::function<void(std::string)> answer);
   bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;

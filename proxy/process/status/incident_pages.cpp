@@ -11,7 +11,7 @@ namespace quorate::process {
 
 namespace {
 
-nlohmann::ordered_json incident_json(const control::Incident& incident) {
+nlohmann::ordered_json incident_json(const control::Incident& incident, bool shows_client_data) {
   nlohmann::ordered_json json = {{"id", incident.id()},
                                  {"kind", names_of(incident.kind).name},
                                  {"severity", to_string(incident.severity)},
@@ -25,6 +25,7 @@ nlohmann::ordered_json incident_json(const control::Incident& incident) {
                                  {"next", incident.next()},
                                  {"command", incident.command},
                                  {"details", incident.details}};
+  add_client_data(json, incident.client_data, shows_client_data);
   if (incident.drill != 0) json["drill"] = incident.drill;
   return json;
 }
@@ -39,6 +40,10 @@ nlohmann::ordered_json timeline_event_json(const control::TimelineEvent& event) 
                                  {"seen_by", event.seen_by},
                                  {"epoch", event.epoch},
                                  {"text", event.text}};
+  if (event.kind == control::EventKind::kClientCommand) {
+    json["count"] = event.count;
+    json["client"] = {{"user", event.client_user}, {"address", event.client_address}};
+  }
   if (event.kind != control::EventKind::kWritesLost) return json;
   json["number"] = event.number;
   json["count"] = event.count;
@@ -50,9 +55,19 @@ nlohmann::ordered_json timeline_event_json(const control::TimelineEvent& event) 
 
 }  // namespace
 
-nlohmann::ordered_json IncidentPages::json() const {
+void add_client_data(nlohmann::ordered_json& json, const std::string& data, bool is_shown) {
+  if (data.empty()) return;
+  if (is_shown) {
+    json["client_data"] = data;
+  } else {
+    json["client_data_hidden"] = true;
+  }
+}
+
+nlohmann::ordered_json IncidentPages::json(bool shows_client_data) const {
   auto active = nlohmann::ordered_json::array();
-  for (const control::Incident& one : incidents.active) active.push_back(incident_json(one));
+  for (const control::Incident& one : incidents.active)
+    active.push_back(incident_json(one, shows_client_data));
   return {{"state", incidents.state()},
           {"headline", incidents.headline(now_ms)},
           {"now_ms", now_ms},
@@ -69,6 +84,7 @@ bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
                   one.kind == control::IncidentKind::kSlow ||
                   one.kind == control::IncidentKind::kOrphans ||
                   one.kind == control::IncidentKind::kDecodeErrors ||
+                  one.kind == control::IncidentKind::kEncryptionNotApplied ||
                   one.kind == control::IncidentKind::kRollout ||
                   one.kind == control::IncidentKind::kUnleasedFills ||
                   one.kind == control::IncidentKind::kShortFills ||

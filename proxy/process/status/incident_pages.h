@@ -15,6 +15,9 @@
 
 namespace quorate::process {
 
+/// Adds "client_data", or else "client_data_hidden". Adds nothing if `data` is empty.
+void add_client_data(nlohmann::ordered_json& json, const std::string& data, bool is_shown);
+
 /// The parts of the status page that speak from the incident list.
 struct IncidentPages {
   const control::IncidentList& incidents;
@@ -23,7 +26,7 @@ struct IncidentPages {
   const control::ErrorRateMonitor& failures;
   uint64_t now_ms;
 
-  nlohmann::ordered_json json() const;
+  nlohmann::ordered_json json(bool shows_client_data) const;
   /// Returns true if every backend of the pool is in use, and every copy is in place.
   bool is_healthy(const relay::PoolPlan& pool) const;
   /// Adds "in_use", "reason" and "since_ms" to the object of a backend.

@@ -83,7 +83,7 @@ Json memory_json(const StatusPage& page) {
     Json json = {{"pool", page.plan.pools[client.pool]->name},
                  {"id", client.id},
                  {"bytes", client.client_memory.total()}};
-    if (page.names_clients) {
+    if (page.shows_client_data) {
       json.update({{"address", client.address}, {"name", client.name}, {"user", client.user}});
     }
     for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds) {
@@ -156,19 +156,24 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                          {"arriving", slots->second.arriving},
                          {"wanted", slots->second.wanted}};
       }
+      std::string client_data;
       if (backend.is_faulty()) {
         const cluster::FaultEvidence& evidence = backend.evidence;
         json["evidence"] = {{"what", evidence.what},
-                            {"key", evidence.key},
                             {"seen_by", evidence.seen_by},
                             {"time_ms", evidence.unix_seconds * 1000}};
         json["damage"] = json["reason"] = control::evidence_text(evidence);
+        if (page.shows_client_data) json["evidence"]["key"] = evidence.key;
+        client_data = control::damaged_key_text(evidence.key);
       } else if (const auto* damage = relay::find_damage(page.reports, plan.serial)) {
         json["damage"] = control::damage_text(*damage);
+        client_data = control::damaged_key_text(damage->key);
       }
-      if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {
-        json["copy_failure"] = failure;
+      if (const base::Problem failure = page.copies.failure_at(plan.serial); !failure.empty()) {
+        json["copy_failure"] = failure.text;
+        client_data = failure.client_data;
       }
+      add_client_data(json, client_data, page.shows_client_data);
       const auto refusal = page.refusals.find(plan.serial);
       if (refusal != page.refusals.end() && !refusal->second.empty()) {
         json["refusal"] = refusal->second;
@@ -370,7 +375,7 @@ Json certificates_json(const config::Settings& settings) {
 
 std::string StatusPage::json() const {
   Json body;
-  body["incidents"] = incidents.json();
+  body["incidents"] = incidents.json(shows_client_data);
   body["version"] = facts.version;
   body["pid"] = facts.process_id;
   body["config_file"] = config_file;

@@ -46,7 +46,7 @@ struct StatusPage {
   std::map<cluster::PoolId, ListenTexts> listen;
   std::vector<std::string> differences;  ///< differences between the file and the map
   std::string config_file;
-  bool names_clients = false;  ///< the reader has the token
+  bool shows_client_data = false;  ///< the reader has the token
 
   std::string json() const;
 };

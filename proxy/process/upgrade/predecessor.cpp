@@ -52,6 +52,8 @@ void Predecessor::on_message(Message message, common::Descriptor descriptor) {
   auto* client = std::get_if<session::MovedClient>(&message);
   if (const auto* script = std::get_if<Script>(&message)) {
     upcalls_.on_script(*script);
+  } else if (const auto* stages = std::get_if<Stages>(&message)) {
+    upcalls_.on_stages(*stages);
   } else if (std::holds_alternative<Commit>(message) && stage_ == Stage::kReady) {
     commit(std::get<Commit>(message));
   } else if (client != nullptr && stage_ == Stage::kServing) {

@@ -21,6 +21,7 @@ class Predecessor final : private Channel::Listener {
  public:
   struct Upcalls {
     std::function<void(const Script&)> on_script;
+    std::function<void(const Stages&)> on_stages;
     /// Returns true if this process now accepts connections.
     std::function<bool(const Commit&)> on_commit;
     /// The old process has been told, and stops accepting.

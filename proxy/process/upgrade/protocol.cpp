@@ -17,6 +17,7 @@ constexpr uint32_t kMaxBackendId = 1U << 20;
 /// release without QUORATE RAW refuses such a client.
 constexpr link::Selection kRawClient = 1U << 31;
 constexpr link::Selection kSentinelLogin = 1U << 29;
+constexpr link::Selection kProxiedClient = 1U << 28;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
@@ -43,6 +44,7 @@ struct UpgradeFormat {
     io.require(m.id <= kMaxBackendId);
   }
   static void fields(auto& io, Is<ReadySince> auto& m) { io(m.time_ms); }
+  static void fields(auto& io, Is<Stages> auto& m) { io(m.encoded); }
   static void fields(auto& io, Is<Waiting> auto& m) { io(m.reason); }
   static void fields(auto& io, Is<Ready> auto& m) { io.list(m.warnings, sizeof(uint32_t)); }
   static void fields(auto& io, Is<Script> auto& m) { io(m.pool, m.body); }
@@ -55,12 +57,18 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<session::MovedClient> auto& m) {
     io(m.pool, m.listener, m.id, m.age_s, m.idle_s);
     io.choice(m.flavor, link::Flavor::kMemcachedBinary);
-    link::Selection selection =
-        m.selection | (m.is_raw ? kRawClient : 0) | (m.has_sentinel_login ? kSentinelLogin : 0);
+    link::Selection selection = m.selection | (m.is_raw ? kRawClient : 0) |
+                                (m.has_sentinel_login ? kSentinelLogin : 0) |
+                                (m.peer.ip_bytes != 0 ? kProxiedClient : 0);
     io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
-    io.assign(m.selection, selection & ~(kRawClient | kSentinelLogin));
+    if ((selection & kProxiedClient) != 0) {
+      for (auto& byte : m.peer.ip) io(byte);
+      io(m.peer.port, m.peer.ip_bytes);
+      io.require(m.peer.ip_bytes == 4 || m.peer.ip_bytes == 16);
+    }
+    io.assign(m.selection, selection & ~(kRawClient | kSentinelLogin | kProxiedClient));
     io.assign(m.has_sentinel_login, (selection & kSentinelLogin) != 0);
     io.assign(m.is_raw, (selection & kRawClient) != 0);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==

@@ -94,9 +94,13 @@ struct Received {};
 struct ReadySince {
   uint64_t time_ms = 0;
 };
+/// Comes before the Commit, from cluster version 4 on: see control::MinimumStages::encode().
+struct Stages {
+  std::string encoded;
+};
 
 using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script,
-                             Commit, Serving, session::MovedClient, Received, ReadySince>;
+                             Commit, Serving, session::MovedClient, Received, ReadySince, Stages>;
 
 std::string encode(const Message& message);
 base::Result<Message, base::DecodeError> decode(std::string_view bytes);

@@ -97,6 +97,11 @@ void StateTransfer::send_commit(upgrade::Channel& channel) {
     commit.pauses.push_back(
         {pool->name, static_cast<uint64_t>(pause->left_ms), pause->writes_only});
   }
+  constexpr cluster::ClusterVersion kVersionOfStages = 4;
+  if (std::string stages = topology_.minimum_stages().encode();
+      !stages.empty() && topology_.map().cluster_version >= kVersionOfStages) {
+    channel.send(upgrade::Stages{std::move(stages)});
+  }
   channel.send(commit);
 }
 
@@ -176,6 +181,10 @@ std::string StateTransfer::blocker(const upgrade::Offer& offer) {
 void StateTransfer::on_script(const upgrade::Script& script) {
   const relay::PoolPlan* pool = topology_.plan().pool_named(script.pool);
   if (pool != nullptr) facts_.scripts.put(pool->id, script.body);
+}
+
+void StateTransfer::on_stages(const upgrade::Stages& stages) {
+  topology_.minimum_stages().inherit(stages.encoded);
 }
 
 void StateTransfer::on_commit(const upgrade::Commit& commit) {

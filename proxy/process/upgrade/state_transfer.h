@@ -49,6 +49,7 @@ class StateTransfer {
   /// Returns what works in the old process, but not yet in this one, or "".
   std::string blocker(const upgrade::Offer& offer);
   void on_script(const upgrade::Script& script);
+  void on_stages(const upgrade::Stages& stages);
   void on_commit(const upgrade::Commit& commit);
 
  private:

@@ -5,6 +5,7 @@ namespace quorate::process {
 upgrade::Predecessor::Upcalls Takeover::predecessor_upcalls() {
   return {
       .on_script = [this](const upgrade::Script& script) { state_.on_script(script); },
+      .on_stages = [this](const upgrade::Stages& stages) { state_.on_stages(stages); },
       .on_commit = [this](const upgrade::Commit& commit) { return on_commit(commit); },
       .on_serving =
           [this] {

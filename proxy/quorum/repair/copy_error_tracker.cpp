@@ -27,15 +27,18 @@ void CopyErrorTracker::note_error(const AcceptorRequest& request, std::string_vi
              ReplicaSet(context_.table(), slot).mask_of(request.backend) != 0;
     });
     if (held == sweep_state_.pass_slots().end()) return;
-    return problems_.note_failure(request.backend, *held, sweep_state_.pass(), {}, error);
+    return problems_.note_failure(request.backend, *held, sweep_state_.pass(), {},
+                                  problem_of_error(error));
   }
   if (request.about == About::kWatermark) {
     if (!sweep_state_.in_pass(request.slot)) return;
-    return problems_.note_failure(request.backend, request.slot, sweep_state_.pass(), {}, error);
+    return problems_.note_failure(request.backend, request.slot, sweep_state_.pass(), {},
+                                  problem_of_error(error));
   }
   Operation* operation = operations_.find(request.operation);
   if (operation == nullptr) return;
   StateCopy& state = operation->state;
+  base::Problem problem = problem_of_error(error);
   if (operation->proposal.is_state_known && state.form == acceptor::Form::kDump &&
       redis::is_dump_format_error(error)) {
     if (state.incompatibility.empty()) {
@@ -43,20 +46,20 @@ void CopyErrorTracker::note_error(const AcceptorRequest& request, std::string_vi
       servers_.note_release(request.backend, redis::kOldestRelease);
       state.incompatibility = redis::rewrite_dump_for(redis::kOldestRelease, state.payload);
     }
-    if (!state.incompatibility.empty()) error = state.incompatibility;
+    if (!state.incompatibility.empty()) problem = {std::string(state.incompatibility)};
   }
   // A client's write that misses a replica causes a sweep, which then records the same error.
   if (!operation->is_sweep() || !sweep_state_.in_pass(request.slot)) return;
   ++counters_.failed_copies;
   if (operation->check.failed_copies < UINT8_MAX) ++operation->check.failed_copies;
   problems_.note_failure(request.backend, request.slot, sweep_state_.pass(), operation->key->name,
-                         error);
+                         std::move(problem));
 }
 
 void CopyErrorTracker::note_missing_value(const Operation& operation, ReplicaMask torn) {
   problems_.note_failure(operation.set.replicas[servers_.oldest_of(operation.set, torn)].serial,
                          operation.key->slot, sweep_state_.pass(), operation.key->name,
-                         "its value is missing, and a server that may have the value is down");
+                         {"a value is missing, and a server that may have it is down"});
 }
 
 void CopyErrorTracker::note_given_up(const Operation& operation, ReplicaMask lagging) {

@@ -1,20 +1,30 @@
 #include "proxy/quorum/repair/copy_problems.h"
 
+#include "backends/link/error_replies.h"
 #include "consensus/base/format.h"
 
 namespace quorate::quorum {
 
+base::Problem problem_of_error(std::string_view error) {
+  if (error.empty()) return {};
+  return {"a server answers with " + std::string(link::public_part_of(error)),
+          base::printable(error, CopyProblems::kTextBytes)};
+}
+
+base::Problem with_key(base::Problem problem, std::string_view key) {
+  problem.client_data.insert(0, "key '" + base::printable(key, CopyProblems::kTextBytes) +
+                                    (problem.client_data.empty() ? "'" : "': "));
+  return problem;
+}
+
 void CopyProblems::note_failure(cluster::BackendSerial backend, uint16_t slot, uint32_t pass,
-                                std::string_view key, std::string_view why) {
+                                std::string_view key, base::Problem why) {
   Failure& failure = failures_[{slot, backend}];
   if (why.empty() && failure.has_reason && failure.pass == pass) return;
   failure.has_reason = !why.empty();
-  if (why.empty()) why = "the copy did not arrive; the server's own log may say why";
+  if (why.empty()) why.text = "the copy did not arrive; the server's own log may say why";
   failure.pass = pass;
-  failure.text.clear();
-  if (!key.empty())
-    failure.text.append("key '").append(base::printable(key, kTextBytes)).append("': ");
-  failure.text += base::printable(why, kTextBytes);
+  failure.problem = key.empty() ? std::move(why) : with_key(std::move(why), key);
 }
 
 void CopyProblems::forget_slot(uint16_t slot) {
@@ -32,7 +42,7 @@ CopyReport CopyProblems::report() const {
   for (const bool with_reason : {true, false}) {
     for (const auto& [where, failure] : failures_) {
       if (failure.has_reason == with_reason)
-        result.failures.try_emplace(where.second, failure.text);
+        result.failures.try_emplace(where.second, failure.problem);
     }
   }
   return result;

@@ -13,15 +13,21 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_map.h"
 
 namespace quorate::quorum {
 
 struct CopyReport {
-  /// One key and the reason, as a printable sentence, for each backend where copies fail.
-  std::map<cluster::BackendSerial, std::string> failures;
+  /// The reason and one key, for each backend where copies fail.
+  std::map<cluster::BackendSerial, base::Problem> failures;
   std::vector<std::string> lost_keys;  ///< printable names, oldest first
 };
+
+/// Returns the problem for the text of a server's error, which may be empty.
+base::Problem problem_of_error(std::string_view error);
+/// Adds the key to the problem's client data.
+base::Problem with_key(base::Problem problem, std::string_view key);
 
 class CopyProblems {
  public:
@@ -31,7 +37,7 @@ class CopyProblems {
   /// Records a failure in the sweep's pass `pass`. `key` is empty if the request concerned the
   /// whole slot. `why` is empty if the server gave no reason; an earlier reason is then kept.
   void note_failure(cluster::BackendSerial backend, uint16_t slot, uint32_t pass,
-                    std::string_view key, std::string_view why);
+                    std::string_view key, base::Problem why);
   /// Forgets the failures for which `is_over(slot, pass)` returns true.
   template <class IsOver>
   void forget_failures(IsOver is_over) {
@@ -47,7 +53,7 @@ class CopyProblems {
   struct Failure {
     uint32_t pass = 0;
     bool has_reason = false;
-    std::string text;
+    base::Problem problem;
   };
   std::map<std::pair<uint16_t, cluster::BackendSerial>, Failure> failures_;  ///< by slot first
   std::vector<std::string> lost_keys_;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "backends/wire/resp_cursor.h"
-#include "consensus/base/format.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/repair/copy_problems.h"
 #include "proxy/quorum/transactions/commit_record.h"
@@ -73,7 +72,7 @@ void Committer::on_tick() {
   }
 }
 
-std::string Committer::locked_key() const {
+base::Problem Committer::locked_key() const {
   for (const auto& [number, open] : open_) {
     if (open.failing_since <= context_.now() - limits::kConfirmAlarmDelay) return open.failure;
   }
@@ -117,8 +116,9 @@ void Committer::on_confirm(uint64_t number, uint32_t item, const StepResult& res
     const std::string_view why = result.reply.substr(0, result.reply.find('\r'));
     open.failing_since = std::min(open.failing_since, context_.now());
     open.failure =
-        "key '" + base::printable(open.confirms[item].key(), CopyProblems::kTextBytes) +
-        "': " + base::printable(why.substr(why.starts_with('-') ? 1 : 0), CopyProblems::kTextBytes);
+        with_key(why.empty() ? base::Problem{"no server answers"}
+                             : problem_of_error(why.substr(why.starts_with('-') ? 1 : 0)),
+                 open.confirms[item].key());
   } else if (item < open.results.size()) {
     open.prepared.replies.add(result.reply.size());
     if (!open.prepared.replies.is_too_large()) open.results[item] = result.reply;

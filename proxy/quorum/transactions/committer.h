@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "backends/redis/quorum/quorum_command.h"
+#include "consensus/base/problem.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/transactions/attempt_listener.h"
@@ -45,7 +46,7 @@ class Committer {
   void on_tick();
   bool is_idle() const { return open_.empty() && !record_keys_.has_spent_records(); }
   /// Returns Alarms::locked_key.
-  std::string locked_key() const;
+  base::Problem locked_key() const;
 
  private:
   /// A transaction, or a release if it has no confirms.
@@ -57,7 +58,7 @@ class Committer {
     std::vector<uint32_t> due{};                   ///< the confirms that are not running
     size_t outstanding = 0;
     base::Instant failing_since = base::kNever;
-    std::string failure{};  ///< of the last confirm that has failed
+    base::Problem failure{};  ///< of the last confirm that has failed
   };
 
   void on_commit(uint64_t number, const StepResult& result);

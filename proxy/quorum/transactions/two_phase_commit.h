@@ -48,7 +48,7 @@ class TwoPhaseCommit {
   bool has_work() const { return operations_.has_step_results() || !coordinator_.is_idle(); }
   /// Returns true until every committed transaction has been confirmed and released.
   bool is_committing() const { return !committer_.is_idle(); }
-  std::string locked_key() const { return committer_.locked_key(); }
+  base::Problem locked_key() const { return committer_.locked_key(); }
   /// Passes on the results of steps, and begins attempts. This may start further steps.
   void advance();
 

@@ -33,6 +33,16 @@ bool is_learned(const Command& command) {
          !wire::is_option(command.arguments[0], "WAITAOF");
 }
 
+/// Returns true if the command may store plaintext under its key. DEL and EXPIRE do not.
+bool may_store_plaintext(const Command& command) {
+  const CodecClass use = codec_class_of(command, {.encrypt = cluster::RolloutStage::kWrite});
+  return may_write(command.spec) && (use.is_refused || use.value != 0);
+}
+
+std::string awaits_encryption_error() {
+  return "ERR " + std::string(relay::Values::kAwaitsEncryption);
+}
+
 }  // namespace
 
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
@@ -79,7 +89,8 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
                         command.spec.id == RedisCommand::kCommandGetkeysandflags;
   for (size_t i = 1; (has_unknown_keys || may_leak) && i < arguments.size(); ++i) {
     const relay::ListedKey key = relay_.values.find(command.session, arguments[i]);
-    if (key.encrypt || (key && has_unknown_keys)) return refusal_under(command, key);
+    if (key.awaits_encryption && may_write(command.spec)) return awaits_encryption_error();
+    if (key.encrypt || (key.has_policy() && has_unknown_keys)) return refusal_under(command, key);
   }
   if (command.spec.id != RedisCommand::kSort && command.spec.id != RedisCommand::kSortRo)
     return std::nullopt;
@@ -111,7 +122,8 @@ std::optional<std::string> CodecFilter::encode(const Command& command, const wir
   for (const wire::KeyPosition position : keys) {
     const std::string_view name = arguments[position.index];
     const relay::ListedKey key = relay_.values.find(session, name);
-    if (!key) continue;
+    if (key.awaits_encryption && may_store_plaintext(command)) return awaits_encryption_error();
+    if (!key.has_policy()) continue;
     if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
     const CodecClass use = codec_class_of(command, key);
     if (use.is_refused) {
@@ -119,8 +131,8 @@ std::optional<std::string> CodecFilter::encode(const Command& command, const wir
           command, key,
           command.spec.id == RedisCommand::kSet ? "with these options on a key" : "on a key");
     }
-    if (use.moves_value &&
-        !(relay_.values.find(session, arguments[1]) && relay_.values.find(session, arguments[2]))) {
+    if (use.moves_value && !(relay_.values.find(session, arguments[1]).has_policy() &&
+                             relay_.values.find(session, arguments[2]).has_policy())) {
       return refusal_under(command, key, "with only one key");
     }
     if (const size_t index = position.index + use.value;

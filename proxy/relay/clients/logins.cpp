@@ -87,7 +87,7 @@ void Logins::on_failure(Session& session, std::string_view user, std::string_vie
     if (wrong_.size() == kWrongPasswordsKept) wrong_.pop_front();
     wrong_.emplace_back(source, wire::sha256_hex(password));
   }
-  facts_.login_failures.add(source, is_guess,
+  facts_.login_failures.add(source, is_guess, pool.plan->limits.wrong_password_rate,
                             {.pool = pool.plan->name,
                              .client = session.peer.text(session.local_address()),
                              .user = std::string(known_name(session, user))},

@@ -4,8 +4,8 @@
 // client would take a missing reply for "wrong" and connect again.
 //
 //   a connection that has failed five times   waits a second before each further attempt
-//   a source: a host, with one user of a pool  has ten wrong passwords a second, over all its
-//                                              connections and all workers (login_failures.h)
+//   a source: a host, with one user of a pool  has wrong_password_rate wrong passwords a second,
+//                                              over all connections and workers (login_failures.h)
 //
 // The host may also run honest clients, so only a new wrong password uses up the source's
 // allowance: an application with an outdated password learns nothing by repeating it. Of the logins

@@ -14,13 +14,15 @@ bool Values::any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) con
 
 ListedKey Values::find(const Session& session, std::string_view key) const {
   const PoolPlan* pool = pools_[session.listener_pool].plan.get();
+  bool awaits = pool->awaits_encryption(key);
   if (pool->routes_keys) {
     if (const PrefixPlan* rule = cluster::rule_for(pool->prefixes, key)) {
       if (rule->refuser) return {{}, pool->id};
       pool = pools_[rule->target_pool].plan.get();
+      awaits = awaits || pool->awaits_encryption(key);
     }
   }
-  return {pool->policies.of(key), pool->id};
+  return {pool->policies.of(key), pool->id, awaits};
 }
 
 cluster::KeyPolicy Values::of_any_key(const Session& session, std::string_view start) const {

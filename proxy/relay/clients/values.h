@@ -20,13 +20,23 @@ namespace quorate::relay {
 
 /// The policy of one key. It is false if no list has the key.
 struct ListedKey : cluster::KeyPolicy {
-  cluster::PoolId pool{};  ///< the pool that has the key; its lists apply
+  cluster::PoolId pool{};          ///< the pool that has the key; its lists apply
+  bool awaits_encryption = false;  ///< see PoolPlan::awaits_encryption()
+
+  bool has_policy() const { return compress || encrypt; }
+  explicit operator bool() const { return has_policy() || awaits_encryption; }
 };
 
 class Values {
  public:
   /// An error is a sentence for the client, without a code.
   using Result = base::Result<std::string_view, std::string>;
+
+  /// The error for a write to a key that awaits its encryption.
+  static constexpr std::string_view kAwaitsEncryption =
+      "this key is under the encrypt_prefixes of the proxy's file, and the cluster does not "
+      "encrypt "
+      "it yet: run quorate apply";
 
   Values(const ProcessFacts& facts, Pools& pools, Memory& memory)
       : pools_(pools), memory_(memory), codec_(facts.nonces) {}

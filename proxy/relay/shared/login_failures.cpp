@@ -7,16 +7,17 @@ namespace quorate::relay {
 
 namespace {
 
-constexpr base::Duration kMemoryOfFailure = std::chrono::milliseconds(100);
-constexpr base::Duration kMemoryOfBurst = 10 * kMemoryOfFailure;
+constexpr base::Duration kMemoryOfBurst = std::chrono::seconds(1);
 constexpr base::Duration kBetweenReports = std::chrono::seconds(10);
 
 }  // namespace
 
-void LoginFailures::add(uint64_t source, bool is_guess, Report failure, base::Instant now) {
+void LoginFailures::add(uint64_t source, bool is_guess, uint32_t rate, Report failure,
+                        base::Instant now) {
   const std::lock_guard lock(mutex_);
   auto& forgotten_at = forgotten_at_[source % forgotten_at_.size()];
-  if (is_guess) forgotten_at = std::max(forgotten_at.load(), now) + kMemoryOfFailure;
+  if (is_guess && rate != 0)
+    forgotten_at = std::max(forgotten_at.load(), now) + kMemoryOfBurst / rate;
   Report& report = pools_[failure.pool].report;
   failure.count += report.count;
   report = std::move(failure);

@@ -28,10 +28,10 @@ class LoginFailures {
   };
 
   /// Records a failure. `source` is a hash of the pool, the client's host and the user. Only a
-  /// guess, which is a new password, delays the next check.
-  void add(uint64_t source, bool is_guess, Report failure, base::Instant now);
-  /// Returns the time from which the next password of `source` may be checked. After a burst of ten
-  /// failures, each failure puts that time off by a tenth of a second.
+  /// guess, which is a new password, delays the next check. `rate` is wrong_password_rate.
+  void add(uint64_t source, bool is_guess, uint32_t rate, Report failure, base::Instant now);
+  /// Returns the time from which the next password of `source` may be checked. After a burst of
+  /// `rate` guesses, each guess puts that time off by 1 / `rate` seconds.
   base::Instant next_check(uint64_t source) const;
   /// Returns the reports that are due: for each pool at most one in ten seconds.
   std::vector<Report> take_reports(base::Instant now);

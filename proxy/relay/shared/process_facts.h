@@ -13,6 +13,7 @@
 #include "backends/codec/value_codec.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/time.h"
+#include "proxy/relay/shared/audited_commands.h"
 #include "proxy/relay/shared/busy_script_list.h"
 #include "proxy/relay/shared/login_failures.h"
 #include "proxy/relay/shared/memory_budget.h"
@@ -88,6 +89,7 @@ struct ProcessFacts {
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
+  AuditedCommands audited_commands;
   PopOrder pop_order;
   SlowLog slow_log;
   const std::shared_ptr<KeptDeletes> kept_deletes = make_kept_deletes();  ///< has its own lock

@@ -83,6 +83,12 @@ struct PrefixPlan : cluster::PrefixRule {
   bool operator==(const PrefixPlan&) const = default;
 };
 
+/// See control::MinimumStages. The entry with the longest prefix of a key applies.
+struct UnencryptedPrefix {
+  std::string prefix;
+  bool refuses_writes = false;  ///< the file asks for an encryption that the cluster has not begun
+};
+
 /// A proxy as the clients of emulate_cluster and emulate_sentinel see it.
 struct ClusterNode {
   cluster::SessionId session{};  ///< 0 unless the proxy may own slots that clients see
@@ -195,6 +201,8 @@ struct PoolPlan {
   cluster::KeyPolicies policies;
   codec::Keyring keyring;  ///< the keys that `policies` names
   cluster::Rollout rollout;
+  std::vector<UnencryptedPrefix> unencrypted_prefixes;  ///< empty unless one refuses writes
+  std::vector<std::string> kept_prefixes;  ///< `policies` has a higher stage for these than the map
   std::string fence_item;  ///< memcached in a cluster: the key whose value is Rollout::fence
 
   Presence presence = Presence::kServed;
@@ -207,7 +215,13 @@ struct PoolPlan {
     return protocol == cluster::Protocol::kMemcached ? limits.replay_deletes : has_leases();
   }
   /// Returns true if the pool has prefixes to compress or encrypt.
-  bool has_codec() const { return !policies.prefixes.empty(); }
+  bool has_codec() const { return !policies.prefixes.empty() || !unencrypted_prefixes.empty(); }
+  /// Returns true if no value may be written to `key`, because it would be stored as plaintext.
+  bool awaits_encryption(std::string_view key) const {
+    const UnencryptedPrefix* entry = cluster::rule_for(unencrypted_prefixes, key);
+    return entry != nullptr && entry->refuses_writes &&
+           !key.starts_with(cluster::kReservedKeyPrefix);
+  }
   bool has_leases() const { return !policies.lease_prefixes.empty() && !is_quorum() && !by_slot; }
   bool has_lease(std::string_view key) const {
     return has_leases() && policies.lease_prefix_number(key) != 0;

@@ -264,9 +264,9 @@ void IncidentTracker::note_refusals() {
     if (refusal.empty())
       refusal = from_.quorum_controller.admission().standing_refusal(backend->serial);
     if (refusal.empty())
-      refusal = from_.quorum_controller.copy_alarms().failure_at(backend->serial);
+      refusal = from_.quorum_controller.copy_alarms().failure_at(backend->serial).text;
     if (refusal.empty() && agreed->second.state == cluster::BackendState::kJoining) {
-      refusal = from_.quorum_controller.copy_alarms().failure_in(map, agreed->second.pool);
+      refusal = from_.quorum_controller.copy_alarms().failure_in(map, agreed->second.pool).text;
     }
     backends_.set_refusal(backend->id, std::move(refusal));
   }
@@ -358,6 +358,10 @@ const IncidentList& IncidentTracker::fresh_incidents() {
   for (const auto& pool : from_.topology.plan().pools) {
     if (pool != nullptr && from_.facts.pool_unacked[pool->id] != 0)
       situation.unacked_pools.insert(pool->id);
+  }
+  for (const auto& [serial, pool] : situation.map.pools) {
+    base::Problem failure = from_.quorum_controller.copy_alarms().failure_in(situation.map, serial);
+    if (!failure.empty()) situation.copy_failures[pool.spec.name] = std::move(failure);
   }
   for (const config::PoolSettings& pool : from_.settings.pools) {
     if (from_.topology.refused_pools().contains(pool.name))

@@ -11,6 +11,16 @@
 
 namespace quorate::control {
 
+namespace {
+
+CopierResult result_with(CopierResult::End end, base::Problem problem) {
+  if (!problem.client_data.empty()) problem.text += " (the log of the proxy that copies says more)";
+  return {
+      .end = end, .text = std::move(problem.text), .client_data = std::move(problem.client_data)};
+}
+
+}  // namespace
+
 Copier::Copier(MigrationSite site, std::function<void(CopierResult)> on_result)
     : site_(std::move(site)),
       on_result_(std::move(on_result)),
@@ -52,11 +62,11 @@ void Copier::run() {
     try {
       on_result_(carry_out(order));
     } catch (const keys::TransientError& error) {
-      on_result_({kFailed, error.what()});
+      on_result_(result_with(kFailed, error.problem()));
     } catch (const keys::RepeatedError& error) {
-      on_result_({kFailed, error.what()});
+      on_result_(result_with(kFailed, error.problem()));
     } catch (const keys::Error& error) {
-      on_result_({kImpossible, error.what()});
+      on_result_(result_with(kImpossible, error.problem()));
     } catch (const std::bad_alloc&) {
       on_result_({kFailed, "the runner has run out of memory"});
     }
@@ -71,7 +81,7 @@ void Copier::idle() {
   try {
     if (keys_ && idle_failure_.empty()) keys_->listen();
   } catch (const keys::Error& error) {
-    idle_failure_ = error.what();
+    idle_failure_ = error.problem();
   }
 }
 
@@ -113,7 +123,7 @@ CopierResult Copier::carry_out(const Order& order) {
   const CopierTask& task = order.task;
   if (task.step == CopierStep::kConnect) return connect(task);
   ASSERT(keys_ && fence_);
-  if (!idle_failure_.empty()) throw keys::TransientError(idle_failure_);
+  if (!idle_failure_.empty()) return result_with(CopierResult::End::kFailed, idle_failure_);
   const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
     const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
       return one != nullptr && one->serial == serial;
@@ -128,7 +138,8 @@ CopierResult Copier::carry_out(const Order& order) {
     case CopierStep::kDeleteCopies: keys_->delete_copies(false); break;
     case CopierStep::kStartFeed: keys_->start_feed(); break;
     case CopierStep::kCopyAll: keys_->copy_all(); break;
-    case CopierStep::kCopyChanges: return {.text = keys_->copy_changes()};
+    case CopierStep::kCopyChanges:
+      return result_with(CopierResult::End::kDone, keys_->copy_changes());
     case CopierStep::kRaiseFence: fence_->raise(task.epoch); break;
     case CopierStep::kAwaitProxies: return fence_->await_proxies(task);
     case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;

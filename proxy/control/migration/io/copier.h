@@ -10,6 +10,7 @@
 #include <optional>
 #include <thread>
 
+#include "consensus/base/problem.h"
 #include "proxy/control/migration/io/key_copier.h"
 
 namespace quorate::control {
@@ -54,7 +55,7 @@ class Copier {
   // These belong to the thread.
   uint64_t epoch_ = 0;  // in the names of the connections
   keys::RetryPolicy retry_policy_;
-  std::string idle_failure_;  // the result of the next task
+  base::Problem idle_failure_;  // the result of the next task
   NodeConnections nodes_;
   std::optional<KeyCopier> keys_;
   std::optional<ProxyFence> fence_;

@@ -132,10 +132,10 @@ void KeyCopier::scan(size_t Route::*end, bool shows_progress, const Visit& visit
 
 void KeyCopier::check_targets() {
   scan(&Route::copy, false, [this](size_t node, uint32_t, const keys::Words& page) {
-    throw keys::Error(fmt::format(
-        "{} has orphaned keys that it would receive, such as {}: repeat the command with "
-        "--delete-orphans or --keep-orphans",
-        nodes_.at(node).server().label, keys::named_key(page.front())));
+    throw keys::Error("one of them is " + keys::named_key(page.front()),
+                      nodes_.at(node).server().label +
+                          " has orphaned keys that it would receive: repeat the command with "
+                          "--delete-orphans or --keep-orphans");
   });
 }
 
@@ -205,7 +205,7 @@ void KeyCopier::copy_all() {
   });
 }
 
-std::string KeyCopier::copy_changes() {
+base::Problem KeyCopier::copy_changes() {
   const uint64_t before = counts_.copied;
   largest_ = {};
   bool has_new_functions = false;
@@ -235,9 +235,9 @@ std::string KeyCopier::copy_changes() {
     count += ", of which " + base::counted(unchanged, "stream") +
              " are copied in each round, because consumer groups are in use";
   }
-  if (!largest_.exists) return count;
-  return fmt::format("{}; the largest is {} with {} bytes", count, keys::named_key(largest_.key),
-                     base::format_count(largest_.bytes));
+  if (!largest_.exists) return {count};
+  return {fmt::format("{}; the largest has {} bytes", count, base::format_count(largest_.bytes)),
+          "the largest is " + keys::named_key(largest_.key)};
 }
 
 void KeyCopier::copy_changed_keys(size_t node) {
@@ -264,9 +264,10 @@ void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
       keys::describe_keys(nodes_.at(node).keyspace(), database, std::move(keys), true);
   for (std::span<const keys::KeyFacts> rest = facts; !rest.empty();) {
     if (rest.front().bytes > site_.max_key_bytes()) {
-      throw keys::Error(fmt::format("{} has {} bytes, more than a quarter of a proxy's max_memory",
-                                    keys::named_key(rest.front().key),
-                                    base::format_count(rest.front().bytes)));
+      throw keys::Error(
+          keys::named_key(rest.front().key),
+          fmt::format("a key has {} bytes, more than a quarter of a proxy's max_memory",
+                      base::format_count(rest.front().bytes)));
     }
     size_t count = 1;
     uint64_t bytes = rest.front().bytes;
@@ -288,10 +289,11 @@ void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys) {
       copy_group(node, database, group);
     } catch (const keys::TransientError& error) {
       if (largest.bytes <= kBytesInBatch) throw;
-      throw keys::TransientError(fmt::format(
-          "{}, during the copy of {} with {} bytes. That may exceed the server's "
-          "client-query-buffer-limit, proto-max-bulk-len or client-output-buffer-limit",
-          error.what(), keys::named_key(largest.key), base::format_count(largest.bytes)));
+      throw keys::TransientError(
+          fmt::format("{}, during the copy of {}", error.what(), keys::named_key(largest.key)),
+          fmt::format("{}, during the copy of a key with {} bytes. That may exceed the server's "
+                      "client-query-buffer-limit, proto-max-bulk-len or client-output-buffer-limit",
+                      error.problem().text, base::format_count(largest.bytes)));
     }
   });
 }

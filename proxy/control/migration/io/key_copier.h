@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 
+#include "consensus/base/problem.h"
 #include "proxy/client/keys/change_feed.h"
 #include "proxy/client/keys/dumps.h"
 #include "proxy/client/keys/key_reader.h"
@@ -43,7 +44,7 @@ class KeyCopier {
   void start_feed();
   void copy_all();
   /// Returns what the round has copied.
-  std::string copy_changes();
+  base::Problem copy_changes();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.

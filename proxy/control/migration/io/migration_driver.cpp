@@ -18,8 +18,25 @@ struct MigrationDriver::Run {
   cluster::SessionId session{};
   MigrationRunner runner;
   std::shared_ptr<Copier> copier;
-  uint64_t copiers = 0;  // a result of an earlier copier is dropped
+  uint64_t copiers = 0;      // a result of an earlier copier is dropped
+  base::Instant next_log{};  // of client data
 };
+
+/// The map, and so the status, gets only the text of a result.
+void MigrationDriver::log_client_data(const std::string& pool, const CopierResult& result,
+                                      base::Instant& next_log) const {
+  const cluster::Pool* agreed = topology_.map().find_pool(pool);
+  const bool is_stuck =
+      agreed != nullptr && agreed->migration && !agreed->migration->progress.problem.empty();
+  const base::Instant now = common::monotonic_now();
+  if (result.client_data.empty() ||
+      (result.end == CopierResult::End::kDone && (!is_stuck || now < next_log))) {
+    return;
+  }
+  next_log = now + std::chrono::seconds(10);
+  common::log_warn("migration has a problem",
+                   {{"pool", pool}, {"why", result.text}, {"client_data", result.client_data}});
+}
 
 MigrationDriver::MigrationDriver(uv_loop_t* loop, const Phase& phase,
                                  const config::Settings& settings, const Topology& topology,
@@ -122,10 +139,12 @@ void MigrationDriver::advance(const std::shared_ptr<Run>& run, const cluster::Po
   if (output.ends_copier) end_copier(*run);
   const std::weak_ptr<Run> weak = run;
   if (output.new_copier != nullptr) {
-    const auto deliver = [this, weak, number = run->copiers](CopierResult result) {
-      mailbox_.post([this, weak, number, done = std::move(result)] {
+    const auto deliver = [this, weak, number = run->copiers,
+                          name = pool.spec.name](CopierResult result) {
+      mailbox_.post([this, weak, number, name, done = std::move(result)] {
         const std::shared_ptr<Run> alive = weak.lock();
         if (alive == nullptr || alive->copiers != number) return;
+        log_client_data(name, done, alive->next_log);
         alive->runner.on_result(done, common::monotonic_now());
         advance();
       });

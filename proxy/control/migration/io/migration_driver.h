@@ -14,6 +14,7 @@
 #include "proxy/common/timer.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/job.h"
+#include "proxy/control/migration/copier_task.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/relay/shared/memory_budget.h"
 
@@ -45,6 +46,8 @@ class MigrationDriver final : public Component {
   void advance();
   void advance(const std::shared_ptr<Run>& run, const cluster::Pool& pool, bool leads);
   void end_copier(Run& run);
+  void log_client_data(const std::string& pool, const CopierResult& result,
+                       base::Instant& next_log) const;
   /// Returns true if this proxy may copy the pool's keys, or write its fence.
   bool may_serve(const cluster::Pool& pool) const;
   void restore_fences();

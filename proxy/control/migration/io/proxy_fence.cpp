@@ -91,7 +91,7 @@ CopierResult ProxyFence::await_replicas(const CopierTask& task, const EndpointOf
         return {CopierResult::End::kNotYet, "replica " + replica.name() + " lags behind"};
     } catch (const keys::Error& error) {
       replicas_.erase(serial);
-      return {CopierResult::End::kNotYet, std::string("replica ") + error.what()};
+      return {CopierResult::End::kNotYet, "replica " + error.problem().text};
     }
   }
   return {};

@@ -56,6 +56,7 @@ class Topology {
   }
   const PlanBuilder& builder() const { return builder_; }
   PoolRegistry& registry() { return builder_.registry(); }
+  MinimumStages& minimum_stages() { return builder_.minimum_stages(); }
 
   /// Returns true if the map has a quorum pool.
   bool has_replicas() const;

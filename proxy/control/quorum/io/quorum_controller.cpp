@@ -77,9 +77,11 @@ void QuorumController::watch_copies(base::Instant now) {
     for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);
     for (const cluster::BackendSerial serial : news.failing) {
       const cluster::Backend& backend = topology_.map().backends.at(serial);
+      const base::Problem failure = copy_alarms_.failure_at(serial);
       common::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).spec.name},
                                        {"backend", backend.spec.address},
-                                       {"why", copy_alarms_.failure_at(serial)}});
+                                       {"why", failure.text},
+                                       {"client_data", failure.client_data}});
     }
     if (news.notes.empty()) return;
     for (const auto& [id, session] : topology_.map().sessions) {

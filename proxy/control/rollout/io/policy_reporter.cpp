@@ -9,12 +9,22 @@
 namespace quorate::control {
 
 void PolicyReporter::on_plan() {
+  constexpr cluster::ClusterVersion kVersionOfAskedStages = 4;
   keys_.clear();
+  size_t asked_bytes = 0;
   for (const auto& [serial, pool] : topology_.map().pools) {
     const auto own =
         std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
     if (own == settings_.pools.end() || own->protocol != pool.spec.protocol) continue;
     keys_.push_back({serial, config::ids_of_entries(own->encrypt_keys)});
+    // A prefix that the map does not learn still has its MinimumStages.
+    for (const cluster::ListedPrefix& listed : own->policies().prefixes) {
+      if (listed.feature == cluster::Feature::kEncrypt &&
+          topology_.map().cluster_version >= kVersionOfAskedStages &&
+          (asked_bytes += listed.asked_bytes()) <= cluster::kMaxAskedBytes) {
+        keys_.back().asked.push_back(listed);
+      }
+    }
     // A key that has left both the file and the map is retired, and no rollout may bring it back.
     for (const cluster::KeyId id : config::ids_of_entries(own->leaving_keys)) {
       if (std::ranges::count(pool.spec.policies.key_ids, id) != 0) keys_.back().ids.push_back(id);

@@ -1,6 +1,7 @@
-// PolicyReporter: records in the map which encryption keys this process has, and which rollouts its
-// workers have adopted. It also tells the workers when the map was last up to date. A cluster
-// without keys and rollouts gets no entry from it. A component of Process.
+// PolicyReporter: records in the map which encryption keys this process has, which stages its file
+// asks for, and which rollouts its workers have adopted. It also tells the workers when the map was
+// last up to date. A cluster without keys and rollouts gets no entry from it. A component of
+// Process.
 #pragma once
 
 #include <cstdint>

@@ -182,7 +182,7 @@ void RolloutRunner::begin_attempt(const cluster::Pool& pool) {
           fence_memcached(server.endpoint, served->fence_item, served->rollout.fence);
         }
       } catch (const keys::Error& error) {
-        problem = error.what();
+        problem = error.problem().text;
       }
     }
     attempt.ended = common::monotonic_now();

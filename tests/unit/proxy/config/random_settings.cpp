@@ -56,7 +56,7 @@ class Draw {
     target = all[random_.below(all.size())].value;
   }
   void value(const KeyTraits&, std::vector<std::string>& target) {
-    target = {"*.example.com", "10.0.0.0/8"};
+    target = {"fd00::/8", "10.0.0.0/8"};
   }
   // Lists and addresses must be distinct, so the code for their tables generates them.
   void value(const KeyTraits&, Address&) {}

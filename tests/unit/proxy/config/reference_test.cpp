@@ -177,7 +177,8 @@ TEST_CASE("ranges that the reference file states are those that are checked") {
   CHECK(seen == std::set<std::string>{"workers", "backlog", "connections", "side_connections",
                                       "pinned_connections", "user_connections", "max_pipeline",
                                       "moving_slots", "sweep_rate", "max_handshakes",
-                                      "near_cache_admit_after", "database", "slowlog_max_len"});
+                                      "near_cache_admit_after", "database", "slowlog_max_len",
+                                      "wrong_password_rate"});
 }
 
 }  // namespace quorate::config::testing

@@ -56,7 +56,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.max <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 52);
+  CHECK(ranged == 54);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -73,11 +73,11 @@ TEST_CASE("every text has a rule, and its default obeys it") {
 
 TEST_CASE("every member of the settings is some key's, and no two keys share one") {
   // The counts reveal a key that was dropped by mistake.
-  CHECK(keys_of<Settings>().size() == 6);
+  CHECK(keys_of<Settings>().size() == 7);
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 4);
   CHECK(keys_of<ClusterSettings>().size() == 22);
-  CHECK(keys_of<PoolSettings>().size() == 73);
+  CHECK(keys_of<PoolSettings>().size() == 76);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
   CHECK(keys_of<TlsSettings>().size() == 10);

@@ -21,7 +21,8 @@ TEST_CASE("quorum: a slot has not moved while its one new replica refuses a key"
     scene.tell(0);
     scene.pass(2s);
     CHECK(!has_moved(scene));
-    CHECK(scene.copies(0).failures[cluster::BackendSerial{4}] == "key '{k}': OOM full");
+    CHECK(scene.copies(0).failures[cluster::BackendSerial{4}] ==
+          base::Problem{"a server answers with OOM", "key '{k}': OOM full"});
     scene.backend(3).set_nack(acceptor::Nack::kNone);
     scene.pass(2s);
     CHECK(has_moved(scene));
@@ -49,7 +50,7 @@ TEST_CASE("quorum: a copy during which the connection ends is told") {
   scene.pass(50ms);
   while (scene.counters(0).transfers == 0) scene.let_requests(0, 3, 1);
   scene.cut(0, 3);
-  CHECK(scene.copies(0).failures[cluster::BackendSerial{4}].starts_with("key '{k}': the copy did"));
+  CHECK(scene.copies(0).failures[cluster::BackendSerial{4}].text.starts_with("the copy did"));
 }
 
 TEST_CASE("quorum: a move repairs a torn key from a whole copy, or gives it up") {

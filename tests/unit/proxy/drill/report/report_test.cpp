@@ -136,7 +136,8 @@ Pool sessions (quorum)   PASSED
   passed     a linearizable history: 16,000 commands checked
   clients    1,204,331 commands; 0 errors; 3 unknown; longest pause 75 ms
   latency    p50 / p99: before 1 ms / 1 ms; during 2 ms / 2 ms; after 0.51 ms / 0.51 ms
-  worst hit  app-7 (10.2.0.7:4711) at proxy b: 0 errors, 3 unknown, longest pause 75 ms; 61 commands took over 50 ms
+  worst hit  a client at proxy b: 0 errors, 3 unknown, longest pause 75 ms; 61 commands took over 50 ms; app-7
+             (10.2.0.7:4711)
   canaries   12,212 writes acknowledged, 12,212 found, 0 lost
              16,000 commands; 0 errors; 0 unknown; longest pause 71 ms
 )");
@@ -304,7 +305,7 @@ TEST_CASE("an async pool's lost writes are named, and count although no canary w
   add_loss(record, 2, true);
   const std::string text = flat_text(record);
   CHECK(has(text, "FAILED no write lost: 2 writes lost, as the proxies have counted"));
-  CHECK(has(text, "keys: cart:7 and user:1; the writes are in lost/1.resp at proxy a"));
+  CHECK(has(text, "the writes are in lost/1.resp at proxy a; keys: cart:7 and user:1"));
   for (const std::string& json : {make_report(record), record.observations}) {
     CHECK(has(json, "cart:7"));
     CHECK_FALSE(has(admin::without_client_data(json), "cart:7"));

@@ -1,0 +1,59 @@
+#include "proxy/control/rollout/io/stages_file.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include "consensus/base/limits.h"
+#include "proxy/common/atomic_file.h"
+#include "proxy/common/background.h"
+#include "proxy/common/log.h"
+#include "proxy/config/substitution.h"
+
+namespace quorate::control {
+
+std::string StagesFile::read(const std::string& data_dir) {
+  if (data_dir.empty()) return {};
+  path_ = data_dir + "/encryption-stages";
+  std::error_code error;
+  if (!std::filesystem::exists(path_, error)) return {};
+  auto bytes = config::read_file(path_, 64 * limits::kMiB);
+  if (!bytes) return path_ + ": " + bytes.error();
+  saved_ = std::move(bytes).value();
+  return stages_.inherit(saved_) ? "" : path_ + " is damaged";
+}
+
+void StagesFile::on_tick(const Tick&) {
+  has_started_ = true;
+  save();
+}
+
+void StagesFile::close() {
+  if (has_started_) save();
+}
+
+void StagesFile::save() {
+  if (!may_differ_ || is_writing_ || !owns_data_dir_()) return;
+  may_differ_ = false;
+  const std::string bytes = stages_.encode();
+  if (bytes == saved_) return;
+  is_writing_ = true;
+  common::run_in_background<std::string>(
+      loop_,
+      [path = path_, bytes] {
+        return common::write_atomically(path, bytes, 0600, common::Durability::kName);
+      },
+      [this, bytes](const std::string& problem) {
+        is_writing_ = false;
+        if (std::exchange(logged_problem_, problem) != problem && !problem.empty())
+          common::log_warn("cannot save the stages of encryption",
+                           {{"file", path_}, {"why", problem}});
+        if (!problem.empty()) {
+          may_differ_ = true;  // the next tick tries again
+          return;
+        }
+        saved_ = bytes;
+        save();
+      });
+}
+
+}  // namespace quorate::control
