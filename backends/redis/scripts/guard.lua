@@ -6,7 +6,7 @@
 --   keyless, first, each, complex   permitted commands: without keys; the first argument is the
 --                   only key; each argument is a key; only the server can tell the keys
 --   others, categories   for newer commands: the default, then {category, verdict} in order
---   keys            {pattern, may read, may write} for each rule; nil: keys are not checked
+--   keys            {pattern, may read, may write} for each rule; nil: all keys but the proxy's own
 --   sorts           true: SORT may read keys by a pattern
 --   channels        patterns
 --   route           {prefix, may use} for each prefix rule, the longest first; nil for a script in
@@ -20,6 +20,7 @@ local no_command = user .. 'run this command or subcommand'
 local no_key = user .. 'access at least one of the keys mentioned in the command arguments'
 local unknown = 'ERR Unknown Redis command called from script'
 
+local function is_reserved(word) return type(word) == 'string' and string.sub(word, 1, 3) == '~q:' end
 local function is_in(list, name) return find(list, ' ' .. name .. ' ', 1, true) end
 local function is_name(word) return type(word) == 'string' and find(word, '^[^%z |]+$') end
 
@@ -40,6 +41,8 @@ local function is_on_route(key)
 end
 
 local function may_use(key, reads, writes)
+  if is_reserved(key) then return false end
+  if not rules.keys then return true end
   if type(key) ~= 'string' or (rules.route and not is_on_route(key)) then return false end
   for _, rule in ipairs(rules.keys) do
     if (rule[2] or not reads) and (rule[3] or not writes) and find(key, rule[1]) then return true end
@@ -65,7 +68,7 @@ end
 local function check_channel(channel)
   if type(channel) == 'number' then channel = string.format('%.17g', channel) end
   for _, pattern in ipairs(rules.channels) do
-    if type(channel) == 'string' and find(channel, pattern) then return end
+    if type(channel) == 'string' and not is_reserved(channel) and find(channel, pattern) then return end
   end
   return user .. 'publish to the channel mentioned in the command'
 end
@@ -77,7 +80,7 @@ local function check_options(i, words)
   while i < #words do
     local option = string.match(string.upper(words[i]), '^%Z*')
     local is_pattern = option == 'GET' or (option == 'BY' and find(words[i + 1], '*', 1, true))
-    if is_pattern and not rules.sorts then
+    if is_pattern and rules.keys and not rules.sorts then
       return 'ERR ' .. option .. ' option of SORT denied due to insufficient ACL permissions.'
     end
     if option == 'DB' and rules.route then return no_key end
@@ -138,7 +141,10 @@ local function check(...)
     if problem then return problem end
   end
   if name == 'publish' or name == 'spublish' then return check_channel(second) end
-  return rules.keys and check_keys(name, ...)
+  if rules.keys then return check_keys(name, ...) end
+  for _, word in ipairs({...}) do
+    if is_reserved(word) then return check_keys(name, ...) end
+  end
 end
 
 local guarded = {
@@ -152,10 +158,12 @@ local guarded = {
     if problem then return {err = problem} end
     return real.pcall(...)
   end,
+  -- Replicas would lack the script's writes, and then fail to apply the commands behind them.
+  set_repl = function() error({err = user .. 'call redis.set_repl'}) end,
   acl_check_cmd = function(...) return real.acl_check_cmd(...) and not check(...) end,
 }
 -- A function that a newer server adds may run commands, so only these are passed on.
-local harmless = ' error_reply status_reply sha1hex log setresp set_repl replicate_commands ' ..
+local harmless = ' error_reply status_reply sha1hex log setresp replicate_commands ' ..
   'breakpoint debug '
 return setmetatable({}, {
   __index = function(_, name)

@@ -47,6 +47,9 @@ DispatchResult GuardedScripts::run(const Command& command, const Next& next) {
     case RedisCommand::kScriptExists:
       if (!queues) return scripts_.exists_in_cache(command);
       break;
+    // Another user would run the code of a library with all rights.
+    case RedisCommand::kFunctionLoad:
+    case RedisCommand::kFunctionRestore:
     case RedisCommand::kFcall:
     case RedisCommand::kFcallRo:
     case RedisCommand::kUnknown:

@@ -4,7 +4,8 @@
 //   EVAL script     is sent with its guard in front (backends/redis/script_guard.h)
 //   EVALSHA name    becomes that EVAL, with the script from the ScriptCache
 //   SCRIPT EXISTS   is answered from that cache, because only cached scripts can be guarded
-//   FCALL           is refused, because all users share a function's code
+//   FCALL           is refused, because all users share a function's code; so are FUNCTION LOAD
+//                   and FUNCTION RESTORE
 #pragma once
 
 #include <string_view>
