@@ -33,6 +33,7 @@ struct ActionWriter {
   }
 
   void operator()(const failover::WriteView& action) const {
+    if (!action.mark.origin) return commands.add({"dEL", cluster::kViewKey});
     commands.add({"sET", cluster::kViewKey, to_text(action.mark)});
   }
   void operator()(const failover::SetLimits& action) const {
@@ -76,6 +77,9 @@ struct ActionWriter {
     set("masterauth", "");
     announce({});
   }
+  void operator()(const failover::SetDisklessLoad& action) const {
+    set("repl-diskless-load", action.value);
+  }
   void operator()(const failover::KillClients& action) const {
     for (const uint64_t id : action.ids) commands.add({"CLIENT", "KILL", "ID", std::to_string(id)});
   }
@@ -117,6 +121,7 @@ Pipeline commands_of(const failover::ServerCommand& command, const ReplicationAd
   if (command.min_replicas != 0) writer.set("min-replicas-to-write", "0");
   commands.add({"mULTI"});
   std::visit(writer, command.action);
+  if (command.claim) writer.set(cluster::kClaimSetting, to_text(*command.claim));
   commands.add({"eXEC"});
   if (command.max_memory != 0) writer.set("maxmemory", command.max_memory);
   if (command.min_replicas != 0) writer.set("min-replicas-to-write", command.min_replicas);

@@ -29,7 +29,8 @@ constexpr auto kSettingNames = std::to_array<std::string_view>(
     {"maxmemory", "maxmemory-policy", "masteruser", "masterauth", "min-replicas-to-write",
      "min-replicas-max-lag", "replica-serve-stale-data", "repl-diskless-sync-delay",
      "repl-backlog-size", "client-output-buffer-limit", "replica-read-only",
-     "replica-ignore-maxmemory", "replica-priority", "databases", "save", "replica-announce-ip"});
+     "replica-ignore-maxmemory", "replica-priority", "databases", "save", "replica-announce-ip",
+     "repl-diskless-load", cluster::kClaimSetting});
 
 using base::cut_at;
 
@@ -124,6 +125,8 @@ failover::ServerConfig settings_in(Fields values) {
   settings.databases =
       base::parse_integer<uint32_t>(values["databases"]).value_or(settings.databases);
   settings.announced_host = values["replica-announce-ip"].substr(0, 256);
+  settings.diskless_load = sanitized(values["repl-diskless-load"]);
+  settings.claim = cluster::parse_claim(values[cluster::kClaimSetting]);
   settings.saves = !values["save"].empty();
   return settings;
 }
@@ -183,6 +186,8 @@ class PollReader {
 
 void ask_for_mark(std::string& out) { wire::append_command(out, mark_question()); }
 
+void ask_for_mark(Pipeline& commands) { commands.add(mark_question()); }
+
 std::optional<cluster::DataMark> mark_in(std::string_view reply) {
   wire::RespElement value;
   if (!wire::RespCursor(reply).read(value) || !value.is_bulk()) return std::nullopt;
@@ -205,7 +210,8 @@ Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   commands.add({"mULTI"});
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});
-  commands.add(mark_question());
+  ask_for_mark(commands);
+  commands.add({"pTTL", cluster::kViewKey});
   ask_for_migration_fence(commands);
   if (poll.publishes) commands.add({"pUBLISH", failover::kLeaderChannel, "0"});
   for (const std::string_view section : kSections) commands.add({"iNFO", section});
@@ -231,6 +237,8 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   if (view.kind == ReplyKind::kText) {
     server_state.mark = cluster::parse_mark(view.text).value_or(cluster::DataMark());
   }
+  const wire::RespTree lifetime = reader.next();
+  server_state.does_mark_expire = lifetime.kind == ReplyKind::kInteger && lifetime.integer >= 0;
   seen.has_migration_fence = has_migration_fence(reader.next_bytes());
   if (poll.publishes) reader.next_accepted();
 

@@ -32,6 +32,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
 
 /// Appends the command whose reply mark_in() reads. It must run in database 0.
 void ask_for_mark(std::string& out);
+void ask_for_mark(Pipeline& commands);
 /// Returns nullopt if the reply is an error, or if the key holds no mark.
 std::optional<cluster::DataMark> mark_in(std::string_view reply);
 /// Returns true for -BUSY, -LOADING and -MASTERDOWN. Such a reply does not show that a mark or a

@@ -267,6 +267,15 @@ struct NoteJoinRefusal {  ///< sets Backend::refusal
   JoinRefusal join_refusal;
 };
 
+struct NoteUnmarked {  ///< sets Backend::unmarked_data; skips the backends that are gone
+  struct Server {
+    BackendSerial backend{};
+    std::string data;
+    bool was_forged = false;  ///< raises Backend::forgeries
+  };
+  std::vector<Server> servers;
+};
+
 /// Makes a pool agree with the marks of its foreign servers (JoinRefusal::foreign): see adoption.h.
 struct AdoptServers {
   PoolSerial pool{};
@@ -401,7 +410,7 @@ using Change = std::variant<
     NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
     NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
     CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
-    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>;
+    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

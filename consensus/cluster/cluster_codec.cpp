@@ -113,6 +113,7 @@ struct Format {
     io(m.server, m.address, m.own, m.protected_above, m.fence, m.has_diverged, m.is_persistent,
        m.released, m.removed_shard);
     io.unbounded(m.protected_after, m.apply_errors);
+    if (io.version() >= 4) io(m.own_diskless_load);
   }
   static void fields(auto& io, Is<Rollback> auto& m) {
     io(m.from_view, m.to_view);
@@ -121,6 +122,7 @@ struct Format {
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
+    if (io.version() >= 4) io(m.mark_key);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,
@@ -135,6 +137,7 @@ struct Format {
   }
   static void fields(auto& io, Is<JoinRefusal> auto& m) {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
+    if (io.version() >= 4) io(m.is_mark_changed);
   }
   static void fields(auto& io, Is<MigrationNode> auto& m) { io(m.name, m.weight, m.holder); }
   static void fields(auto& io, Is<MigrationRing> auto& m) { io(m.placement, m.nodes); }
@@ -167,6 +170,7 @@ struct Format {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
+    if (io.version() >= 4) io(m.unmarked_data, m.forgeries);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -251,6 +255,10 @@ struct Format {
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
   static void fields(auto& io, Is<NoteJoinRefusal> auto& m) { io(m.backend, m.join_refusal); }
+  static void fields(auto& io, Is<NoteUnmarked::Server> auto& m) {
+    io(m.backend, m.data, m.was_forged);
+  }
+  static void fields(auto& io, Is<NoteUnmarked> auto& m) { io(m.servers); }
   static void fields(auto& io, Is<BeginDrill> auto& m) {
     io(m.nonce, m.least_number, m.ttl_ms, m.what);
   }

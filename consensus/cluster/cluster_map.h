@@ -290,6 +290,10 @@ struct Backend {
   Origin adopted{};          ///< data of this origin counts as the backend's own (AdoptServers)
   FaultEvidence evidence{};  ///< the first one; only an operator clears it
   uint32_t evidence_cleared = 0;  ///< how often an operator has done that
+  /// In a Redis pool that writes no marks: the process and its data when the leader last saw no
+  /// foreign mark there. A mark that appears in the same data is forged.
+  std::string unmarked_data{};
+  uint32_t forgeries = 0;  ///< how often the leader has deleted such a mark
 
   bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;

@@ -29,6 +29,9 @@
 //                     NoteEvidence, DrainFaultyBackend (changes/faulty_servers.h)
 //   4       0.4.0     PoolKeys::asked, the clients' commands in audit notes, client data in the
 //                     notes of CopyAlarms
+//                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
+//                     NoteUnmarked, Backend::unmarked_data and forgeries,
+//                     JoinRefusal::is_mark_changed, ManagedServer::own_diskless_load
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

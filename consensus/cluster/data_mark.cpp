@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "consensus/base/siphash.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_map.h"
 
@@ -10,6 +11,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr size_t kDigitsOfHalf = 16;
+constexpr int kMacBits = 32;
 
 std::string hexadecimal(uint64_t half) {
   std::string digits;
@@ -52,6 +54,7 @@ std::string to_text(const DataMark& mark) {
 }
 
 std::optional<DataMark> parse_mark(std::string_view text) {
+  const std::string_view whole = text;
   const auto view = base::parse_integer<uint32_t>(base::cut_at(text, ' '));
   const auto fence = base::parse_integer<uint32_t>(base::cut_at(text, ' '));
   const auto layout = base::parse_integer<uint64_t>(base::cut_at(text, ' '));
@@ -65,10 +68,53 @@ std::optional<DataMark> parse_mark(std::string_view text) {
       !is_name(text) || !std::ranges::all_of(pool, base::is_name_character)) {
     return std::nullopt;
   }
-  return DataMark{*view,
-                  *fence,
-                  {*cluster, PoolSerial{*serial}, std::string(pool), std::string(text)},
-                  *layout};
+  DataMark mark{*view,
+                *fence,
+                {*cluster, PoolSerial{*serial}, std::string(pool), std::string(text)},
+                *layout};
+  // With leading zeros, the first bytes of a huge value could look like a true mark.
+  if (to_text(mark) != whole) return std::nullopt;
+  return mark;
+}
+
+DataMark with_mac(DataMark mark, uint32_t generation, const Nonce& key) {
+  mark.layout = key ? uint64_t{generation} << kMacBits : 0;
+  if (key) mark.layout |= base::siphash(key.low, key.high, to_text(mark)) >> (64 - kMacBits);
+  return mark;
+}
+
+bool is_authentic(const DataMark& mark, const Nonce& key) {
+  return key && mark == with_mac(mark, generation_of(mark), key);
+}
+
+uint32_t generation_of(const DataMark& mark) {
+  return mark.view == 0 ? 0 : static_cast<uint32_t>(mark.layout >> kMacBits);
+}
+
+std::string to_text(const Claim& claim) {
+  if (!claim) return {};
+  return "q-" + hexadecimal(claim.cluster) + '-' + std::to_string(claim.generation) + '-' +
+         std::to_string(claim.view);
+}
+
+Claim parse_claim(std::string_view text) {
+  if (base::cut_at(text, '-') != "q") return {};
+  const auto cluster = parse_cluster(std::string(base::cut_at(text, '-')) + hexadecimal(0));
+  const auto generation = base::parse_integer<uint32_t>(base::cut_at(text, '-'));
+  const auto view = base::parse_integer<uint32_t>(text);
+  return cluster && generation && view ? Claim{cluster->high, *generation, *view} : Claim();
+}
+
+Claim claim_of(const ClusterMap& map, uint32_t view) {
+  return map.cluster_version >= 4 ? Claim{map.cluster.high, map.generation, view} : Claim();
+}
+
+bool is_of_newer_generation(const ClusterMap& map, const Claim& claim) {
+  return claim.cluster == map.cluster.high && claim.generation > map.generation;
+}
+
+bool is_of_others(const ClusterMap& map, const Claim& claim) {
+  return claim && (claim.cluster != map.cluster.high || is_of_newer_generation(map, claim));
 }
 
 Origin origin_of(const ClusterMap& map, const Backend& backend) {

@@ -6,6 +6,10 @@
 // The leader writes the mark, and replication and snapshots carry it with the data. A server with
 // another origin is *foreign*: it is never served, promoted, emptied or reconfigured. A mark can be
 // evicted or flushed, so a server without one is not foreign.
+//
+// A client's script can write any key, so it can forge a mark. From cluster version 4 on, two
+// things show which marks are true: the MAC in a shard's mark, and the Claim in the server's
+// settings, which no script can change.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +47,9 @@ struct DataMark {
   /// configuration of a slot.
   uint32_t fence = 0;
   Origin origin{};
-  uint64_t layout = 0;  ///< only in a quorum pool: a hash of the slots' members (adoption.h)
+  /// In a quorum pool: a hash of the slots' members (adoption.h). In a shard: the generation and
+  /// the MAC (with_mac), or 0. Release 0.3.0 ignores the number there.
+  uint64_t layout = 0;
 
   bool operator==(const DataMark&) const = default;
 };
@@ -51,6 +57,38 @@ struct DataMark {
 std::string to_text(const DataMark& mark);
 /// Returns nullopt if `text` is not a mark. `text` may be hostile.
 std::optional<DataMark> parse_mark(std::string_view text);
+
+/// Returns the mark of a shard with `generation` and 32 bits of its MAC under `key`. That is
+/// enough, because each guess takes a poll of the leader. Without a key, the mark gets neither.
+DataMark with_mac(DataMark mark, uint32_t generation, const Nonce& key);
+bool is_authentic(const DataMark& mark, const Nonce& key);
+/// Returns the ClusterMap::generation that the mark of a shard names, or 0.
+uint32_t generation_of(const DataMark& mark);
+
+/// The setting of a Redis server that holds its Claim. It has no effect outside a Redis Cluster.
+inline constexpr std::string_view kClaimSetting = "cluster-announce-ip";
+
+/// Names the cluster that has last written a server's mark, or has made the server a replica. A
+/// claim belongs to one process: replication and snapshots do not carry it.
+struct Claim {
+  uint64_t cluster = 0;     ///< the upper half of the cluster's id
+  uint32_t generation = 0;  ///< 0 if there is no claim
+  uint32_t view = 0;        ///< of the last mark that was written here; 0 at a replica
+
+  explicit operator bool() const { return generation != 0; }
+  bool operator==(const Claim&) const = default;
+};
+
+/// Returns "q-CLUSTER-GENERATION-VIEW", which a server accepts as a host name; "" for no claim.
+std::string to_text(const Claim& claim);
+/// Returns no claim if `text` is not one.
+Claim parse_claim(std::string_view text);
+/// Returns no claim before cluster version 4.
+Claim claim_of(const ClusterMap& map, uint32_t view);
+/// Returns true if the claim is of a later generation of this cluster (`member recover`).
+bool is_of_newer_generation(const ClusterMap& map, const Claim& claim);
+/// Returns true if the claim is of such a generation, or of another cluster.
+bool is_of_others(const ClusterMap& map, const Claim& claim);
 
 /// Returns the origin that the data of `backend` should have.
 Origin origin_of(const ClusterMap& map, const Backend& backend);

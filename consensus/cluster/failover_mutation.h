@@ -8,8 +8,8 @@
 namespace quorate::cluster {
 
 /// The numbers lie above those of all layers, because only the simulation of shards plants these.
-enum class ShardMutation : uint8_t {
-  kNone = 220,
+enum class ShardMutation : uint16_t {
+  kNone = 500,
   kPromoteJoiningReplica,
   kInSyncWithoutView,
   kCommandWithoutCondition,
@@ -40,6 +40,15 @@ enum class ShardMutation : uint8_t {
   kIgnorePersistence,
   kOldConnectionsStay,
   kInSyncBeforeFence,
+  kNoResyncAfterErrors,
+  kResyncWithoutPause,
+  kEmptyBeforeSnapshot,
+  kPreferEmptyToDiverged,
+  kBelieveForgedMark,
+  kIgnoreMac,
+  kIgnoreClaim,
+  kIgnoreGeneration,
+  kIgnoreMarkOfReplica,
   kEnd,
 };
 

@@ -78,11 +78,12 @@ struct Losses {
 
 /// Why a server is not used. The record only informs the operator and the operator's commands.
 struct JoinRefusal {
-  std::string text;           ///< empty if nothing is in the way
-  uint32_t failed_joins = 0;  ///< in a row
-  uint64_t next_attempt = 0;  ///< in seconds since the Unix epoch; 0 if no time is set
-  DataMark foreign{};         ///< the mark of a foreign server
-  std::string warning{};      ///< what will fail later, although the server can be used
+  std::string text;              ///< empty if nothing is in the way
+  uint32_t failed_joins = 0;     ///< in a row
+  uint64_t next_attempt = 0;     ///< in seconds since the Unix epoch; 0 if no time is set
+  DataMark foreign{};            ///< the mark of a foreign server
+  std::string warning{};         ///< what will fail later, although the server can be used
+  bool is_mark_changed = false;  ///< somebody keeps changing the server's mark or fence
 
   bool operator==(const JoinRefusal&) const = default;
 };

@@ -47,6 +47,7 @@ MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
   if (check.has_copies) return check;
   for (const auto& [serial, pool] : map.pools) check.pools.push_back(serial);
   check.next_pool = map.next_pool;
+  check.forgeries = backend.forgeries;
   return check;
 }
 

@@ -29,6 +29,7 @@ struct MarkCheck {
   bool is_pending = false;
   std::vector<PoolSerial> pools{};  ///< ascending; only without `has_copies`
   uint32_t next_pool = 0;           ///< likewise: pools from this serial on are newer than the map
+  uint32_t forgeries = 0;           ///< likewise: Backend::forgeries
 
   explicit operator bool() const { return static_cast<bool>(own); }
 

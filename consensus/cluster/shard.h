@@ -112,6 +112,8 @@ struct ManagedServer {
   bool is_persistent = false;
   Checkpoint released{};        ///< set when this process may take writes again outside the shard
   std::string removed_shard{};  ///< the shard of a server that this shard only releases
+  /// The operator's repl-diskless-load while a full resync needs another value; else empty.
+  std::string own_diskless_load{};
 
   bool operator==(const ManagedServer&) const = default;
 };
@@ -143,7 +145,8 @@ struct Shard {
   std::vector<ShardReplica> replicas;
   /// The replica that a switchover is about to promote, or 0. Workers hold commands meanwhile.
   BackendSerial failover_target{};
-  /// Redis only: the primary's replication id when a replica last got in sync.
+  /// Redis only: the primary's replication id when a replica last got in sync; before that, when
+  /// the primary term began. Before cluster version 4 it is empty until then.
   std::string replid{};
   std::vector<ManagedServer> managed{};  ///< Redis only
   /// Redis only: the view of the last change that no proxy may miss, which is a new primary, a
@@ -160,6 +163,7 @@ struct Shard {
   /// servers are verified. Meanwhile an unverified server with keys becomes the primary.
   bool is_provisional = false;
   std::vector<Rollback> rollbacks{};  ///< Redis only; the newest last
+  Nonce mark_key{};                   ///< Redis only: the key of the MAC in the marks; secret
 
   bool is_open() const { return view != 0; }
   const ShardReplica* find_replica(BackendSerial backend) const {

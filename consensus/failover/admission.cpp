@@ -193,11 +193,6 @@ std::string refusal_for_join(const cluster::Shard& shard, const ServerState& pri
   if (!primary.first_error.empty()) return "has a primary that refuses " + primary.first_error;
   if (auto words = refusal_for_data(shard, primary, backend, server); !words.empty()) return words;
   if (auto words = refusal_for_software(primary, server); !words.empty()) return words;
-  if (server.is_replica && has_apply_errors(shard.find_managed(backend), server)) {
-    return "has skipped replicated commands that it could not run (unexpected_error_replies in "
-           "INFO; its log names them): remove the cause, then restart it or send it CONFIG "
-           "RESETSTAT";
-  }
   return refusal_for_memory(primary.settings, server.settings);
 }
 

@@ -64,11 +64,13 @@ void Fencing::fence_former_primary(ShardServers& servers, const cluster::Managed
       !mutated(cluster::ShardMutation::kReleaseWithoutFence)) {
     if (seen->hides_view || seen->is_switching_over) return;
     // Proxies refuse a server without a mark, too. A replica gets the fence from its primary.
-    if (seen->view != 0 && seen->mark.fence < one.fence) {
+    const uint32_t view = seen->is_forged ? seen->settings.claim.view : seen->view;
+    if (view != 0 && (seen->is_forged || seen->mark.fence < one.fence)) {
       const bool joins = servers.shard().find_replica(backend) != nullptr;
       if (seen->is_replica || joins || !refuses_writes(*seen)) return;
-      cluster::DataMark mark = seen->mark;
-      mark.fence = one.fence;
+      const cluster::Origin origin = (seen->is_forged ? servers.mark(0, 0) : seen->mark).origin;
+      const cluster::DataMark mark =
+          with_mac({view, one.fence, origin}, servers.map().generation, servers.shard().mark_key);
       if (servers.confirm_leadership(backend)) servers.command(backend, WriteView{mark});
       return;
     }

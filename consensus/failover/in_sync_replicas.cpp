@@ -109,7 +109,9 @@ bool note_fitness(ShardServers& servers) {
         seen->run_id == one.server.run_id && seen->apply_errors < one.apply_errors;
     const bool has_new_priority =
         replica != nullptr && seen->first_error.empty() && replica->is_promotable != is_promotable;
-    if (has_errors && (!one.has_diverged || replica != nullptr)) {
+    // ReplicaSync watches the errors of a server that has diverged, and is joining again.
+    const bool is_awaited = replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining;
+    if (has_errors && (!one.has_diverged || is_awaited)) {
       cluster::Shard next = replica != nullptr ? without_replica(servers, backend) : shard;
       next.find_managed(backend)->has_diverged = true;
       servers.propose(std::move(next));

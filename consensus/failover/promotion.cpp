@@ -8,6 +8,7 @@
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
 #include "consensus/failover/in_sync_replicas.h"
+#include "consensus/failover/mark_judgment.h"
 #include "consensus/failover/upkeep.h"
 
 namespace quorate::failover {
@@ -26,11 +27,6 @@ bool is_candidate(const cluster::ShardReplica& replica) {
          mutated(cluster::ShardMutation::kPromoteJoiningReplica);
 }
 
-bool shares_history(const cluster::Shard& shard, const ServerState& seen) {
-  return !shard.replid.empty() &&
-         (seen.replid == shard.replid || seen.former_replid == shard.replid);
-}
-
 void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
                           const ServerState& seen, uint32_t view) {
   cluster::Shard next = servers.shard();
@@ -44,7 +40,7 @@ void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
   next.primary = {backend, seen.run_id};
   next.replicas.clear();
   next.failover_target = {};
-  next.replid.clear();
+  next.replid = next.mark_key ? seen.replid : "";
   // `none` manages no further server, but a later fence needs the process of a managed one.
   if (cluster::has_shard_replicas(servers.pool().spec.consistency) || next.find_managed(backend))
     begin_managing(servers, next, backend, seen);
@@ -74,6 +70,58 @@ bool is_better(const ShardServers& servers, cluster::BackendSerial one,
 uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen) {
   const bool has_lost_key = seen.view == 0 && seen.keys != 0 && !seen.is_linked;
   return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
+}
+
+bool has_diverged(const cluster::Shard& shard, cluster::BackendSerial backend) {
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  return known != nullptr && known->has_diverged;
+}
+
+/// Returns true if the server has keys of the present primary term, but has skipped commands.
+bool is_diverged_copy(const ShardServers& servers, cluster::BackendSerial backend) {
+  const ServerState* seen = servers.seen(backend);
+  return seen != nullptr && has_diverged(servers.shard(), backend) && seen->keys != 0 &&
+         (seen->view == 0 ? seen->has_known_data : seen->view >= servers.shard().since) &&
+         !mutated(cluster::ShardMutation::kPreferEmptyToDiverged);
+}
+
+/// Returns true if two servers have diverged in the same way: the same software has failed equally
+/// often in the same stream. `one` then has nothing that `other` lacks, unless it is ahead.
+bool has_skipped_the_same(const ShardServers& servers, cluster::BackendSerial one,
+                          cluster::BackendSerial other) {
+  const auto skipped = [&](cluster::BackendSerial backend) -> uint64_t {
+    if (servers.seen(backend) == nullptr || !has_diverged(servers.shard(), backend)) return 0;
+    const cluster::ManagedServer& known = *servers.shard().find_managed(backend);
+    const ServerState& seen = *servers.seen(backend);
+    return has_apply_errors(&known, seen) && seen.run_id == known.server.run_id
+               ? seen.apply_errors - known.apply_errors
+               : 0;
+  };
+  return skipped(one) != 0 && skipped(one) == skipped(other) &&
+         servers.seen(one)->software == servers.seen(other)->software &&
+         are_related(*servers.seen(one), *servers.seen(other));
+}
+
+bool has_diverged_copy(const ShardServers& servers) {
+  return std::ranges::any_of(servers.backends(), [&](cluster::BackendSerial backend) {
+    return is_diverged_copy(servers, backend);
+  });
+}
+
+/// Returns true if only diverged replicas have keys, because the primary's process is gone and has
+/// kept no files. A refused connection may also be a firewall's, so only `async`, which may lose
+/// writes, believes it.
+bool is_waiting_in_vain(const ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial primary = shard.primary.backend;
+  const cluster::ManagedServer* known = shard.find_managed(primary);
+  const cluster::PoolSpec& spec = servers.pool().spec;
+  return servers.poll_status(primary).miss == Miss::kRefused && !servers.answers_others(primary) &&
+         known != nullptr && !known->is_persistent &&
+         spec.consistency == cluster::Consistency::kAsync &&
+         std::ranges::count(spec.prefixes, cluster::Consistency::kAll,
+                            &cluster::PrefixRule::consistency) == 0 &&
+         std::ranges::none_of(shard.replicas, is_candidate) && has_diverged_copy(servers);
 }
 
 /// Returns why the shard must not begin again from the data of `best`, or "". Only the servers that
@@ -282,7 +330,7 @@ bool Promotion::step(ShardServers& servers) {
   if (continue_with_chosen(servers)) return true;
   const bool is_lost = is_primary_lost(servers);
   if (!is_lost && servers.state_of(primary) != cluster::BackendState::kEjected &&
-      !has_forgotten_primary_term(servers)) {
+      !has_forgotten_primary_term(servers) && !is_waiting_in_vain(servers)) {
     began_ = 0;
     verify_servers(servers);
     return false;
@@ -305,6 +353,7 @@ bool Promotion::step(ShardServers& servers) {
     }
     if (poll_status.miss || (poll_status.seen && poll_status.seen->is_foreign)) {
       drop_restarted(servers);
+      if (is_waiting_in_vain(servers)) begin_again(servers);
     } else if (is_lost) {
       begin_again(servers);
     }
@@ -569,7 +618,8 @@ void Promotion::drop_restarted(ShardServers& servers) const {
 void Promotion::begin_again(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   cluster::BackendSerial backend = shard.primary.backend;
-  const ServerState* best = servers.seen(backend, began_);
+  const ServerState nothing;
+  const ServerState* best = is_waiting_in_vain(servers) ? &nothing : servers.seen(backend, began_);
   if (!has_seen_all(servers) || best == nullptr) return;
   // The view rises when a replica is dropped, so data of a higher view is newer. Within one view
   // the primary's append-only file has all that a replica has, but gives no offset; and any such
@@ -577,26 +627,36 @@ void Promotion::begin_again(ShardServers& servers) {
   const auto has_log = [&](cluster::BackendSerial serial, const ServerState& seen) {
     return serial == shard.primary.backend && seen.appends && !is_demoted_;
   };
-  const auto has_diverged = [&](cluster::BackendSerial serial) {
-    const cluster::ManagedServer* known = shard.find_managed(serial);
-    return known != nullptr && known->has_diverged;
-  };
+  const bool has_copy = has_diverged_copy(servers);
   const auto rank = [&](cluster::BackendSerial serial, const ServerState& seen) {
-    return std::tuple(view_of_data(shard, seen), seen.has_data(), has_log(serial, seen),
-                      !has_diverged(serial), seen.appends, seen.has_data() ? seen.offset : 0);
+    // A copy that lacks a few commands is better than no keys, unless the log shows that these
+    // were deleted.
+    const bool is_empty =
+        has_copy && seen.keys == 0 && !(has_log(serial, seen) && seen.view >= shard.since);
+    return std::tuple(!is_empty, view_of_data(shard, seen), seen.has_data(), has_log(serial, seen),
+                      seen.appends, seen.has_data() ? seen.offset : 0,
+                      !has_diverged(shard, serial));
   };
   // Without a process in the map, an operator has chosen the server.
   const bool is_given =
       shard.primary.run_id.empty() || mutated(cluster::ShardMutation::kRestartedPrimaryStays);
+  // Only its replica-priority can have kept such a replica from its promotion.
+  const bool has_whole_copy = std::ranges::any_of(shard.replicas, [&](const auto& replica) {
+    const ServerState* seen = servers.seen(replica.server.backend, began_);
+    return seen != nullptr && is_candidate(replica) && can_become_primary(servers, replica, *seen);
+  });
   cluster::BackendSerial forbidden{};
   for (const cluster::BackendSerial other : servers.backends()) {
     const ServerState* seen = servers.seen(other, began_);
     const cluster::ManagedServer* known = shard.find_managed(other);
     if (is_given || seen == nullptr || seen->is_foreign) continue;
-    if (is_protected(shard, other, *seen) || (known == nullptr && seen->view == 0)) continue;
+    if (known == nullptr && seen->view == 0) continue;
+    if (has_whole_copy && has_diverged(shard, other)) continue;
+    // The choice of one diverged server protects the others, and that server may still fail.
+    if (is_protected(shard, other, *seen) && !is_diverged_copy(servers, other)) continue;
     if (servers.map().backends.at(other).by_operator || !refusal_for_role(*seen).empty()) continue;
     // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
-    if (seen->view == 0 && !shares_history(shard, *seen) &&
+    if (seen->view == 0 && !shares_history(shard, *seen) && !is_diverged_copy(servers, other) &&
         (known->released.is_set || seen->run_id == known->server.run_id || seen->is_replica)) {
       continue;
     }
@@ -611,6 +671,8 @@ void Promotion::begin_again(ShardServers& servers) {
       rank(forbidden, *servers.seen(forbidden)) > rank(backend, *best)) {
     return set_blocker(forbidden, kNotPromotable);
   }
+  if (best == &nothing || (is_waiting_in_vain(servers) && !is_diverged_copy(servers, backend)))
+    return;
   if (best->is_replica && best->has_sentinel) return set_blocker(backend, refusal_for_role(*best));
   if (auto words = doubt_about(servers, *best, began_); !is_given && !words.empty()) {
     return set_blocker(backend, std::move(words));
@@ -618,16 +680,23 @@ void Promotion::begin_again(ShardServers& servers) {
 
   // This is recorded first, because the next command overwrites the view that the data has.
   cluster::Shard next = shard;
-  // Any other copy may have the writes that a diverged server has skipped.
-  const uint32_t view = has_diverged(backend) ? 0 : view_of_data(shard, *best);
+  const bool is_diverged = has_diverged(shard, backend);
+  const uint32_t view = is_diverged && mutated(cluster::ShardMutation::kPreferEmptyToDiverged)
+                            ? 0
+                            : view_of_data(shard, *best);
   const std::pair data(view, has_log(backend, *best) ? cluster::ManagedServer::kHasAllOfView
                                                      : offset_of_data(*best));
-  const bool has_all = data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
+  const bool has_all =
+      !is_diverged && data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
   for (cluster::ManagedServer& one : next.managed) {
     if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
     if (has_all) continue;
+    // Any other copy may have the writes that a diverged server has skipped.
+    const bool may_have_skipped =
+        is_diverged && !has_skipped_the_same(servers, one.server.backend, backend);
     std::tie(one.protected_above, one.protected_after) =
-        std::min(std::pair(one.protected_above, one.protected_after), data);
+        std::min(std::pair(one.protected_above, one.protected_after),
+                 std::pair(may_have_skipped ? 0 : view, data.second));
   }
   // An adopted server that has not joined yet is not managed, but has a copy all the same.
   for (const cluster::BackendSerial other : servers.backends()) {

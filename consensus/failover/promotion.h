@@ -7,6 +7,7 @@
 //                        ──► the server with the newest ───┘
 //                            data; all others are protected
 //
+// A replica that has skipped commands is not in sync, but an empty server is never preferred to it.
 // Each step is read from the server, so a new leader finishes what its predecessor began.
 #pragma once
 

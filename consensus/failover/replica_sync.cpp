@@ -23,6 +23,8 @@ constexpr std::chrono::seconds kLongestCatchUp{120};
 constexpr std::chrono::seconds kLinkIdleTime{1};
 constexpr std::chrono::seconds kFirstJoinPause{10};
 constexpr uint32_t kMaxDoublings = 6;
+constexpr std::chrono::seconds kFirstResyncPause{2};
+constexpr std::chrono::seconds kLongestResyncPause = kFirstJoinPause * (1 << kMaxDoublings);
 constexpr const char* kResyncBrokeOff = "its full resync broke off (see the logs of both servers)";
 
 void withdraw(ShardServers& servers, cluster::BackendSerial backend) {
@@ -79,8 +81,8 @@ bool are_writes_known(ShardServers& servers, cluster::BackendSerial backend,
   return false;
 }
 
-/// Records that an operator's own replica has skipped commands. The restart or CONFIG RESETSTAT
-/// that lets it join also removes the evidence. REQUIRES: the primary is sound.
+/// Records that an operator's own replica has skipped commands. A restart before it can join would
+/// remove the evidence. REQUIRES: the primary is sound.
 bool note_diverged_newcomer(ShardServers& servers, cluster::BackendSerial backend,
                             const ServerState& seen) {
   if (servers.shard().find_managed(backend) != nullptr || !has_apply_errors(nullptr, seen) ||
@@ -114,7 +116,20 @@ bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backe
   });
 }
 
+/// Returns true if a full resync empties the server before the snapshot has arrived.
+bool empties_early(const ServerConfig& settings) {
+  const std::string& load = settings.diskless_load;
+  return !load.empty() && load != "disabled" && load != "swapdb" && load != kSafeDisklessLoad &&
+         !mutated(cluster::ShardMutation::kEmptyBeforeSnapshot);
+}
+
 }  // namespace
+
+base::Instant ReplicaSync::Resyncs::next_attempt() const {
+  if (count == 0 || mutated(cluster::ShardMutation::kResyncWithoutPause)) return {};
+  return ended_at +
+         std::min(kFirstResyncPause * (1 << std::min(count - 1, 10U)), kLongestResyncPause);
+}
 
 void ReplicaSync::step(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
@@ -125,6 +140,13 @@ void ReplicaSync::step(ShardServers& servers) {
     const bool pauses = state == cluster::BackendState::kEjected && entry.second.failures > 0;
     return (state != cluster::BackendState::kUp && !pauses) ||
            (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining);
+  });
+  if (attempt_ && attempt_->apply_errors)
+    resyncs_[attempt_->server.backend].ended_at = servers.now();
+  std::erase_if(resyncs_, [&](const auto& entry) {
+    const auto& [backend, resyncs] = entry;
+    return servers.poll_status(backend).run_id != resyncs.run_id ||
+           servers.now() - resyncs.ended_at > 2 * kLongestResyncPause;
   });
   const auto joining = std::ranges::find(shard.replicas, cluster::ReplicaStage::kJoining,
                                          &cluster::ShardReplica::stage);
@@ -141,6 +163,15 @@ ServerReport ReplicaSync::report_of(cluster::BackendSerial backend) const {
   if (found == records_.end()) return {};
   const Record& record = found->second;
   const bool waits = record.failures > 0 && !(attempt_ && attempt_->server.backend == backend);
+  const auto resyncs = resyncs_.find(backend);
+  if (record.refusal.empty() && record.failures == 0 && record.has_diverged &&
+      resyncs != resyncs_.end() && !(attempt_ && attempt_->server.backend == backend)) {
+    return {.join_refusal =
+                "has skipped replicated commands again after a full resync (its log "
+                "names them), so the next one waits",
+            .failed_joins = resyncs->second.count,
+            .next_attempt = resyncs->second.next_attempt()};
+  }
   return {.join_refusal = record.refusal.empty() ? record.failure : record.refusal,
           .failed_joins = record.failures,
           .next_attempt = waits ? record.next_attempt : base::kNever};
@@ -165,12 +196,19 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
     if (note_diverged_newcomer(servers, backend, *seen)) return;
     record.refusal = refusal_of(servers, backend, *seen);
+    const cluster::ManagedServer* known = shard.find_managed(backend);
+    record.has_diverged = known != nullptr && known->has_diverged;
     if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
+    if (const auto resyncs = resyncs_.find(backend);
+        record.has_diverged && resyncs != resyncs_.end() &&
+        servers.now() < resyncs->second.next_attempt()) {
+      continue;
+    }
+    if (record.has_diverged && mutated(cluster::ShardMutation::kNoResyncAfterErrors)) continue;
     // A dropped replica's last poll may be the one before it fell silent.
     if (poll_status.silent_from != base::kNever) continue;
     if (cluster::has_unread_writes(servers.pool(), {backend, seen->run_id})) continue;
     // What it is receiving from a former primary may have to be protected.
-    const cluster::ManagedServer* known = shard.find_managed(backend);
     if (seen->is_syncing && known != nullptr &&
         known->protected_above != cluster::ManagedServer::kNotProtected)
       continue;
@@ -205,6 +243,10 @@ void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& rep
   if (servers.poll_status(servers.shard().primary.backend).miss)
     attempt.progress_at = servers.now();
   const ServerState* seen = servers.seen(backend);
+  if (seen != nullptr && attempt.apply_errors) {
+    if (seen->apply_errors > *attempt.apply_errors) return withdraw(servers, backend);
+    attempt.apply_errors = seen->apply_errors;  // CONFIG RESETSTAT lowers it
+  }
   if (seen != nullptr && !std::exchange(attempt.is_loading, seen->is_loading) && seen->is_loading) {
     ++attempt.loads;
   }
@@ -245,18 +287,8 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
   const cluster::BackendSerial primary = servers.shard().primary.backend;
   if (!refusal_of(servers, backend, seen).empty()) return withdraw(servers, backend);
   const cluster::ManagedServer* known = servers.shard().find_managed(backend);
-  if (known != nullptr && known->has_diverged && !servers.is_done(backend, attempt.detached) &&
-      !mutated(cluster::ShardMutation::kPartialResyncAfterErrors)) {
-    if (!refuses_writes(seen) || !servers.clear(backend)) return;
-    // A replica takes a new replication id when it is detached, and then gets a full resync. A
-    // server that the primary has replicated from first becomes a replica, with a wrong password.
-    if (!seen.is_replica && seen.replid == servers.sound_primary()->former_replid) {
-      servers.command(backend, ReplicaOf{primary, servers.draw_password()});
-    } else {
-      attempt.detached = servers.command(backend, Detach{});
-    }
+  if (known != nullptr && known->has_diverged && !prepare_full_resync(servers, attempt, seen))
     return;
-  }
   if (attempt.replica_of_sent == 0 && needs_its_link(servers, backend, seen, attempt.began_at)) {
     attempt.progress_at = servers.now();
     return;
@@ -279,6 +311,40 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
     attempt.has_synced = false;
     attempt.loads = 0;
   }
+}
+
+bool ReplicaSync::prepare_full_resync(ShardServers& servers, Attempt& attempt,
+                                      const ServerState& seen) {
+  const cluster::BackendSerial backend = attempt.server.backend;
+  if (empties_early(seen.settings)) {
+    cluster::Shard next = servers.shard();
+    if (servers.map().cluster_version >= 4)
+      next.find_managed(backend)->own_diskless_load = seen.settings.diskless_load;
+    if (next != servers.shard()) {
+      servers.propose(std::move(next));
+    } else {
+      servers.command(backend, SetDisklessLoad{std::string(kSafeDisklessLoad)});
+    }
+    return false;
+  }
+  if (!servers.is_done(backend, attempt.detached) &&
+      !mutated(cluster::ShardMutation::kPartialResyncAfterErrors)) {
+    if (!refuses_writes(seen) || !servers.clear(backend)) return false;
+    // A replica takes a new replication id when it is detached, and then gets a full resync. A
+    // server that the primary has replicated from first becomes a replica, with a wrong password.
+    if (!seen.is_replica && seen.replid == servers.sound_primary()->former_replid) {
+      servers.command(backend, ReplicaOf{servers.shard().primary.backend, servers.draw_password()});
+    } else {
+      attempt.detached = servers.command(backend, Detach{});
+    }
+    return false;
+  }
+  if (!attempt.apply_errors) {
+    attempt.apply_errors = seen.apply_errors;
+    Resyncs& resyncs = resyncs_[backend];
+    resyncs = {seen.run_id, resyncs.count + 1, servers.now()};
+  }
+  return true;
 }
 
 void ReplicaSync::await_link(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
@@ -304,7 +370,10 @@ void ReplicaSync::count_acks(ShardServers& servers, Attempt& attempt, const Serv
       next.view = std::max(next.view, seen.view) + 1;
     std::ranges::find(next.replicas, attempt.server, &cluster::ShardReplica::server)->stage =
         cluster::ReplicaStage::kAwaited;
-    if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
+    if (cluster::ManagedServer* known = next.find_managed(backend)) {
+      known->has_diverged = false;
+      known->apply_errors = attempt.apply_errors.value_or(known->apply_errors);
+    }
     return servers.propose(std::move(next));
   }
   if (attempt.round == 0) attempt.round = servers.tick();

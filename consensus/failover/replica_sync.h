@@ -10,6 +10,9 @@
 // The password is new for each attempt and lives only here, so a new leader begins again at
 // SetReplicaPassword. A replica whose link has broken comes this way, too; Redis then resumes from
 // its backlog.
+//
+// A server that has diverged gets a full resync, and keeps its keys until the snapshot has arrived.
+// If it diverges again, each further resync waits twice as long.
 #pragma once
 
 #include <map>
@@ -33,6 +36,15 @@ class ReplicaSync {
     std::string failure;
     uint32_t failures = 0;
     base::Instant next_attempt{};
+    bool has_diverged = false;
+  };
+  /// The full resyncs of one process that has diverged. They outlast a join that succeeds.
+  struct Resyncs {
+    std::string run_id;
+    uint32_t count = 0;
+    base::Instant ended_at{};  // of the last one
+
+    base::Instant next_attempt() const;
   };
   struct Attempt {
     cluster::ShardServer server;
@@ -41,7 +53,8 @@ class ReplicaSync {
     base::Instant progress_at{};
     LogicalTime password_sent = 0;
     LogicalTime replica_of_sent = 0;
-    LogicalTime detached = 0;  // only for a server that has diverged
+    LogicalTime detached = 0;                // only for a server that has diverged
+    std::optional<uint64_t> apply_errors{};  // likewise: its count before the full resync
     bool has_synced = false;
     bool is_loading = false;  // at the last poll
     uint32_t loads = 0;       // since `replica_of_sent`
@@ -56,11 +69,15 @@ class ReplicaSync {
   void admit(ShardServers& servers, bool may_begin);
   void pursue(ShardServers& servers, const cluster::ShardReplica& replica, Attempt& attempt);
   void connect(ShardServers& servers, Attempt& attempt, const ServerState& seen);
+  /// Returns true if the next REPLICAOF brings a full resync, which empties the server only at its
+  /// end.
+  bool prepare_full_resync(ShardServers& servers, Attempt& attempt, const ServerState& seen);
   void await_link(ShardServers& servers, Attempt& attempt, const ServerState& seen);
   void count_acks(ShardServers& servers, Attempt& attempt, const ServerState& seen);
   void fail(ShardServers& servers, const Attempt& attempt, const std::string& why);
 
   std::map<cluster::BackendSerial, Record> records_;
+  std::map<cluster::BackendSerial, Resyncs> resyncs_;
   std::optional<Attempt> attempt_;
 };
 

@@ -23,6 +23,7 @@ struct ServerReport {
   base::Instant next_attempt = base::kNever;  ///< kNever unless a failed join waits
   cluster::DataMark foreign{};                ///< see JoinRefusal
   std::string warning{};
+  bool is_mark_changed = false;
   std::optional<Lag> lag{};  ///< only for a replica whose link is up
 };
 

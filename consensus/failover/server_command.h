@@ -7,7 +7,7 @@
 //
 //   CONFIG SET maxmemory 0                   if `max_memory` is not 0: a full server queues nothing
 //   CONFIG SET min-replicas-to-write 0       if `min_replicas` is not 0
-//   MULTI · the commands of the action · EXEC
+//   MULTI · the commands of the action · CONFIG SET of the `claim`, if it is set · EXEC
 //   CONFIG SET maxmemory …, CONFIG SET min-replicas-to-write …      the same values again
 //
 // HOST and PORT of a backend are its `replicate_from`, or else its address. "Announce" stands for
@@ -16,6 +16,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -23,7 +25,7 @@
 
 namespace quorate::failover {
 
-/// SET ~q:view MARK
+/// SET ~q:view MARK, or DEL ~q:view for a mark without an origin
 struct WriteView {
   cluster::DataMark mark;
 };
@@ -68,6 +70,11 @@ struct FailoverAbort {};
 /// CONFIG SET replica-announce-ip "" · CONFIG SET replica-announce-port 0
 struct Release {};
 
+/// CONFIG SET repl-diskless-load VALUE
+struct SetDisklessLoad {
+  std::string value;
+};
+
 /// CLIENT KILL ID for each connection.
 struct KillClients {
   std::vector<uint64_t> ids;
@@ -75,7 +82,7 @@ struct KillClients {
 
 using ServerAction =
     std::variant<WriteView, SetLimits, SetReplicaPassword, ReplicaOf, ForgetPassword, Detach,
-                 FailoverTo, FailoverAbort, Release, KillClients>;
+                 FailoverTo, FailoverAbort, Release, KillClients, SetDisklessLoad>;
 
 /// Returns true if the action needs the WATCH of a poll. Any other action is sent without MULTI
 /// and without the lines around it.
@@ -88,6 +95,7 @@ struct ServerCommand {
   ServerAction action;
   uint64_t max_memory = 0;
   uint32_t min_replicas = 0;
+  std::optional<cluster::Claim> claim{};
 };
 
 enum class CommandEnd : uint8_t {

@@ -2,7 +2,7 @@
 //
 // The leader keeps one connection to each server, in database 0. A poll is one pipeline:
 //
-//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511
+//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511 · PTTL ~q:view
 //   PUBLISH ~q:e:leader 0            only if `publishes`
 //   REPLCONF GETACK *                only if `prompts`; this command has no reply
 //   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of ServerConfig)
@@ -41,6 +41,9 @@ struct Poll {
   bool operator==(const Poll&) const = default;
 };
 
+/// A value of repl-diskless-load with which a replica keeps its keys until a snapshot has arrived.
+inline constexpr std::string_view kSafeDisklessLoad = "on-empty-db";
+
 /// The answers to CONFIG GET.
 struct ServerConfig {
   cluster::ServerLimits limits;
@@ -52,6 +55,8 @@ struct ServerConfig {
   uint32_t databases = 16;
   bool saves = false;            ///< `save` is not empty
   std::string announced_host{};  ///< replica-announce-ip
+  std::string diskless_load{};   ///< repl-diskless-load
+  cluster::Claim claim{};
 
   bool operator==(const ServerConfig&) const = default;
 };
@@ -84,10 +89,12 @@ struct ServerState {
   uint64_t keys = 0;        ///< in all databases, without the mark
 
   cluster::DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
-  /// ShardServers sets these two by the map. `view` is that of the mark, or 0 unless that is the
-  /// shard's.
+  bool does_mark_expire = false;
+  /// judge_mark() sets these four. `view` is that of the mark, or 0 unless that is the shard's.
   uint32_t view = 0;
   bool is_foreign = false;
+  bool has_known_data = false;  ///< the data is the shard's, whatever the mark says
+  bool is_forged = false;       ///< no leader has written this mark, so it counts as missing
   /// True if GETRANGE was refused (-LOADING, -MASTERDOWN, -NOPERM), but not for -WRONGTYPE.
   bool hides_view = false;
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/mark_judgment.h"
 #include "consensus/failover/upkeep.h"
 
 namespace quorate::failover {
@@ -26,6 +26,7 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
     servers_.open(map, pool, shard, now, output);
     if (servers_.notice_primary_term()) primary_term_ = {};
     primary_ = shard.primary.backend;
+    stepped_at_ = now;
     if (servers_.may_decide()) decide();
     due_ = servers_.close(servers_in_cluster);
   }
@@ -33,17 +34,18 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
 }
 
 void ShardController::decide() {
-  if (note_fitness(servers_)) return;
+  if (propose_mark_key(servers_) || note_fitness(servers_)) return;
   const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
   if (is_switchover) primary_term_.switchover.step(servers_);
   if (is_switchover || primary_term_.promotion.step(servers_))
     return keep_servers(servers_, primary_term_.offsets);
   primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
-  keep_view(servers_);
+  primary_term_.mark_keeper.step(servers_);
   keep_servers(servers_, primary_term_.offsets);
   primary_term_.fencing.step(servers_);
   if (!cluster::has_shard_replicas(servers_.pool().spec.consistency)) {
-    primary_term_ = {.fencing = std::move(primary_term_.fencing)};
+    primary_term_ = {.mark_keeper = std::move(primary_term_.mark_keeper),
+                     .fencing = std::move(primary_term_.fencing)};
     return;
   }
   primary_term_.switchover.consider(servers_);
@@ -82,17 +84,22 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
   if (report.join_refusal.empty() && known != nullptr && known->has_diverged &&
       shard->find_replica(backend) == nullptr) {
     report.join_refusal =
-        "has skipped replicated commands that it could not run, so it is not promoted";
+        "has skipped replicated commands that it could not run (its log names them), so it is not "
+        "in sync until it has had a full resync";
   }
   if (poll_status.seen) report.warning = warning_of(*poll_status.seen, report.join_refusal.empty());
-  if (poll_status.seen && named != map.backends.end() &&
-      cluster::is_foreign(map, named->second, poll_status.seen->mark.origin,
-                          poll_status.seen->keys) &&
-      !mutated(cluster::ShardMutation::kIgnoreOrigin)) {
-    report.foreign = poll_status.seen->mark;
-    report.join_refusal = cluster::refusal_of_foreign(
-        map, named->second, report.foreign, poll_status.seen->keys, poll_status.seen->run_id);
+  if (poll_status.seen && shard != nullptr) {
+    ServerState seen = *poll_status.seen;  // no step may have judged this answer yet
+    judge_mark(map, map.pools.at(pool_), *shard, backend,
+               servers_.poll_status(shard->primary.backend).claim, seen);
+    if (seen.is_foreign) {
+      report.foreign =
+          seen.mark.origin ? seen.mark : cluster::DataMark{.origin = origin_of(map, named->second)};
+      report.join_refusal = refusal_for_mark(map, named->second, seen);
+    }
   }
+  report.is_mark_changed =
+      backend == primary_ && primary_term_.mark_keeper.is_mark_changed(stepped_at_);
   if (backend != primary_ && poll_status.seen && poll_status.seen->is_linked) {
     report.lag = primary_term_.offsets.lag_of(poll_status.seen->offset, poll_status.asked_at);
   }

@@ -1,7 +1,7 @@
 // ShardController: the failover of one shard. It asks its parts in the order of urgency: who is the
-// primary (Switchover, Promotion), who is waited for (InSyncReplicas), the servers' state
-// (upkeep.h), who joins (ReplicaSync), and which proxies must be kept out (Fencing). All parts
-// begin anew with each primary term.
+// primary (Switchover, Promotion), who is waited for (InSyncReplicas), the mark
+// (MarkKeeper), the servers' state (upkeep.h), who joins (ReplicaSync), and which proxies must be
+// kept out (Fencing). All parts begin anew with each primary term.
 #pragma once
 
 #include <functional>
@@ -9,6 +9,7 @@
 
 #include "consensus/failover/fencing.h"
 #include "consensus/failover/in_sync_replicas.h"
+#include "consensus/failover/mark_keeper.h"
 #include "consensus/failover/offset_history.h"
 #include "consensus/failover/promotion.h"
 #include "consensus/failover/replica_sync.h"
@@ -46,6 +47,7 @@ class ShardController {
     Switchover switchover;
     InSyncReplicas in_sync_replicas;
     ReplicaSync replica_sync;
+    MarkKeeper mark_keeper;
     Fencing fencing;
   };
 
@@ -57,6 +59,7 @@ class ShardController {
   PrimaryTerm primary_term_;
   cluster::BackendSerial primary_{};
   raft::Index stepped_ = 0;
+  base::Instant stepped_at_{};
   base::Instant due_{};
 };
 

@@ -5,6 +5,7 @@
 
 #include "consensus/base/pacing.h"
 #include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/mark_judgment.h"
 
 namespace quorate::failover {
 namespace {
@@ -21,9 +22,14 @@ constexpr milliseconds kAfterFailedProposal{20};
 constexpr milliseconds kAfterRefusedCommand{1'000};
 constexpr milliseconds kRefusalIsNews{5'000};
 
-/// Returns true if no group can have written `view`. A script could use up a shard's numbers.
-bool is_absurd_view(uint32_t view, uint32_t of_map) {
-  return view > cluster::kMaxShardNumber / 2 && view > uint64_t{of_map} + 1'024;
+/// Returns nullopt if the action leaves the server's claim as it is.
+std::optional<cluster::Claim> claim_after(const cluster::ClusterMap& map,
+                                          const ServerAction& action) {
+  const auto* write = std::get_if<WriteView>(&action);
+  if (write != nullptr && write->mark.origin) return claim_of(map, write->mark.view);
+  if (std::holds_alternative<ReplicaOf>(action)) return claim_of(map, 0);
+  if (std::holds_alternative<Release>(action)) return cluster::Claim();
+  return std::nullopt;
 }
 
 }  // namespace
@@ -36,26 +42,12 @@ void ShardServers::open(const cluster::ClusterMap& map, const cluster::Pool& poo
   output_ = &output;
   now_ = now;
   if (std::exchange(matched_, map.index) != map.index) match_servers();
+  const cluster::Claim of_primary = poll_status(shard.primary.backend).claim;
   for (auto& [backend, entry] : entries_) {
     if (now - entry.poll_status.refused_at >= kRefusalIsNews) entry.poll_status.refusal.clear();
-    if (entry.poll_status.seen) judge_mark(backend, *entry.poll_status.seen);
+    if (entry.poll_status.seen)
+      judge_mark(map, pool, shard, backend, of_primary, *entry.poll_status.seen);
   }
-}
-
-void ShardServers::judge_mark(cluster::BackendSerial backend, ServerState& seen) const {
-  const cluster::Origin& found = seen.mark.origin;
-  cluster::Origin expected = mark(0, 0).origin;
-  const cluster::ManagedServer* known = shard_->find_managed(backend);
-  if (known != nullptr && !known->removed_shard.empty()) expected.part = known->removed_shard;
-  const auto named = map_->backends.find(backend);
-  const bool is_named = named != map_->backends.end();
-  const bool is_own = found && (found == expected || (is_named && found == named->second.adopted) ||
-                                mutated(cluster::ShardMutation::kIgnoreOrigin));
-  seen.is_foreign = found && !is_own &&
-                    (!is_named || cluster::is_foreign(*map_, named->second, found, seen.keys));
-  const bool is_usable = is_own && seen.mark.view <= cluster::kMaxShardNumber &&
-                         !is_absurd_view(seen.mark.view, shard_->view);
-  seen.view = is_usable ? seen.mark.view : 0;
 }
 
 void ShardServers::match_servers() {
@@ -199,6 +191,7 @@ cluster::BackendSerial ShardServers::on_poll_reply(LogicalTime request, ServerSt
   poll_status.switching_from =
       server_state.is_switching_over ? std::min(poll_status.switching_from, now) : base::kNever;
   poll_status.silent_from = base::kNever;
+  poll_status.claim = server_state.settings.claim;
   poll_status.seen = std::move(server_state);
   poll_status.miss.reset();
   poll_status.asked = request;
@@ -307,7 +300,8 @@ bool ShardServers::list_clients(cluster::BackendSerial backend, uint32_t fence) 
 }
 
 cluster::DataMark ShardServers::mark(uint32_t view, uint32_t fence) const {
-  return {view, fence, {map_->cluster, pool_->serial, pool_->spec.name, shard_->name}};
+  return with_mac({view, fence, {map_->cluster, pool_->serial, pool_->spec.name, shard_->name}},
+                  map_->generation, shard_->mark_key);
 }
 
 bool ShardServers::can_send(cluster::BackendSerial backend, const Entry& entry) const {
@@ -338,6 +332,11 @@ bool ShardServers::clear(cluster::BackendSerial backend) {
   return false;
 }
 
+bool ShardServers::is_confirmed(cluster::BackendSerial backend) const {
+  const auto found = entries_.find(backend);
+  return found != entries_.end() && found->second.is_confirmed;
+}
+
 bool ShardServers::confirm_leadership(cluster::BackendSerial backend) {
   const auto found = entries_.find(backend);
   if (found == entries_.end() || !can_send(backend, found->second)) return false;
@@ -364,6 +363,7 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
     if (std::holds_alternative<WriteView>(action)) {
       command.min_replicas = server_state->settings.limits.min_replicas;
     }
+    if (shard_->mark_key) command.claim = claim_after(*map_, action);
   }
   known.seen.reset();
   entry.request = tick();

@@ -8,7 +8,7 @@
 // Whoever makes a server in sync or primary afterwards must first write a higher view there. That
 // write breaks the poll's WATCH, and the command does nothing.
 //
-// A foreign server (data_mark.h) gets no command at all.
+// A foreign server (mark_judgment.h) gets no command at all.
 #pragma once
 
 #include <array>
@@ -37,6 +37,7 @@ struct PollStatus {
 
   std::string run_id;                        ///< of the last answered poll, however old
   uint64_t offset = 0;                       ///< likewise
+  cluster::Claim claim{};                    ///< likewise
   uint64_t linked_offset = 0;                ///< the last offset of this process with its link up
   base::Instant moved_at{};                  ///< when `offset` was first seen
   base::Instant silent_from = base::kNever;  ///< when the oldest unanswered poll began
@@ -112,8 +113,9 @@ class ShardServers {
   bool list_clients(cluster::BackendSerial backend, uint32_t fence);
   /// Returns true if the fence lets a command to the server pass. Otherwise it may propose.
   bool clear(cluster::BackendSerial backend);
-  /// Returns true if a proposal of this leader was applied after the poll. Otherwise it may
-  /// propose.
+  /// Returns true if a proposal of this leader was applied after the poll.
+  bool is_confirmed(cluster::BackendSerial backend) const;
+  /// Returns the same, if the server can take a command. Otherwise it may propose.
   bool confirm_leadership(cluster::BackendSerial backend);
   /// Returns the mark that the shard's data should have in `view`.
   cluster::DataMark mark(uint32_t view, uint32_t fence) const;
@@ -142,7 +144,6 @@ class ShardServers {
   void match_servers();
   /// Returns true if the map and the last polls show a primary with all its replicas in sync.
   bool is_steady() const;
-  void judge_mark(cluster::BackendSerial backend, ServerState& seen) const;
   bool can_send(cluster::BackendSerial backend, const Entry& entry) const;
   void poll(cluster::BackendSerial backend, Entry& entry);
   std::map<cluster::BackendSerial, Entry>::iterator find_request(LogicalTime request);

@@ -24,7 +24,6 @@ constexpr std::chrono::seconds kBeforeRelease{2};
 constexpr std::chrono::seconds kGiveUpRelease{60};
 /// FAILOVER has a timeout only for its first half, and holds all writes back during both.
 constexpr std::chrono::seconds kLongestSwitchover{3};
-constexpr std::chrono::milliseconds kFirstPollOfReplicas{300};
 
 cluster::ServerLimits without_writes(cluster::ServerLimits limits) {
   limits.min_replicas = kNoWriteReplicas;
@@ -136,6 +135,15 @@ void pass_on_address(ShardServers& servers, const cluster::ManagedServer& one,
   servers.propose(std::move(next));
 }
 
+/// After the release nobody could tell that the mark is forged, and nobody knows the true one.
+void delete_forged_mark(ShardServers& servers, const cluster::ManagedServer& one,
+                        const ServerState& seen) {
+  const bool is_repair_near = seen.is_linked && servers.sound_primary() != nullptr;
+  const bool is_fenced_soon = !seen.is_replica && one.fence != 0;
+  if (is_repair_near || is_fenced_soon || !servers.confirm_leadership(one.server.backend)) return;
+  servers.command(one.server.backend, seen.is_replica ? ServerAction{Detach{}} : WriteView{});
+}
+
 void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   const cluster::BackendSerial backend = one.server.backend;
   const bool is_removed = servers.state_of(backend) == cluster::BackendState::kRemoved;
@@ -172,6 +180,10 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   }
   if (successor == nullptr && servers.now() - servers.primary_term_seen_at() < kBeforeRelease)
     return;
+  if (seen->is_forged && backend != servers.shard().primary.backend &&
+      (seen->settings.is_ours || !seen->is_replica)) {
+    return delete_forged_mark(servers, one, *seen);
+  }
   if (seen->settings.is_ours) {
     if (servers.clear(backend)) servers.command(backend, Release{});
     return;
@@ -189,6 +201,20 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
   if (is_removed || (!copies && !is_protected(servers.shard(), backend, *seen)))
     stop_managing(servers, one);
+}
+
+void restore_diskless_load(ShardServers& servers, const cluster::ManagedServer& one,
+                           const ServerState& seen) {
+  const cluster::BackendSerial backend = one.server.backend;
+  if (seen.settings.diskless_load == kSafeDisklessLoad && seen.run_id == one.server.run_id &&
+      !seen.is_foreign) {
+    if (servers.confirm_leadership(backend))
+      servers.command(backend, SetDisklessLoad{one.own_diskless_load});
+    return;
+  }
+  cluster::Shard next = servers.shard();
+  next.find_managed(backend)->own_diskless_load.clear();
+  servers.propose(std::move(next));
 }
 
 void keep_server(ShardServers& servers, const OffsetHistory& offsets,
@@ -219,13 +245,15 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
                             : shard.replicas.empty();
   // A server that replicates from the primary must not reconnect to it by itself: the primary may
   // have come back empty, with a file into which CONFIG REWRITE has put the password.
-  const bool connects = replica != nullptr && replica->stage == cluster::ReplicaStage::kJoining &&
-                        seen != nullptr && !seen->is_linked;
+  const bool is_joining = replica != nullptr && replica->stage == cluster::ReplicaStage::kJoining;
+  const bool connects = is_joining && seen != nullptr && !seen->is_linked;
   const bool is_usable = seen != nullptr && seen->first_error.empty() && !seen->is_loading;
   if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects &&
       (replica != nullptr || seen->settings.is_ours) &&
       !mutated(cluster::ShardMutation::kKeepPassword)) {
     if (may_reconfigure(servers, backend, *seen)) servers.command(backend, ForgetPassword{});
+  } else if (is_usable && !one.own_diskless_load.empty() && !is_joining) {
+    restore_diskless_load(servers, one, *seen);
   } else if (has_left) {
     release_server(servers, one);
   } else if (is_usable) {
@@ -270,30 +298,6 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
 bool refuses_writes(const ServerState& seen) {
   const cluster::ServerLimits& limits = seen.settings.limits;
   return limits.min_replicas == kNoWriteReplicas && limits.max_lag_s != 0;
-}
-
-void keep_view(ShardServers& servers) {
-  const cluster::Shard& shard = servers.shard();
-  const cluster::BackendSerial backend = shard.primary.backend;
-  const ServerState* primary = servers.sound_primary();
-  if (primary == nullptr || primary->hides_view ||
-      shard.failover_target != cluster::BackendSerial{})
-    return;
-  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
-  if (copies && shard.find_managed(backend) == nullptr && primary->first_error.empty()) {
-    cluster::Shard next = shard;
-    begin_managing(servers, next, backend, *primary);
-    return servers.propose(std::move(next));
-  }
-  const cluster::DataMark mark = servers.mark(shard.view, shard.fence);
-  if (primary->mark == mark || (primary->view == 0 && !copies)) return;
-  // After `member recover` the old view tells whether a replica has been promoted (Promotion).
-  const bool is_early = servers.now() - servers.primary_term_seen_at() < kFirstPollOfReplicas;
-  for (const cluster::ShardReplica& replica : shard.replicas) {
-    const PollStatus& poll_status = servers.poll_status(replica.server.backend);
-    if (is_early && !poll_status.seen && !poll_status.miss) return;
-  }
-  if (servers.clear(backend)) servers.command(backend, WriteView{mark});
 }
 
 void keep_servers(ShardServers& servers, const OffsetHistory& offsets) {

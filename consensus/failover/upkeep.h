@@ -1,5 +1,5 @@
 // Upkeep: holds the servers of a shard in the state that the map asks for, whichever is the
-// primary: the view in the primary's data, the settings, the forgotten password. It gives a server
+// primary: the settings and the forgotten password. It gives a server
 // that leaves its own settings back. Each function compares polled states with the map, and keeps
 // no state.
 #pragma once
@@ -15,9 +15,6 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
 
 /// Returns true if the server has the setting by which the cluster makes it refuse all writes.
 bool refuses_writes(const ServerState& seen);
-
-/// Writes the map's view at the primary, or raises the map's view to the primary's.
-void keep_view(ShardServers& servers);
 
 /// Corrects the settings of all managed servers, and releases those that have left.
 void keep_servers(ShardServers& servers, const OffsetHistory& offsets);

@@ -99,6 +99,9 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   for (const auto& server : plan->backends) {
     if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
     const auto& before = former->backends[server->id];
+    // No true mark will correct the fence that a forged one has shown.
+    if (before != nullptr && before->mark_check.forgeries != server->mark_check.forgeries)
+      core_.backends[server->id].known_fence = 0;
     if (before == nullptr || (before->mark_check.view == server->mark_check.view &&
                               before->mark_check.fence == server->mark_check.fence)) {
       continue;

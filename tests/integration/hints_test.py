@@ -558,6 +558,16 @@ class Copies(HintsTest):
         self.obey(incident)
         self.assert_repaired(member.proxy)
 
+    @slow
+    @covers("mark_changed")
+    def test_the_client_that_forges_the_mark_is_stopped(self):
+        member, = self.found_with_shards(self.shard_servers(), "all")
+        self.fill(member.proxy)
+        for _ in range(3):  # each reply waits for the repair
+            self.answers(member.proxy, [("EVAL", "redis.call('SET', '~q:view', 'forged')", 0)])
+        self.obey(self.hint(member.proxy, "mark_changed:p", "stop the client"))
+        self.assert_repaired(member.proxy)
+
     @covers("backends_out")
     def test_an_ejected_server_is_put_back(self):
         servers = [self.redis() for _ in range(2)]

@@ -74,13 +74,11 @@ class ReplicaSoftware(FaultsTest):
                             ("CONFIG", "SET", "replica-read-only", "yes")])
         return member, primary, replica
 
-    def test_a_replica_that_has_skipped_a_command_needs_a_full_resync(self):
+    def test_a_replica_that_has_skipped_a_command_gets_a_full_resync(self):
         member, primary, replica = self.found_with_a_trap()
         self.through(member, "HSET", "acct", "balance", 150)
-        self.assert_is_told(member, replica, "unexpected_error_replies")
-        ask(replica, "CONFIG", "RESETSTAT")
+        wait_until(lambda: ask(replica, "HGET", "acct", "balance") == b"150", "the full resync")
         self.wait_until_replicates(member, replica, primary)
-        self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
 
     def test_so_does_one_that_skipped_it_before_the_cluster_knew_the_server(self):
         primary = self.shard_server("--repl-diskless-sync-delay", "0")
@@ -90,8 +88,6 @@ class ReplicaSoftware(FaultsTest):
         ask(primary, "HSET", "acct", "balance", 150)
         wait_until(lambda: info(replica)["unexpected_error_replies"] == "1", "the skipped command")
         member, = self.found_with_shards([[primary, replica]], wait=False)
-        self.wait_for_refusal(member, replica, "unexpected_error_replies")
-        ask(replica, "CONFIG", "RESETSTAT")
         self.wait_until_replicates(member, replica, primary)
         self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
 

@@ -60,12 +60,12 @@ class Memcached(ShardsTest):
             self.assertEqual(primary.item(MARK), (b"5", 0, -1), repr(request)[:80])
         self.assertIn(b"belong to quorate", text.set(b"~q:untold:0", b"1")[0])
 
-    def test_connected_clients_lose_the_marks_when_the_pool_gets_shards(self):
+    def test_a_cluster_refuses_the_marks_before_and_after_the_pool_gets_shards(self):
         member, = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address]})
         client = Cache(self, member.proxy.address())
-        self.assertEqual(client.set(MARK, b"1"), [b"STORED"])
+        self.assertIn(b"belong to quorate", client.set(MARK, b"1")[0])
         wait_until(lambda: member.cli("pool", "set", "--consistency", "async", "--yes").returncode == 0, "the change")
-        wait_until(lambda: client.set(MARK, b"1") != [b"STORED"], "the refusal")
+        self.assertIn(b"belong to quorate", client.set(MARK, b"1")[0])
 
     def test_the_value_of_a_meta_set_never_runs_as_commands(self):
         old, new = OldMemcached(), self.memcached()

@@ -154,6 +154,9 @@ class Describer {
   std::string operator()(const AllowScript& c) const {
     return "allow script " + c.name + " of " + c.pool;
   }
+  std::string operator()(const NoteUnmarked& c) const {
+    return "note servers without a foreign mark: " + std::to_string(c.servers.size());
+  }
   std::string operator()(const NoteJoinRefusal& c) const {
     return c.join_refusal.text.empty()
                ? "nothing keeps " + name_of(c.backend) + " from being a replica"

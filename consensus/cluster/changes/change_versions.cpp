@@ -107,6 +107,15 @@ ClusterVersion version_needed(const DefinePool& change) {
   return needed;
 }
 
+ClusterVersion version_needed(const SetShard& change) {
+  const auto has_own_load = [](const ManagedServer& one) { return !one.own_diskless_load.empty(); };
+  return change.next.mark_key || std::ranges::any_of(change.next.managed, has_own_load) ? 4 : 3;
+}
+
+ClusterVersion version_needed(const NoteJoinRefusal& change) {
+  return change.join_refusal.is_mark_changed ? 4 : 3;
+}
+
 /// A raise must be possible under every version. The leader waits for the members
 /// (group/version_tracker.h).
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
@@ -115,10 +124,9 @@ ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NotePools&) { return 3; }
 ClusterVersion version_needed(const ExcludeOwners&) { return 3; }
 ClusterVersion version_needed(const ReleasePool&) { return 3; }
-ClusterVersion version_needed(const SetShard&) { return 3; }
 ClusterVersion version_needed(const RemoveShard&) { return 3; }
 ClusterVersion version_needed(const NoteLoss&) { return 3; }
-ClusterVersion version_needed(const NoteJoinRefusal&) { return 3; }
+ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
 ClusterVersion version_needed(const AdoptServers&) { return 3; }
 ClusterVersion version_needed(const NoteBusyScripts&) { return 3; }
 ClusterVersion version_needed(const AllowScript&) { return 3; }

@@ -1,5 +1,5 @@
 // Changes that tell the operator about shards: what a failover lost (NoteLoss), and why a server
-// cannot join (NoteJoinRefusal). None of them changes a ring.
+// cannot join (NoteJoinRefusal); and NoteUnmarked. None of them changes a ring.
 #include <algorithm>
 #include <utility>
 
@@ -174,6 +174,22 @@ Verdict check(const ClusterMap& map, const NoteJoinRefusal& change) {
 Applied carry_out(ClusterMap& map, const NoteJoinRefusal& change) {
   map.backends.at(change.backend).join_refusal = change.join_refusal;
   return {number(change.backend), 0};
+}
+
+Verdict check(const ClusterMap&, const NoteUnmarked& change) {
+  if (std::ranges::all_of(change.servers, [](const auto& one) { return fits(one.data); }))
+    return std::nullopt;
+  return refuse(RefusalKind::kInvalid, "the name of the data is too long");
+}
+
+Applied carry_out(ClusterMap& map, const NoteUnmarked& change) {
+  for (const NoteUnmarked::Server& server : change.servers) {
+    const auto backend = map.backends.find(server.backend);
+    if (backend == map.backends.end()) continue;
+    backend->second.unmarked_data = server.data;
+    if (server.was_forged) ++backend->second.forgeries;
+  }
+  return {};
 }
 
 }  // namespace quorate::cluster::steps

@@ -69,7 +69,8 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return "only a replica can be the failover target";
   }
   const auto is_short = [](const ManagedServer& one) {
-    return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
+    return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard) &&
+           fits(one.own_diskless_load);
   };
   if (!fits(shard.replid) || shard.managed.size() > kMaxManaged ||
       shard.unverified.size() > kMaxShardServers || shard.rollbacks.size() > kRollbacksKept ||

@@ -272,7 +272,15 @@ class ShardPlanner {
 
   /// Removes a primary that no replica can replace. Another server is promoted with its data.
   std::string give_up(const Shard& shard, const Backend& primary) {
-    const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
+    auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
+    // A replica that has skipped commands, or is nearly in sync, has keys. Any other may be empty.
+    std::stable_partition(servers.begin(), servers.end(), [&](const Backend* one) {
+      const cluster::ManagedServer* known = shard.find_managed(one->serial);
+      const cluster::ShardReplica* replica = shard.find_replica(one->serial);
+      return known != nullptr && one->run_id.starts_with(known->server.run_id) &&
+             (known->has_diverged ||
+              (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining));
+    });
     const auto failover_target = std::ranges::find_if(servers, [&](const Backend* one) {
       const cluster::ShardReplica* replica = shard.find_replica(one->serial);
       return one->serial != primary.serial && !one->join_refusal.foreign.origin &&

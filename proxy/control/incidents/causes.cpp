@@ -273,6 +273,14 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
+  if (first([](const Cause& one) { return one.backend->refusal.starts_with("has skipped"); }) !=
+      nullptr) {
+    incident.advice =
+        "wait for the full resync, and do not restart or empty the server, which may have the only "
+        "other copy; if this repeats, stop the commands that its log names. To watch it";
+    incident.command = "quorate backend list" + situation.admin_option;
+    return;
+  }
   const bool needs_help = first([](const Cause& one) {
                             return one.backend->in_use || !one.backend->refusal.empty();
                           }) != nullptr;

@@ -41,6 +41,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"unleased_fills", "writes without a miss store nothing", "no more writes without a miss"},
     {"short_fills", "fills are kept only briefly", "fills are kept again"},
     {"near_cache_off", "near cache is off", "near cache is no longer off"},
+    {"mark_changed", "mark keeps changing", "mark no longer changes"},
     {"no_leader", "majority lost", "majority regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},

@@ -45,6 +45,7 @@ enum class IncidentKind : uint8_t {
   kUnleasedFills,         ///< SETs under lease_prefixes follow no miss, and so store nothing
   kShortFills,            ///< many values under lease_prefixes are stored only for lease_wait
   kNearCacheOff,          ///< a client uses CLIENT TRACKING, or a server refuses it
+  kMarkChanged,           ///< somebody keeps changing the cluster's keys at a server
   // Of the cluster.
   kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end

@@ -58,6 +58,7 @@ void PoolAssessment::run() {
   assess_write_errors();
   assess_release();
   assess_setup();
+  assess_marks();
   assess_other_backends();
   assess_failed_commands();
 }
@@ -354,6 +355,25 @@ void PoolAssessment::assess_setup() {
   finding.certainty = Certainty::kAgreed;
   finding.incident.advice = "change the servers' configuration; to test it";
   finding.incident.command = "quorate check --online " + situation_.config_file;
+}
+
+void PoolAssessment::assess_marks() {
+  Causes causes;
+  for (const auto& [id, backend] : backends_) {
+    const auto agreed = situation_.map.backends.find(backend->serial);
+    if (agreed != situation_.map.backends.end() && agreed->second.join_refusal.is_mark_changed)
+      causes.push_back({backend, "somebody keeps changing the cluster's keys (~q:) there"});
+  }
+  if (causes.empty()) return;
+  Finding& finding = add(IncidentKind::kMarkChanged, Severity::kDegraded,
+                         "may hold commands back until each forged mark is repaired", causes);
+  finding.certainty = Certainty::kAgreed;
+  finding.incident.hits_all_proxies = true;
+  finding.incident.advice =
+      "stop the client whose scripts write these keys or flush the server, or restrict it with "
+      "`users`; no other cluster may use the server. To see the busiest clients";
+  finding.incident.command =
+      fmt::format("quorate top -p {}{}", pool_.name, situation_.admin_option);
 }
 
 /// Reports the unhealthy backends that cost no key its service, and no copy.

@@ -40,6 +40,7 @@ class PoolAssessment {
   void assess_gc();
   void assess_release();
   void assess_setup();
+  void assess_marks();
   void assess_other_backends();
   void assess_failed_commands();
 

@@ -421,8 +421,9 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
                         from.sentinel_password};
     }
     pool->is_drilled = drill.is_running();
-    if (pool->reserves_keys()) add_key_refuser(*plan, *pool);
     built.push_back(pool.get());
+    pool->is_clustered = is_in_cluster_;
+    if (pool->refuses_keys()) add_key_refuser(*plan, *pool);
     if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
     plan->pools[pool->id] = std::move(pool);
   }

@@ -47,6 +47,10 @@ DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) 
       return replies_.refuse_and_abort(session, row.error);
     }
   }
+  if (pool.is_clustered && pool.shards.empty() &&
+      names_key_with(command, cluster::kReservedKeyPrefix)) {
+    return replies_.refuse_and_abort(session, relay::kReservedInCluster);
+  }
   std::string script;
   if (!append_hiding_script(relay_, command, command.arguments, script)) return next(command);
   return next({session, command.spec, command.arguments, script});

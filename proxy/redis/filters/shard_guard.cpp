@@ -19,7 +19,7 @@ namespace {
 bool sets_replication(Arguments arguments) {
   constexpr auto kBeginnings = std::to_array<std::string_view>(
       {"master", "primary", "repl", "slave", "min-replicas", "min-slaves", "dual-channel",
-       "client-output-buffer-limit", "port", "bind", "protected-mode"});
+       "client-output-buffer-limit", "port", "bind", "protected-mode", cluster::kClaimSetting});
   for (size_t i = 2; i < arguments.size(); i += 2) {
     const std::string name = base::lower(arguments[i]);
     if (std::ranges::any_of(kBeginnings, [&](auto one) { return name.starts_with(one); }))

@@ -70,7 +70,7 @@ void Backends::limit_queue(Link& link) const {
 
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
   const PoolPlan& listener_pool = *pools_[session.listener_pool].plan;
-  if (listener_pool.reserves_keys()) {
+  if (listener_pool.refuses_keys()) {
     const bool is_allowed = session.is_canary
                                 ? listener_pool.is_drilled && cluster::is_canary_key(key)
                                 : !is_refused_key(listener_pool, key);

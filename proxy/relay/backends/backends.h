@@ -70,7 +70,7 @@ class Backends {
   /// Returns the backend that owns a key of this client, also if a rule puts it in another pool.
   [[gnu::always_inline]] link::Backend& for_client_key(const Session& session,
                                                        std::string_view key) {
-    if (session.routes_keys) [[unlikely]]
+    if (session.routes_keys || key.starts_with('~')) [[unlikely]]
       return by_rules(session, key);
     return for_only_key(pools_[session.pool], key);
   }

@@ -24,6 +24,10 @@ namespace quorate::relay {
 
 inline constexpr std::string_view kReservedKey =
     "ERR keys that begin with \"~q:\" are the proxy's own in a pool that keeps replicas";
+/// In a cluster, a client can name no key with that prefix, also if no row is used. Any pool may
+/// get a mark or a fence later, and its workers already look for these.
+inline constexpr std::string_view kReservedInCluster =
+    "ERR keys that begin with \"~q:\" are the proxy's own in a cluster";
 
 struct ReservedKey {
   /// One key in database 0. With a colon at its end, the prefix of many keys.
@@ -75,12 +79,14 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
 });
 
 inline bool has_reserved_keys(const PoolPlan& pool) {
-  return std::ranges::any_of(kReservedKeys,
-                             [&](const ReservedKey& row) { return row.is_used_in(pool); });
+  return pool.is_clustered || std::ranges::any_of(kReservedKeys, [&](const ReservedKey& row) {
+           return row.is_used_in(pool);
+         });
 }
 
 /// Returns true if a client of the pool cannot name the key.
 inline bool is_refused_key(const PoolPlan& pool, std::string_view key) {
+  if (pool.is_clustered) return key.starts_with(cluster::kReservedKeyPrefix);
   return key.starts_with('~') && std::ranges::any_of(kReservedKeys, [&](const ReservedKey& row) {
            return row.is_used_in(pool) && key.starts_with(row.refused_prefix);
          });

@@ -193,7 +193,8 @@ struct PoolPlan {
   bool routes_keys = false;            ///< one of `prefixes` names another pool
   bool has_other_consistency = false;  ///< one of `prefixes` has another consistency than the pool
   bool is_drilled = false;             ///< a drill is running, so the canaries' keys are reserved
-  /// With reserves_keys(): a placeholder that refuses the requests for forbidden keys.
+  bool is_clustered = false;  ///< the proxy is in a cluster, whose keys clients must not name
+  /// With refuses_keys(): a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
 
   MigrationPlan migration;
@@ -233,6 +234,10 @@ struct PoolPlan {
   bool reserves_keys() const {
     return protocol == cluster::Protocol::kMemcached &&
            (is_drilled || !shards.empty() || rollout.fence != 0);
+  }
+  /// Returns true for a memcached pool in which some keys are forbidden.
+  bool refuses_keys() const {
+    return reserves_keys() || (protocol == cluster::Protocol::kMemcached && is_clustered);
   }
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if a backend may answer anything. Its links then carry only acceptor requests,

@@ -2,9 +2,11 @@
 # times slower, so they run fewer seeds.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 200 --allow-zero)
+  set(tampered 50)
   set(again 20)
 else()
   set(seeds 10000)
+  set(tampered 3000)
   set(again 500)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
@@ -13,9 +15,12 @@ target_link_libraries(shards_simulation PRIVATE quorate_relay)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
 add_test(NAME simulation/shards/modes
          COMMAND shards_simulation --mix modes --seeds ${seeds} --allow-zero)
-# Each of these seeds once showed a defect that is too rare for the runs above.
+add_test(NAME simulation/shards/tampering
+         COMMAND shards_simulation --mix tampering --seeds ${tampered} --allow-zero)
+# Each of these seeds once showed a defect that is too rare for the runs above. They were found
+# under cluster version 3; the further commits of a later version would lead to other worlds.
 function(add_shards_seed name seed)
-  add_test(NAME simulation/shards/${name} COMMAND shards_simulation --seed ${seed})
+  add_test(NAME simulation/shards/${name} COMMAND shards_simulation --seed ${seed} --version 3)
 endfunction()
 add_shards_seed(pending_rollback 5096059)
 add_shards_seed(write_at_demoted_primary 6500579)

@@ -12,8 +12,8 @@ using failover::CommandEnd;
 
 constexpr Duration kRequestTimeout = 1s;
 constexpr std::array<const char*, std::variant_size_v<failover::ServerAction>> kActionNames = {
-    "write view", "set limits",  "invite", "replicaof", "lock",
-    "detach",     "failover to", "abort",  "release",   "kill clients"};
+    "write view", "set limits", "invite",       "replicaof",        "lock", "detach", "failover to",
+    "abort",      "release",    "kill clients", "set diskless load"};
 
 }  // namespace
 

@@ -3,9 +3,11 @@
 // options.
 //
 //   --mix NAME     only worlds of this family (mix.h); otherwise the seed chooses
+//   --version N    the cluster version; otherwise the newest
 #include <algorithm>
 #include <string>
 
+#include "consensus/base/text.h"
 #include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/shards/world.h"
 
@@ -13,11 +15,13 @@ int main(int argc, char** argv) {
   using namespace quorate;                    // NOLINT
   using namespace quorate::shard_simulation;  // NOLINT
   const Mix* chosen = nullptr;
+  cluster::ClusterVersion version = cluster::kNewestClusterVersion;
   kit::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
-  simulation.options = " [--mix NAME]";
+  simulation.options = " [--mix NAME] [--version N]";
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     Scheduler scheduler(seed, is_verbose);
-    World world(scheduler, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()]);
+    World world(scheduler, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()],
+                version);
     world.run();
     return kit::Outcome{world.setting(),
                         scheduler.violation(),
@@ -26,9 +30,14 @@ int main(int argc, char** argv) {
                         {scheduler.counts().begin(), scheduler.counts().end()}};
   };
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
+    if (option == "--version" && value != nullptr) {
+      version = base::parse_integer<cluster::ClusterVersion>(value).value_or(0);
+      return took_value = version >= 3 && version <= cluster::kNewestClusterVersion;
+    }
     if (option != "--mix" || value == nullptr) return false;
     const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
     chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
+    if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
     if (chosen->name != value) return false;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;

@@ -51,7 +51,10 @@ enum class Fault : uint8_t {
   kCutOffProxy,      ///< it keeps its map for many seconds, and reaches all servers
   kLongDrain,        ///< the server is released; somebody may write to it, or empty it
   kStrengthen,       ///< `async`, then `all`; the primary dies around the end of the fencing
-  kRecover,          ///< after a failover the group goes back to the map before it
+  kBreakReplicas,    ///< this one and the next two: see tampering_client.h
+  kKeepBreakingReplicas,
+  kForgeMark,
+  kRecover,  ///< after a failover the group goes back to the map before it
 };
 
 inline const char* to_string(Fault fault) {
@@ -95,6 +98,9 @@ inline const char* to_string(Fault fault) {
                                         "cut off proxy",
                                         "long drain",
                                         "strengthen",
+                                        "break replicas",
+                                        "keep breaking replicas",
+                                        "forge mark",
                                         "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
   return kNames.at(static_cast<size_t>(fault));
@@ -191,6 +197,19 @@ inline const Mix& mix_of_modes() {
       "modes",
       {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger, kReplicaOfStranger, kReplace,
        kDrain, kKillPrimary, kSave, kFillDisk, kGiveUpPrimary, kKillLeader, kBreakLink}};
+  return mix;
+}
+
+/// A client breaks replicas and forges marks. Only `--mix` chooses this mix.
+inline const Mix& mix_of_tampering() {
+  using enum Fault;
+  static const Mix mix = {
+      "tampering",
+      {kBreakReplicas, kBreakReplicas, kBreakReplicas, kBreakReplicas, kKeepBreakingReplicas,
+       kForgeMark,     kForgeMark,     kForgeMark,     kForgeMark,     kForgeMark,
+       kKillPrimary,   kKillPrimary,   kKillPrimary,   kKill,          kEjectPrimary,
+       kKillLeader,    kDeposeLeader,  kDrain,         kSave,          kBreakLink,
+       kChangeMode}};
   return mix;
 }
 

@@ -68,6 +68,9 @@ void World::strike(Fault fault) {
     }
     case Fault::kLongDrain: return drain_for_long();
     case Fault::kStrengthen: return strengthen();
+    case Fault::kBreakReplicas: return tampering_client_->break_replicas();
+    case Fault::kKeepBreakingReplicas: return tampering_client_->keep_breaking_replicas();
+    case Fault::kForgeMark: return tampering_client_->forge_mark();
     default: return strike_server(fault, server, until);
   }
 }

@@ -27,6 +27,7 @@ Server::Server(Scheduler& scheduler, const std::vector<Server*>& all, const List
 // ---- Commands.
 
 bool Server::skips(const Entry& entry) const {
+  if (entry.kind == Entry::kFailAtReplicas) return is_replica();
   if (entry.kind != Entry::kAdd || !is_replica()) return false;
   return scheduler_.now() < skips_until_ ||
          (config_.source->release_ > release_ && entry.value % 2 == 0);
@@ -45,7 +46,7 @@ void Server::execute(const Entry& entry) {
     data_.elements.set(entry.value);
   }
   if (entry.kind == Entry::kAdd || entry.mark.view != 0) ++writes_;
-  if (entry.kind == Entry::kSetView) {
+  if (entry.kind == Entry::kSetView || (entry.kind == Entry::kSetViewAtReplicas && is_replica())) {
     data_.mark = entry.mark;
     ++touches_;
   }
@@ -85,11 +86,15 @@ void Server::publish(size_t proxy, const relay::AckMessage& message) {
 }
 
 std::optional<cluster::DataMark> Server::mark() const {
-  const auto& [view, fence, whose] = data_.mark;
-  if (view == 0) return std::nullopt;
-  const cluster::Nonce cluster = whose == Whose::kOwn ? kCluster : cluster::Nonce{2, 2};
+  const Whose whose = data_.mark.whose;
+  if (view() == 0) return std::nullopt;
+  const cluster::Nonce cluster =
+      whose == Whose::kOwn ? kCluster : cluster::Nonce{whose == Whose::kOtherCluster ? 3U : 2U, 2};
   return cluster::DataMark{
-      view, fence, {cluster, cluster::PoolSerial{1}, "p", whose == Whose::kNeighbour ? "t" : "s"}};
+      view(),
+      data_.mark.fence,
+      {cluster, cluster::PoolSerial{1}, "p", whose == Whose::kNeighbour ? "t" : "s"},
+      data_.mark.layout};
 }
 
 uint64_t Server::connect(size_t worker, uint32_t view) {
@@ -123,6 +128,7 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
       .appends = appends_,
       .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
       .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
+      .does_mark_expire = !hides && data_.mark.expires,
       .hides_view = hides,
       .is_replica = is_replica(),
       .is_linked = link_ == Link::kUp,
@@ -141,12 +147,20 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
                    .max_memory = uint64_t{1} << 32,
                    .is_ours = config_.is_ours,
                    .is_locked = config_.is_ours && !config_.password,
-                   .priority = priority_}};
+                   .priority = priority_,
+                   .diskless_load = config_.diskless_load,
+                   .claim = config_.claim}};
   if (denies_list) state.capabilities.warning = "refuses CLIENT LIST";
   return state;
 }
 
 std::string Server::obey(const failover::ServerCommand& command, Server* named) {
+  std::string error = carry_out(command, named);
+  if (error.empty() && command.claim) config_.claim = *command.claim;
+  return error;
+}
+
+std::string Server::carry_out(const failover::ServerCommand& command, Server* named) {
   using namespace cluster;  // NOLINT
   if (is_neighbour()) scheduler_.violate("a server of another shard has got a command");
   if (const auto* kill = std::get_if<failover::KillClients>(&command.action)) {
@@ -175,15 +189,20 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
             if (command.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
               return "NOREPLICAS";
             }
-            if (action.mark.view < std::exchange(written_view_, action.mark.view)) {
+            if (action.mark.origin &&
+                action.mark.view < std::exchange(written_view_, action.mark.view)) {
               scheduler_.violate("a command has set a server's view back");
             }
             is_spoiled_ = false;
-            set_mark({action.mark.view, action.mark.fence});
+            set_mark({action.mark.view, action.mark.fence, Whose::kOwn, action.mark.layout});
             return {};
           },
           [&](const failover::SetLimits& action) {
             config_.limits = action.limits;
+            return std::string();
+          },
+          [&](const failover::SetDisklessLoad& action) {
+            config_.diskless_load = action.value;
             return std::string();
           },
           [&](const failover::KillClients&) { return std::string(); },
@@ -320,10 +339,12 @@ void Server::replace_data(const Data& data) {
 
 void Server::begin_load() {
   scheduler_.count(kFullResyncs);
+  ++full_resyncs_;
   scheduler_.say("server %zu empties itself for server %zu", number_, config_.source->number_);
   is_spoiled_ = is_spoiled_ || config_.source == all_.back() || !config_.is_ours;
   break_links_of_replicas();
   listeners_.empties(*this, *config_.source);
+  if (!empties_early()) return end_load();
   replace_data({.replid = data_.replid, .offset = 1});
   link_ = Link::kLoading;
   on_link(scheduler_.between(1ms, 60ms), &Server::end_load);
@@ -424,7 +445,8 @@ void Server::start(bool with_file) {
   has_backlog_ = knows_place;
   written_view_ = 0;
   release_ = installed_;
-  reset_statistics();
+  apply_errors_ = writes_ = 0;
+  has_started_with_forgery_ = data_.mark.is_forged;
   is_spoiled_ = false;
   break_link();
 }

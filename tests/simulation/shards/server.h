@@ -27,16 +27,21 @@ inline bool includes(const Elements& whole, const Elements& part) { return (part
 
 inline constexpr cluster::Nonce kCluster{1, 1};
 /// Whose data a mark names.
-enum class Whose : uint8_t { kOwn, kNeighbour, kLostCluster };
+enum class Whose : uint8_t { kOwn, kNeighbour, kLostCluster, kOtherCluster };
 struct Mark {
   uint32_t view = 0;  ///< 0: there is no mark
   uint32_t fence = 0;
   Whose whose = Whose::kOwn;
+  uint64_t layout = 0;
+  bool expires = false;
+  bool is_forged = false;
+
+  bool operator==(const Mark&) const = default;
 };
 
 /// One command of the replication stream.
 struct Entry {
-  enum Kind : uint8_t { kAdd, kSetView, kPublish };
+  enum Kind : uint8_t { kAdd, kSetView, kPublish, kFailAtReplicas, kSetViewAtReplicas };
   static constexpr size_t kNobody = SIZE_MAX;
 
   Kind kind;
@@ -74,6 +79,13 @@ class Server {
   const Elements& saved_elements() const { return file_.elements; }
   uint32_t view() const { return data_.mark.view; }
   std::optional<cluster::DataMark> mark() const;
+  const Mark& stored_mark() const { return data_.mark; }
+  /// Returns true if the process has found a forged mark in its file.
+  bool has_started_with_forgery() const { return has_started_with_forgery_; }
+  uint64_t full_resyncs() const { return full_resyncs_; }
+  const std::string& diskless_load() const { return config_.diskless_load; }
+  /// Returns true if a full resync empties the server before the snapshot has arrived.
+  bool empties_early() const { return diskless_load().empty() || diskless_load() == "flushdb"; }
   bool is_neighbour() const { return view() != 0 && data_.mark.whose == Whose::kNeighbour; }
   uint32_t release() const { return release_; }
   bool appends() const { return appends_; }
@@ -116,12 +128,17 @@ class Server {
   /// Adds `min-replicas-to-write 1` to the server's file.
   void demand_replica() { config_.limits.min_replicas = saved_config_.limits.min_replicas = 1; }
   void set_mark(const Mark& mark) { execute({.kind = Entry::kSetView, .value = 0, .mark = mark}); }
+  /// Runs a command that bypasses the proxies' checks, as a client's script can.
+  void run_script(const Entry& entry) { execute(entry); }
+  void set_claim(const cluster::Claim& claim) { config_.claim = claim; }
+  void set_diskless_load(const std::string& value) {
+    config_.diskless_load = saved_config_.diskless_load = value;
+  }
   void set_priority(uint32_t priority) { priority_ = priority; }
   /// Takes effect at the next start. A replica skips some commands of a primary with a newer one.
   void install(uint32_t release) { installed_ = release; }
   /// The replica skips all writes until then, for a reason that nothing shows beforehand.
   void skip_commands(Instant until) { skips_until_ = until; }
-  void reset_statistics() { apply_errors_ = writes_ = 0; }
   /// REQUIRES: both servers are dead.
   void swap_files(Server& other);
   /// Exchanges the server's file with that of a server of another shard. REQUIRES: it is dead.
@@ -163,6 +180,8 @@ class Server {
     bool is_ours = false;       // masteruser
     cluster::Nonce password{};  // masterauth; zero is the forgotten one
     cluster::Nonce accepted{};  // the password of the replicas' user
+    cluster::Claim claim{};
+    std::string diskless_load{};  // empty: the server empties early, and does not say so
   };
 
   struct Client {
@@ -170,6 +189,7 @@ class Server {
     uint32_t view;
   };
 
+  std::string carry_out(const failover::ServerCommand& command, Server* named);
   bool skips(const Entry& entry) const;
   void execute(const Entry& entry);
   void replace_data(const Data& data);
@@ -211,6 +231,8 @@ class Server {
   uint64_t touches_ = 0;
   uint32_t written_view_ = 0;  // the last one that a command has written in this process
   bool is_spoiled_ = false;
+  bool has_started_with_forgery_ = false;
+  uint64_t full_resyncs_ = 0;
   uint64_t writes_ = 0;
   uint64_t apply_errors_ = 0;
   std::map<uint64_t, Client> clients_;

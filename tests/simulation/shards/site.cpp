@@ -44,13 +44,14 @@ std::string text_of(const Map& map) {
 
 }  // namespace
 
-Site::Site(Scheduler& of_world, size_t server_count) : scheduler(of_world), oracle(of_world) {
+Site::Site(Scheduler& of_world, size_t server_count, cluster::ClusterVersion cluster_version)
+    : scheduler(of_world), oracle(of_world) {
   for (size_t i = 0; i <= server_count; ++i) {
     servers.push_back(&storage_.emplace_back(scheduler, servers, listeners, i));
   }
   auto first = std::make_shared<cluster::ClusterMap>();
   first->cluster = kCluster;
-  first->cluster_version = cluster::kNewestClusterVersion;
+  first->cluster_version = cluster_version;
   map = std::move(first);
 }
 

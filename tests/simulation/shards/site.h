@@ -22,7 +22,7 @@ inline const cluster::Shard& shard_in(const Map& map) { return pool_in(map).shar
 
 class Site {
  public:
-  Site(Scheduler& of_world, size_t server_count);
+  Site(Scheduler& of_world, size_t server_count, cluster::ClusterVersion cluster_version);
 
   /// Returns the settings under which a server is a backend of the shard.
   static cluster::BackendSpec spec_of(const Server& server);

@@ -17,11 +17,11 @@ constexpr size_t kElementsForProofs = 40;
 
 }  // namespace
 
-World::World(Scheduler& scheduler, const Mix& mix)
+World::World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion cluster_version)
     : scheduler_(scheduler),
       mix_(mix),
       server_count_(mix.min_servers + scheduler.below(mix.max_servers - mix.min_servers + 1)),
-      site_(scheduler, server_count_),
+      site_(scheduler, server_count_, cluster_version),
       health_(server_count_) {
   site_.listeners = {
       .published =
@@ -42,11 +42,13 @@ World::World(Scheduler& scheduler, const Mix& mix)
   site_.on_commit = [this] {
     for (Leader& leader : leaders_) leader.on_commit();
     for (Proxy& proxy : proxies_) proxy.on_commit();
+    if (tampering_client_) tampering_client_->on_commit();
   };
   set_up_servers();
   spec_.name = "p";
   spec_.bounded_loss = scheduler.one_in(4);
   define_pool(Consistency::kAll);
+  if (std::ranges::count(mix.faults, Fault::kForgeMark) != 0) tampering_client_.emplace(site_);
   for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);
   elect();
 }
@@ -102,6 +104,7 @@ void World::define_pool(Consistency mode) {
 
 void World::on_emptying(const Server& server, const Server& source) {
   if (site_.map->pools.empty()) return;
+  if (tampering_client_) tampering_client_->on_emptying(server);
   // A known limit: clients have written to an operator's own replica before the shard was open.
   if (!shard_in(site_.map).is_open() && &server == &site_.primary()) site_.oracle.excuse_all();
   if (const auto outside = written_outside_.extract(&server);
@@ -197,6 +200,7 @@ void World::run() {
   if (spec_.consistency == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
   repair();
   prove_service();
+  if (tampering_client_ && spec_.consistency != Consistency::kNone) prove_surrender();
 }
 
 void World::repair() {
@@ -226,7 +230,7 @@ void World::act_on_join_refusals() {
     if (says("pool adopt") && report.foreign.origin.part == shard_in(site_.map).name)
       return adopt_servers();
     if (says("replica-priority")) server.set_priority(100);
-    if (says("CONFIG RESETSTAT")) server.reset_statistics();
+    if (says("delete its key") && server.has_started_with_forgery()) server.evict_view();
     if (says("writable replica")) server.replicate(nullptr);
     if (&server == &site_.primary() || shard_in(site_.map).find_replica(backend->serial)) continue;
     if (says("the primary's release") && server.release() < site_.primary().release()) {
@@ -277,7 +281,7 @@ const char* World::flaw() {
   for (size_t i = 0; i < server_count_; ++i) {
     if (const char* found = flaw_of(*site_.servers[i])) return found;
   }
-  return nullptr;
+  return tampering_client_ ? tampering_client_->flaw() : nullptr;
 }
 
 bool World::has_own_settings(const Server& server) const {
@@ -341,6 +345,25 @@ void World::prove_service() {
     if (server.has_diverged() && !site_.primary().has_diverged()) {
       scheduler_.violate("a replica is in sync, and lacks a command that it has skipped");
     }
+  }
+}
+
+/// A true mark of others must stay, although the servers' processes and data are unchanged.
+void World::prove_surrender() {
+  const bool is_newer_generation = scheduler_.one_in(2);
+  Server& primary = site_.primary();
+  const Mark mark = tampering_client_->take_over(is_newer_generation);
+  // The replicas have no claim of the others, so only the MAC then shows that their mark is true.
+  if (is_newer_generation && scheduler_.one_in(2)) {
+    leaders_.back().cut(primary, scheduler_.now() + 3s);
+    scheduler_.run_for(100ms);
+    strike_server(Fault::kEjectPrimary, primary, scheduler_.now() + 3s);
+  }
+  scheduler_.run_for(1500ms);
+  for (size_t i = 0; i < server_count_; ++i) {
+    const Server& server = *site_.servers[i];
+    if (server.stored_mark() != mark || server.is_replica() == (&server == &primary))
+      scheduler_.violate("the cluster fights over a server that others have taken");
   }
 }
 

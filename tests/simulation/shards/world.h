@@ -7,18 +7,20 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "tests/simulation/shards/leader.h"
 #include "tests/simulation/shards/mix.h"
 #include "tests/simulation/shards/proxy.h"
+#include "tests/simulation/shards/tampering_client.h"
 
 namespace quorate::shard_simulation {
 
 class World {
  public:
-  World(Scheduler& scheduler, const Mix& mix);
+  World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion cluster_version);
 
   void run();
   std::string setting() const;
@@ -44,6 +46,7 @@ class World {
   void act_on_join_refusals();
   void adopt_servers();
   void prove_service();
+  void prove_surrender();
 
   // nemesis.cpp
   void strike(Fault fault);
@@ -72,6 +75,7 @@ class World {
   std::vector<cluster::ServerLimits> own_limits_;
   std::deque<Leader> leaders_;
   std::deque<Proxy> proxies_;
+  std::optional<TamperingClient> tampering_client_;  // if the mix has one
   size_t next_element_ = kForeignKeys + 1;
   Instant faults_end_{};
   bool has_clients_ = true;

@@ -26,6 +26,8 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
     const cluster::Backend& backend = new_entry.second;
     if (old_entry.second == backend) return true;
     cluster::Backend without_id = backend;
+    without_id.unmarked_data = old_entry.second.unmarked_data;  // no plan has it
+    if (old_entry.second == without_id) return true;
     without_id.run_id.clear();
     if (old_entry.second != without_id || has_copies(map_->pools.at(backend.pool))) return false;
     is_plan_behind_ = true;

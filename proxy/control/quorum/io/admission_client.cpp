@@ -107,6 +107,9 @@ void AdmissionClient::write_mark(Exchange& exchange) {
     commands.add({"RENAME", acceptor::fence_key(task.origin.serial), fence});
     commands.add({"HSET", fence, "c", acceptor::to_text(task.cluster)});
   }
+  // Another cluster that uses the server must not take the mark for a forged one.
+  if (task.claim && !takes_over && exchange.result.mark.origin != task.mark.origin)
+    commands.add({"CONFIG", "SET", cluster::kClaimSetting, to_text(task.claim)});
   commands.add({"SET", cluster::kViewKey, to_text(task.mark)});
   if (takes_over) commands.add({"EXEC"});
   async_client_.ask(exchange.visit, commands.bytes, commands.count(),

@@ -42,6 +42,7 @@ struct AdmitTask {
   cluster::Nonce next;
   bool keeps = false;
   cluster::DataMark mark;
+  cluster::Claim claim;  ///< is written with the mark, if the server allows that
   base::Duration timeout{};
 };
 

@@ -106,6 +106,7 @@ void ReplicaAdmission::check(const cluster::ClusterMap& map, const cluster::Back
                .next = seen.asked.next,
                .keeps = keeps,
                .mark = action >= Action::kMark ? mark_of(map, backend) : cluster::DataMark(),
+               .claim = claim_of(map, 0),
                .timeout = kPollTimeout});
 }
 

@@ -117,6 +117,7 @@ class ShardRelease {
     for (ServerInRelease& server : servers_) {
       if (!goes_on() || !plan_.has_shards) continue;
       if (server.plan.own) server.set_limits(*server.plan.own);
+      if (server.seen.settings.claim) server.set(cluster::kClaimSetting, "");
       delete_user(server);
       if (server.plan.own) rewrite_file(server);
     }

@@ -45,6 +45,9 @@ struct ActionText {
   std::string operator()(const failover::FailoverTo&) const { return "switch over"; }
   std::string operator()(const failover::FailoverAbort&) const { return "abort the switchover"; }
   std::string operator()(const failover::Release&) const { return "leave the shard"; }
+  std::string operator()(const failover::SetDisklessLoad& action) const {
+    return "set repl-diskless-load to " + action.value;
+  }
   std::string operator()(const failover::KillClients& action) const {
     return "close " + std::to_string(action.ids.size()) + " connections of proxies with an old map";
   }

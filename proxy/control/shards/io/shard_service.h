@@ -11,6 +11,7 @@
 #include "proxy/control/quorum/io/replica_admission.h"
 #include "proxy/control/shards/io/cache_failover_driver.h"
 #include "proxy/control/shards/io/failover_driver.h"
+#include "proxy/control/shards/io/forgery_watch.h"
 #include "proxy/control/shards/io/shard_watch.h"
 
 namespace quorate::control {
@@ -25,6 +26,7 @@ class ShardService final : public Component {
   void set_membership(member::Membership& membership) override;
   /// Makes the failover take a step soon. Called for each map of the membership.
   void wake();
+  void on_plan() override;
   void on_tick(const Tick& tick) override;
   void close() override;
 
@@ -40,7 +42,8 @@ class ShardService final : public Component {
   const ReplicaAdmission& admission_;
   const IncidentTracker& incident_tracker_;
   ShardWatch watch_;
-  std::optional<FailoverDriver> redis_;  ///< set with the membership
+  std::optional<FailoverDriver> redis_;    ///< set with the membership
+  std::optional<ForgeryWatch> forgeries_;  ///< likewise
   CacheFailoverDriver memcached_;
 };
 

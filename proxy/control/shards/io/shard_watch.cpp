@@ -71,7 +71,7 @@ void ShardWatch::note_join_refusals(member::Membership& membership, base::Instan
   for (const auto& [serial, backend] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
     const bool has_notes =
-        !pool.shards.empty() || (pool.spec.is_quorum() && topology_.map().cluster_version >= 3);
+        !pool.shards.empty() || topology_.map().cluster_version >= (pool.spec.is_quorum() ? 3 : 4);
     if (!has_notes) continue;
     const failover::ServerReport report = report_of_(serial);
     // `status` advises `pool adopt` at once, and that command reads the map.
@@ -81,8 +81,11 @@ void ShardWatch::note_join_refusals(member::Membership& membership, base::Instan
     const bool pauses = next_notes_.contains(serial) || now - not_leading_at_ < kJoinRefusalPause;
     if (pauses && !is_urgent) continue;
     cluster::JoinRefusal join_refusal{base::printable(report.join_refusal, kJoinRefusalBytes),
-                                      report.failed_joins, 0, report.foreign,
-                                      base::printable(report.warning, kJoinRefusalBytes)};
+                                      report.failed_joins,
+                                      0,
+                                      report.foreign,
+                                      base::printable(report.warning, kJoinRefusalBytes),
+                                      report.is_mark_changed};
     // The numbers in a live shard's mark keep changing, and an adoption does not need them.
     if (join_refusal.foreign.view != 0)
       join_refusal.foreign = {.view = 1, .origin = report.foreign.origin};

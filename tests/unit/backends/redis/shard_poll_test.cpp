@@ -23,9 +23,10 @@ const cluster::DataMark kMark{7, 5, {{1, 2}, cluster::PoolSerial{3}, "p", "a"}};
 enum PollReply : uint8_t {
   kOfMulti = 0,
   kOfView = 3,
+  kOfLifetime,
   kOfMigrationFence,
   kOfServer,
-  kOfKeyspace = 11,
+  kOfKeyspace = 12,
   kOfSentinels,
   kOfMemory
 };
@@ -36,6 +37,7 @@ std::vector<std::string> replies_of_a_replica() {
       "*0\r\n",
       "+OK\r\n",
       as_bulk(to_text(kMark)),
+      ":-1\r\n",
       ":0\r\n",
       as_bulk("# Server\r\nredis_version:7.4.7\r\nrun_id:abc1\r\n"),
       as_bulk("# Cluster\r\ncluster_enabled:0\r\n"),
@@ -62,7 +64,9 @@ std::vector<std::string> replies_of_a_replica() {
       as_setting("0"),
       as_setting("4"),
       as_setting("3600 1"),
-      as_setting("10.0.0.2")};
+      as_setting("10.0.0.2"),
+      as_setting("swapdb"),
+      as_setting("q-0000000000000001-2-7")};
 }
 
 base::Result<Seen, std::string> poll_with(size_t at, std::string reply) {
@@ -101,7 +105,9 @@ TEST_CASE("a poll shows the process, its view, its link and its settings") {
                                                     0,
                                                     4,
                                                     true,
-                                                    "10.0.0.2"}};
+                                                    "10.0.0.2",
+                                                    "swapdb",
+                                                    {1, 2, 7}}};
   CHECK(seen.value().server_state == expected);
 }
 
@@ -114,6 +120,11 @@ TEST_CASE("a value that is no mark counts as missing, and a refused GET hides it
     CHECK_FALSE(server_state.hides_view);
   }
   CHECK(poll_with(kOfView, "-LOADING\r\n").value().server_state.hides_view);
+}
+
+TEST_CASE("a poll shows that the mark will expire") {
+  CHECK(poll_with(kOfLifetime, ":5000\r\n").value().server_state.does_mark_expire);
+  CHECK_FALSE(poll_with(kOfLifetime, "-NOPERM no\r\n").value().server_state.does_mark_expire);
 }
 
 TEST_CASE("a server that refuses MULTI gets no conditional command") {

@@ -51,6 +51,31 @@ TEST_CASE("a mark survives its text, and no other text is a mark") {
     CHECK_FALSE(parse_mark(text.substr(0, size)));
   CHECK_FALSE(parse_mark("-" + text));
   CHECK_FALSE(parse_mark(text + std::string(kMaxMarkBytes, 'x')));
+  CHECK_FALSE(parse_mark("0" + text));
+}
+
+TEST_CASE("the MAC of a mark covers each field and the generation") {
+  const Nonce key{3, 4};
+  const DataMark mark = with_mac({7, 5, {{1, 2}, PoolSerial{3}, "p", "a"}}, 31'629'377, key);
+  CHECK(is_authentic(mark, key));
+  CHECK(generation_of(mark) == 31'629'377);
+  CHECK(parse_mark(to_text(mark)) == mark);
+  CHECK_FALSE(is_authentic(mark, {3, 5}));
+  std::vector changed(4, mark);
+  ++changed[0].view;
+  ++changed[1].fence;
+  changed[2].origin.part = "b";
+  changed[3].layout += uint64_t{1} << 32;
+  for (const DataMark& one : changed) CHECK_FALSE(is_authentic(one, key));
+  CHECK(with_mac(mark, 2, {}).layout == 0);
+}
+
+TEST_CASE("a claim survives its text, and an operator's address is no claim") {
+  const Claim claim{UINT64_MAX, 2, 7};
+  CHECK(to_text(claim) == "q-ffffffffffffffff-2-7");
+  CHECK(parse_claim(to_text(claim)) == claim);
+  for (const char* text : {"", "10.0.0.1", "q-1-2-7", "q-ffffffffffffffff-2"})
+    CHECK_FALSE(parse_claim(text));
 }
 
 TEST_CASE_FIXTURE(TwoShards, "only a mark of another origin makes a server foreign") {

@@ -1,0 +1,110 @@
+#include "consensus/failover/mark_judgment.h"
+
+#include <algorithm>
+
+#include "consensus/cluster/failover_mutation.h"
+
+namespace quorate::failover {
+namespace {
+
+/// Returns true if no group can have written `view`. A script could use up a shard's numbers.
+bool is_absurd_view(uint32_t view, uint32_t of_map) {
+  return view > cluster::kMaxShardNumber ||
+         (view > cluster::kMaxShardNumber / 2 && view > uint64_t{of_map} + 1'024);
+}
+
+bool names_newer_generation(const cluster::ClusterMap& map, const cluster::DataMark& mark) {
+  return mark.origin.cluster == map.cluster && generation_of(mark) > map.generation;
+}
+
+/// Returns true if the map names this process, and no replication has brought it other data.
+bool has_unchanged_data(const cluster::Shard& shard, cluster::BackendSerial backend,
+                        const ServerState& seen) {
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  const bool is_named =
+      shard.primary == cluster::ShardServer{backend, seen.run_id} ||
+      (known != nullptr && known->server.run_id == seen.run_id && !known->released.is_set);
+  // A primary takes a new replication id when its first replica comes, and then shows no former
+  // one. A server with the cluster's login can replicate only from the shard's primary.
+  return is_named && (shares_history(shard, seen) || seen.settings.is_ours ||
+                      (!seen.is_replica && seen.former_replid.empty()));
+}
+
+/// REQUIRES: the server has a mark, and its data is known. `is_own` tells of the mark's origin.
+bool is_forgery(const cluster::ClusterMap& map, const cluster::Shard& shard,
+                cluster::BackendSerial backend, const ServerState& seen, bool is_own) {
+  const cluster::DataMark& mark = seen.mark;
+  if (!is_own) return true;
+  const bool has_mac =
+      is_authentic(mark, shard.mark_key) || mutated(cluster::ShardMutation::kIgnoreMac);
+  if (has_mac && names_newer_generation(map, mark)) return false;
+  if (seen.does_mark_expire || mark.view < seen.settings.claim.view) return true;
+  if (backend == shard.primary.backend) return !has_mac;
+  const cluster::ShardReplica* replica = shard.find_replica(backend);
+  if (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining)
+    return !has_mac || mark.view < shard.since;
+  // Any other server may still have a mark from before cluster version 4.
+  return !has_mac && (mark.layout != 0 || std::max(mark.view, mark.fence) > shard.view);
+}
+
+}  // namespace
+
+bool shares_history(const cluster::Shard& shard, const ServerState& seen) {
+  return !shard.replid.empty() &&
+         (seen.replid == shard.replid || seen.former_replid == shard.replid);
+}
+
+void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                const cluster::Shard& shard, cluster::BackendSerial backend,
+                const cluster::Claim& of_primary, ServerState& seen) {
+  using enum cluster::ShardMutation;
+  const cluster::Origin& found = seen.mark.origin;
+  cluster::Origin expected{map.cluster, pool.serial, pool.spec.name, shard.name};
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (known != nullptr && !known->removed_shard.empty()) expected.part = known->removed_shard;
+  const auto named = map.backends.find(backend);
+  const bool is_named = named != map.backends.end();
+  const bool is_own = found && (found == expected || (is_named && found == named->second.adopted) ||
+                                mutated(kIgnoreOrigin));
+  const bool is_taken = (is_of_others(map, seen.settings.claim) || is_of_others(map, of_primary)) &&
+                        !mutated(kIgnoreClaim);
+  seen.has_known_data = shard.mark_key && is_named &&
+                        named->second.state != cluster::BackendState::kRemoved && !is_taken &&
+                        has_unchanged_data(shard, backend, seen);
+  seen.is_forged = found && seen.has_known_data && is_forgery(map, shard, backend, seen, is_own) &&
+                   !mutated(kBelieveForgedMark);
+  const bool is_newer = (is_of_newer_generation(map, seen.settings.claim) ||
+                         (!seen.is_forged && names_newer_generation(map, seen.mark))) &&
+                        !mutated(kIgnoreGeneration);
+  seen.is_foreign =
+      is_newer || (found && !is_own && !seen.is_forged &&
+                   (!is_named || cluster::is_foreign(map, named->second, found, seen.keys)));
+  const bool is_usable =
+      is_own && !is_newer && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
+  seen.view = is_usable ? seen.mark.view : 0;
+}
+
+std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                             const ServerState& seen) {
+  const cluster::Claim& claim = seen.settings.claim;
+  const bool is_newer =
+      is_of_newer_generation(map, claim) || names_newer_generation(map, seen.mark);
+  std::string words =
+      is_newer ? "is marked by a newer generation of this cluster: if quorate member recover was "
+                 "run, stop the members that it has left out"
+               : refusal_of_foreign(map, backend, seen.mark, seen.keys, seen.run_id);
+  // A forged mark that has outlived its process looks like a true one.
+  const cluster::Shard* shard = shard_of(map, backend);
+  const bool was_used =
+      shard != nullptr && shard->is_open() &&
+      (shard->primary.backend == backend.serial || shard->find_managed(backend.serial) != nullptr);
+  if (was_used && !is_of_others(map, claim)) {
+    words +=
+        "; but if these are the shard's own keys, a script has forged the mark before the "
+        "server restarted: then delete its key " +
+        std::string(cluster::kViewKey);
+  }
+  return words;
+}
+
+}  // namespace quorate::failover

@@ -1,0 +1,97 @@
+#include "consensus/failover/mark_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/upkeep.h"
+
+namespace quorate::failover {
+namespace {
+
+constexpr std::chrono::milliseconds kFirstPollOfReplicas{300};
+constexpr std::chrono::milliseconds kBetweenRepairs{100};
+
+}  // namespace
+
+bool propose_mark_key(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const bool has_marks =
+      shard.is_open() || cluster::has_shard_replicas(servers.pool().spec.consistency);
+  if (shard.mark_key || !has_marks || servers.map().cluster_version < 4) return false;
+  cluster::Shard next = shard;
+  next.mark_key = servers.draw_password();
+  servers.propose(std::move(next));
+  return true;
+}
+
+void MarkKeeper::step(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial backend = shard.primary.backend;
+  const ServerState* primary = servers.sound_primary();
+  if (primary == nullptr || primary->hides_view ||
+      shard.failover_target != cluster::BackendSerial{})
+    return;
+  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
+  if (copies && shard.find_managed(backend) == nullptr && primary->first_error.empty()) {
+    cluster::Shard next = shard;
+    begin_managing(servers, next, backend, *primary);
+    return servers.propose(std::move(next));
+  }
+  const cluster::DataMark mark = servers.mark(shard.view, shard.fence);
+  const cluster::Claim claim = claim_of(servers.map(), shard.view);
+  const bool is_claimed =
+      !claim || primary->settings.claim == claim || !primary->first_error.empty();
+  if (primary->view != 0 && primary->mark == mark && is_claimed) {
+    if (std::exchange(shown_, mark) != mark) shown_at_ = primary->offset;
+    if (is_missing_at_replica(servers, *primary)) repair(servers, *primary, mark);
+    return;
+  }
+  shown_ = {};
+  // A pool without copies needs no mark, but a worker remembers the fence of a forged one.
+  const bool had_mark = primary->is_forged || (primary->has_known_data && primary->settings.claim);
+  if (primary->view == 0 && !copies && !had_mark) return;
+  // After `member recover` the old view tells whether a replica has been promoted (Promotion).
+  const bool is_early = servers.now() - servers.primary_term_seen_at() < kFirstPollOfReplicas;
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    const PollStatus& poll_status = servers.poll_status(replica.server.backend);
+    if (is_early && !poll_status.seen && !poll_status.miss) return;
+  }
+  if (primary->view == 0 && had_mark) return repair(servers, *primary, mark);
+  if (servers.clear(backend)) servers.command(backend, WriteView{mark});
+}
+
+/// A script that turns replication off can change the mark at the replicas alone.
+bool MarkKeeper::is_missing_at_replica(const ShardServers& servers,
+                                       const ServerState& primary) const {
+  if (mutated(cluster::ShardMutation::kIgnoreMarkOfReplica)) return false;
+  return std::ranges::any_of(servers.backends(), [&](cluster::BackendSerial backend) {
+    const ServerState* seen = servers.seen(backend);
+    return seen != nullptr && seen->has_known_data && seen->is_linked && !seen->hides_view &&
+           seen->replid == primary.replid && seen->offset >= shown_at_ &&
+           seen->offset <= primary.offset && seen->view < primary.view;
+  });
+}
+
+void MarkKeeper::repair(ShardServers& servers, const ServerState& primary,
+                        const cluster::DataMark& mark) {
+  const cluster::BackendSerial backend = servers.shard().primary.backend;
+  if (servers.is_confirmed(backend)) {
+    if (servers.command(backend, WriteView{mark}) != 0) shown_ = {};
+    return;
+  }
+  if (servers.now() < next_repair_ || !servers.may_decide()) return;
+  const bool may_be_evicted = !primary.mark.origin && primary.settings.max_memory != 0 &&
+                              primary.settings.policy.starts_with("allkeys");
+  const bool is_new_change = !may_be_evicted && servers.poll_status(backend).refusal.empty();
+  if (primary.view != 0) {
+    servers.confirm_leadership(backend);
+  } else if (servers.clear(backend)) {
+    servers.command(backend, WriteView{mark});
+  }
+  if (servers.may_decide()) return;
+  next_repair_ = servers.now() + kBetweenRepairs;
+  if (is_new_change) changes_.note(servers.now());
+}
+
+}  // namespace quorate::failover

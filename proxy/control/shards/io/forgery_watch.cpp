@@ -1,0 +1,170 @@
+#include "proxy/control/shards/io/forgery_watch.h"
+
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "consensus/base/pacing.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+
+namespace quorate::control {
+namespace {
+
+constexpr base::Duration kBetweenLooks = std::chrono::seconds(1);
+/// Keeps the leader below 200 looks a second.
+constexpr base::Duration kTimePerLook = std::chrono::milliseconds(5);
+constexpr base::Duration kLookTimeout = std::chrono::seconds(5);
+constexpr size_t kMaxServersInNote = 256;
+
+bool needs_looks(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  const cluster::PoolSpec& spec = map.pools.at(backend.pool).spec;
+  const bool is_replica = shard_of(map, backend) != nullptr && !is_primary(map, backend);
+  return spec.protocol == cluster::Protocol::kRedis && !spec.is_quorum() && !is_replica &&
+         backend.state != cluster::BackendState::kRemoved;
+}
+
+}  // namespace
+
+void ForgeryWatch::wake() {
+  if (!timer_.is_closed() && !timer_.is_active())
+    timer_.start(std::chrono::milliseconds(1), [this] { step(); });
+}
+
+void ForgeryWatch::close() {
+  timer_.close();
+  async_client_.close();
+  servers_.clear();
+}
+
+bool ForgeryWatch::is_mark_changed(cluster::BackendSerial backend) const {
+  const auto found = servers_.find(backend);
+  return found != servers_.end() && found->second.changes.are_repeated(common::monotonic_now());
+}
+
+void ForgeryWatch::step() {
+  const cluster::ClusterMap& map = topology_.map();
+  const bool is_on_duty = map.cluster_version >= 4 && membership_.member_status().leads;
+  std::map<cluster::BackendSerial, Server> left = std::exchange(servers_, {});
+  for (const auto& plan : topology_.plan().backends) {
+    if (!is_on_duty || plan == nullptr || !plan->mark_check) continue;
+    const auto backend = map.backends.find(plan->serial);
+    if (backend == map.backends.end() || !needs_looks(map, backend->second)) continue;
+    servers_.insert(left.extract(plan->serial));
+    visit(*plan, backend->second, servers_[plan->serial]);
+  }
+  for (const auto& [serial, gone] : left) async_client_.end(gone.connection);
+  note_unmarked();
+}
+
+void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend& backend,
+                         Server& server) {
+  const bool is_restarted = !server.run_id.empty() && server.run_id != backend.run_id;
+  if (server.address != backend.spec.address || is_restarted) {
+    async_client_.end(server.connection);
+    server = {.address = backend.spec.address};
+  }
+  // A server that shows no run_id gets only its first look.
+  const bool is_first = server.next_look == base::Instant();
+  server.run_id = backend.run_id;
+  if (server.suspicious && server.committed != 0 && topology_.map().index >= server.committed)
+    return repair(backend, server);
+  if (common::monotonic_now() < server.next_look || (backend.run_id.empty() && !is_first) ||
+      backend.state == cluster::BackendState::kEjected) {
+    return;
+  }
+  if (!async_client_.is_open(server.connection)) {
+    server.has_read_claim = false;
+    server.connection = async_client_.open_redis(
+        plan, kLookTimeout, [this, &server](const std::string&) { rest(server); });
+  }
+  look(backend, server, false);
+}
+
+void ForgeryWatch::look(const cluster::Backend& backend, Server& server, bool is_conditional) {
+  const cluster::ClusterMap& map = topology_.map();
+  const redis::Pipeline commands =
+      ask_for_own_keys(cluster::fence_name_of(map, map.pools.at(backend.pool)), is_conditional);
+  server.next_look = base::kNever;
+  async_client_.set_timeout(server.connection, kLookTimeout);
+  async_client_.ask(server.connection, commands.bytes, commands.count(),
+                    [this, &server, serial = backend.serial, is_conditional](const auto& replies) {
+                      const auto found = topology_.map().backends.find(serial);
+                      if (found == topology_.map().backends.end()) return rest(server);
+                      on_look(found->second, server, read_own_keys(replies, is_conditional),
+                              is_conditional);
+                    });
+}
+
+void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
+                           bool is_conditional) {
+  const cluster::ClusterMap& map = topology_.map();
+  if (is_newly_unmarked(map, backend, seen)) {
+    unmarked_[backend.serial] = {backend.serial, seen.data};
+    note_unmarked();
+  }
+  const bool is_suspicious = repair_of(map, backend, seen).count() != 0;
+  const bool claims = !server.has_read_claim && needs_claim(map, backend, seen);
+  if (!is_conditional) return is_suspicious || claims ? look(backend, server, true) : rest(server);
+  server.has_read_claim = true;
+  if (claims) {
+    redis::Pipeline claim;
+    claim.add({"CONFIG", "SET", cluster::kClaimSetting, to_text(claim_of(map, 0))});
+    async_client_.ask(server.connection, claim.bytes, 1, [](const auto&) {});
+  }
+  if (!is_suspicious || !seen.is_watched) return rest(server);
+  server.suspicious = seen;
+  server.committed = 0;
+  membership_.request(cluster::Change(cluster::NoteUnmarked{}),
+                      [this, serial = backend.serial,
+                       connection = server.connection](const group::Outcome& outcome) {
+                        const auto found = servers_.find(serial);
+                        if (found == servers_.end() || found->second.connection != connection)
+                          return;
+                        const auto* done = std::get_if<group::Done>(&outcome);
+                        if (done == nullptr) return rest(found->second);
+                        found->second.committed = done->index;
+                        wake();
+                      });
+}
+
+void ForgeryWatch::repair(const cluster::Backend& backend, Server& server) {
+  const redis::Pipeline commands = repair_of(topology_.map(), backend, *server.suspicious);
+  rest(server);
+  if (commands.count() == 0) return;
+  const base::Instant now = common::monotonic_now();
+  if (!server.changes.are_repeated(now)) {
+    common::log_warn("forged key of the cluster",
+                     {{"pool", topology_.map().pools.at(backend.pool).spec.name},
+                      {"backend", backend.spec.address}});
+  }
+  server.changes.note(now);
+  // This note makes the workers forget the fence of a forged mark.
+  const cluster::NoteUnmarked::Server note{backend.serial, backend.unmarked_data, true};
+  async_client_.ask(server.connection, commands.bytes, commands.count(), [this, note](const auto&) {
+    unmarked_[note.backend] = note;
+    note_unmarked();
+  });
+}
+
+void ForgeryWatch::note_unmarked() {
+  if (is_noting_ || unmarked_.empty()) return;
+  cluster::NoteUnmarked note;
+  while (!unmarked_.empty() && note.servers.size() < kMaxServersInNote) {
+    note.servers.push_back(std::move(unmarked_.extract(unmarked_.begin()).mapped()));
+  }
+  is_noting_ = true;
+  membership_.request(cluster::Change(std::move(note)), [this](const group::Outcome&) {
+    is_noting_ = false;
+    wake();
+  });
+}
+
+void ForgeryWatch::rest(Server& server) {
+  const base::Duration pause = base::paced(kBetweenLooks, servers_.size(), kTimePerLook);
+  server.next_look = common::monotonic_now() + pause;
+  server.suspicious.reset();
+  async_client_.set_timeout(server.connection, pause + kLookTimeout);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,70 @@
+// ForgeryWatch: looks at the cluster's keys in each Redis server of a `none`, `async` or `all` pool
+// once a second, and repairs what forgery.h finds. Only the leader does so, from cluster version 4
+// on.
+//
+//   look ─► suspicious: look again, with WATCH ─► commit ─► MULTI … EXEC
+//
+// The commit shows that the leader's map is the newest. Runs on the control loop. Called by
+// ShardService.
+#pragma once
+
+#include <uv.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "consensus/failover/mark_changes.h"
+#include "proxy/client/async_client.h"
+#include "proxy/common/timer.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/shards/forgery.h"
+#include "proxy/member/membership.h"
+
+namespace quorate::control {
+
+class ForgeryWatch {
+ public:
+  /// All arguments must outlive this object.
+  ForgeryWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const Topology& topology,
+               member::Membership& membership)
+      : topology_(topology), membership_(membership), async_client_(loop, buffer), timer_(loop) {}
+
+  /// Takes a step in the next turn of the loop.
+  void wake();
+  void close();
+
+  /// Returns true if somebody keeps forging keys at the server.
+  bool is_mark_changed(cluster::BackendSerial backend) const;
+
+ private:
+  struct Server {
+    std::string address;
+    std::string run_id;  // by the map; a new process gets its look at once
+    client::ConnectionId connection{};
+    base::Instant next_look{};
+    bool has_read_claim = false;
+    std::optional<OwnKeys> suspicious{};  // the look that waits for a commit
+    raft::Index committed = 0;            // the index of that commit
+    failover::MarkChanges changes{};
+  };
+
+  void step();
+  void visit(const relay::BackendPlan& plan, const cluster::Backend& backend, Server& server);
+  void look(const cluster::Backend& backend, Server& server, bool is_conditional);
+  void on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
+               bool is_conditional);
+  void repair(const cluster::Backend& backend, Server& server);
+  void note_unmarked();
+  void rest(Server& server);
+
+  const Topology& topology_;
+  member::Membership& membership_;
+  client::AsyncClient async_client_;
+  common::Timer timer_;
+  std::map<cluster::BackendSerial, Server> servers_;
+  std::map<cluster::BackendSerial, cluster::NoteUnmarked::Server> unmarked_;  // not yet proposed
+  bool is_noting_ = false;
+};
+
+}  // namespace quorate::control

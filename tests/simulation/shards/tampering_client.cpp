@@ -1,0 +1,163 @@
+#include "tests/simulation/shards/tampering_client.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace quorate::shard_simulation {
+namespace {
+
+/// No world reaches this view by itself.
+constexpr uint32_t kForgedView = 1'000'000;
+constexpr Duration kLongAttack = 8s;
+/// The pauses allow three. The others may be due to the faults that have come before.
+constexpr uint64_t kMaxResyncsInAttack = 6;
+
+std::span<Server* const> servers_in_shard(const Site& site) {
+  return std::span(site.servers).first(site.servers.size() - 1);
+}
+
+}  // namespace
+
+TamperingClient::TamperingClient(Site& site)
+    : site_(site), scheduler_(site.scheduler), last_map_(site.map) {
+  for (Server* server : site.servers)
+    server->set_diskless_load(scheduler_.one_in(2) ? "flushdb" : "disabled");
+}
+
+Server* TamperingClient::open_primary() {
+  Server& primary = site_.primary();
+  const bool serves = primary.process() != 0 && !primary.is_replica() &&
+                      primary.run_id() == shard_in(site_.map).primary.run_id &&
+                      primary.writes_at() <= scheduler_.now() &&
+                      primary.limits().min_replicas != 99;
+  return serves ? &primary : nullptr;
+}
+
+void TamperingClient::break_replicas() {
+  if (Server* primary = open_primary()) primary->run_script({Entry::kFailAtReplicas, 0});
+}
+
+void TamperingClient::keep_breaking_replicas() {
+  std::vector<uint64_t> before;
+  for (const Server* server : site_.servers) before.push_back(server->full_resyncs());
+  const Duration pause = scheduler_.one_in(2) ? 40ms : 400ms;
+  for (Duration passed{}; passed < kLongAttack; passed += pause) {
+    break_replicas();
+    scheduler_.run_for(pause);
+  }
+  for (const Server* server : site_.servers) {
+    if (server->full_resyncs() - before[server->number()] > kMaxResyncsInAttack)
+      scheduler_.violate("a client has caused a storm of full resyncs");
+  }
+}
+
+Mark TamperingClient::forgery_of(const Mark& mark) {
+  Mark forged = mark;
+  switch (scheduler_.below(7)) {
+    case 0: return {};  // deleted, or any value that is no mark
+    case 1:
+      forged = {1, 1, scheduler_.one_in(2) ? Whose::kLostCluster : Whose::kOtherCluster};
+      break;
+    case 2: forged.view = kForgedView; break;
+    case 3: forged.fence = kForgedView; break;
+    case 4: forged.layout += uint64_t{1} << 32; break;  // the next generation
+    case 5: forged.expires = true; break;
+    default: forged = true_marks_[scheduler_.below(true_marks_.size())];
+  }
+  forged.is_forged = forged != mark;
+  return forged;
+}
+
+void TamperingClient::forge_mark() {
+  Server* primary = open_primary();
+  if (primary == nullptr || primary->view() == 0 || primary->stored_mark().is_forged) return;
+  true_marks_.push_back(primary->stored_mark());
+  const Mark forged = forgery_of(primary->stored_mark());
+  const Entry::Kind kind = scheduler_.one_in(4) ? Entry::kSetViewAtReplicas : Entry::kSetView;
+  scheduler_.say("a script writes view %u and fence %u at %s", forged.view, forged.fence,
+                 kind == Entry::kSetView ? "all servers" : "the replicas");
+  primary->run_script({.kind = kind, .value = 0, .mark = forged});
+}
+
+Mark TamperingClient::take_over(bool is_newer_generation) {
+  Server& primary = site_.primary();
+  const cluster::Shard& shard = shard_in(site_.map);
+  const uint32_t generation = is_newer_generation ? site_.map->generation + 1 : 1;
+  Mark mark{shard.view + 1'000, shard.fence,
+            is_newer_generation ? Whose::kOwn : Whose::kOtherCluster};
+  const cluster::Nonce key = is_newer_generation ? shard.mark_key : cluster::Nonce{7, 7};
+  mark.layout = with_mac({mark.view, mark.fence, primary.mark()->origin}, generation, key).layout;
+  scheduler_.say("%s takes the primary",
+                 is_newer_generation ? "a newer generation" : "another cluster");
+  primary.set_mark(mark);
+  primary.set_claim({primary.mark()->origin.cluster.high, generation, mark.view});
+  return mark;
+}
+
+bool TamperingClient::is_known_as_diverged(const cluster::Shard& shard,
+                                           const Server& server) const {
+  const cluster::Backend* backend = site_.backend_of(server);
+  const cluster::ManagedServer* known = shard.find_managed(backend->serial);
+  return known != nullptr && known->has_diverged && server.has_diverged() &&
+         server.process() != 0 && known->server.run_id == server.run_id();
+}
+
+void TamperingClient::on_commit() {
+  const Map before = std::exchange(last_map_, site_.map);
+  const cluster::Shard& shard = shard_in(site_.map);
+  has_forgery_outlived_a_process_ =
+      has_forgery_outlived_a_process_ ||
+      std::ranges::any_of(site_.servers, &Server::has_started_with_forgery);
+  if (shard.view >= kForgedView && !has_forgery_outlived_a_process_)
+    scheduler_.violate("a forged view has reached the map");
+  if (shard.since != shard_in(before).since &&
+      has_shard_replicas(pool_in(site_.map).spec.consistency)) {
+    check_promotion(shard_in(before));
+  }
+}
+
+void TamperingClient::check_promotion(const cluster::Shard& before) {
+  const Server& primary = site_.primary();
+  const std::vector<cluster::Loss>& losses = pool_in(site_.map).losses.records;
+  if (is_known_as_diverged(before, primary) &&
+      (losses.empty() || losses.back().view != shard_in(site_.map).view ||
+       losses.back().findings.stage == cluster::LossStage::kHarmless)) {
+    scheduler_.violate("a replica that has skipped a command was promoted without a loss");
+  }
+  if (primary.elements().any() || primary.process() == 0 ||
+      primary.run_id() != shard_in(site_.map).primary.run_id) {
+    return;
+  }
+  for (const Server* server : servers_in_shard(site_)) {
+    const bool is_of_this_term = server->view() >= before.since && !server->stored_mark().is_forged;
+    if (is_known_as_diverged(before, *server) && server->elements().any() && is_of_this_term &&
+        !site_.backend_of(*server)->by_operator) {
+      scheduler_.violate("an empty server was preferred to a replica that has skipped a command");
+    }
+  }
+}
+
+void TamperingClient::on_emptying(const Server& server) {
+  if (server.empties_early() && is_known_as_diverged(shard_in(site_.map), server) &&
+      shard_in(site_.map).find_replica(site_.backend_of(server)->serial) != nullptr &&
+      server.limits().min_replicas == 99) {
+    scheduler_.violate(
+        "a replica that has skipped a command is emptied before its snapshot has come");
+  }
+}
+
+const char* TamperingClient::flaw() const {
+  const bool has_copies = has_shard_replicas(pool_in(site_.map).spec.consistency);
+  for (const Server* server : servers_in_shard(site_)) {
+    if (server->diskless_load() == failover::kSafeDisklessLoad)
+      return "a server has not got its own repl-diskless-load back";
+    if (!has_copies) continue;
+    if (server->stored_mark().is_forged || server->view() == 0) return "a server has no true mark";
+    if (server->has_diverged() && !site_.primary().has_diverged())
+      return "a replica lacks a command that it has skipped";
+  }
+  return nullptr;
+}
+
+}  // namespace quorate::shard_simulation
