@@ -33,6 +33,7 @@ class PoolSteps {
     set_health_checks(/*is_last=*/false);
     for_each_node(&PoolSteps::remove_spare);
     if (now_.current.is_quorum()) replace_quorum_servers();
+    if (!now_.current.is_quorum()) replace_only_node();
     if (needs_first_replicas()) set_consistency();
     for_each_node(&PoolSteps::add_node);
     if (now_.current.replicas > now_.wanted.replicas) set_replicas();
@@ -286,6 +287,34 @@ class PoolSteps {
            .address = wanted.address,
            .new_name = name_for(wanted.name, wanted.address)});
     }
+  }
+
+  /// An addition and a removal would spread the keys over two servers for a while. Scripts and
+  /// transactions that need one server would then fail.
+  void replace_only_node() {
+    std::vector<NodeMatch> nodes = now_.nodes;
+    std::erase_if(nodes, [](const NodeMatch& node) {
+      return (node.wanted ? node.wanted : node.current)->servers.front().spare;
+    });
+    if (nodes.size() != 2 || nodes.front().current || nodes.back().wanted) return;
+    const PoolNode& old = *nodes.back().current;
+    const PoolNode& fresh = *nodes.front().wanted;
+    const std::string& address = fresh.servers.front().address;
+    if (agreed().shards.empty()) {
+      return add({.action = "backend replace",
+                  .name = old.name,
+                  .address = address,
+                  .new_name = fresh.name});
+    }
+    if (has_own_name(fresh, now_.current.placement.distribution)) {
+      return refuse(fmt::format("its only shard keeps the name {}, also with new servers",
+                                cluster::shown_shard_name(old.name)));
+    }
+    // The data of a shard moves only to a replica. A later step goes back to "none".
+    if (!has_shard_replicas(now_.current.consistency)) set_consistency();
+    if (!has_shard_replicas(now_.current.consistency))
+      add({.action = "pool set", .consistency = to_string(cluster::Consistency::kAsync)});
+    exchange_servers({.current = old, .wanted = fresh});
   }
 
   void replace_backend(const NodeMatch& node) {

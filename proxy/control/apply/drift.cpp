@@ -64,12 +64,6 @@ std::vector<std::optional<size_t>> match_nodes(const std::vector<PoolNode>& curr
   return matches;
 }
 
-bool has_own_name(const PoolNode& node, ring::Distribution distribution) {
-  return std::ranges::none_of(node.servers, [&](const cluster::BackendSpec& server) {
-    return ring::ring_name(distribution, server.address) == node.name;
-  });
-}
-
 std::set<std::string> secrets_of(const config::PoolSettings& pool) {
   std::set<std::string> secrets;
   for (const config::BackendSettings& entry : pool.backends) {
@@ -243,6 +237,12 @@ bool knows_all_files(const cluster::ClusterMap& map) {
 const cluster::BackendSpec* PoolNode::find(const std::string& address) const {
   const auto found = std::ranges::find(servers, address, &cluster::BackendSpec::address);
   return found != servers.end() ? &*found : nullptr;
+}
+
+bool has_own_name(const PoolNode& node, ring::Distribution distribution) {
+  return std::ranges::none_of(node.servers, [&](const cluster::BackendSpec& server) {
+    return ring::ring_name(distribution, server.address) == node.name;
+  });
 }
 
 PoolComparison compare_pool(const config::Settings& file, const config::PoolSettings& pool,

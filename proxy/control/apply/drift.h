@@ -24,6 +24,9 @@ struct PoolNode {
   const cluster::BackendSpec* find(const std::string& address) const;
 };
 
+/// Returns false if the node's name comes from the address of one of its servers.
+bool has_own_name(const PoolNode& node, ring::Distribution distribution);
+
 /// The same node in the map and in the file. One of the two may be missing.
 struct NodeMatch {
   std::optional<PoolNode> current;
