@@ -66,6 +66,7 @@ struct RedisLinkState {
   /// The error that a probe has got, and the value of popped() when its script is answered.
   ErrorCode probe_error = ErrorCode::kOther;
   uint32_t probed_script = 0;
+  bool has_new_script = false;  ///< the receivers must learn how the link's requests end
   // For replies that wait for replicas (proxy/relay/shards/replica_acks.h).
   bool awaits_acks = false;  ///< the pool has keys with consistency "all"
   bool is_carry_acked =
@@ -123,6 +124,7 @@ class Link : public Channel {
     redis.run_id.clear();
     redis.queueing_error.clear();
     redis.probe_error = ErrorCode::kOther;
+    redis.has_new_script = false;
     redis.examined = 0;
     redis.needs_end_marker = false;
     redis.last_marker = redis.whole_from = 0;

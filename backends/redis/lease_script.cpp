@@ -1,5 +1,6 @@
 #include "backends/redis/lease_script.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "backends/wire/resp_write.h"
@@ -19,7 +20,8 @@ constexpr size_t kWordsBehindKeys = 3;  // ARGV[1] to ARGV[3]
 }  // namespace
 
 void append_lease_call(std::string& out, const cluster::KeyPolicies& policies,
-                       const link::PoolLimits& limits, std::span<const std::string_view> command) {
+                       const link::PoolLimits& limits, cluster::ClusterVersion version,
+                       std::span<const std::string_view> command) {
   const std::string name = base::lower(command.front());
   const size_t step = name == "mset" ? 2 : 1;
   const bool has_many = step == 2 || name == "mget" || name == "del" || name == "unlink";
@@ -32,10 +34,16 @@ void append_lease_call(std::string& out, const cluster::KeyPolicies& policies,
   for (size_t i = 0; i < keys; ++i) wire::append_bulk(out, command[1 + i * step]);
   for (const base::Duration time : {limits.lease_timeout, limits.lease_wait})
     wire::append_bulk(out, std::to_string(time / std::chrono::milliseconds(1)));
-  wire::append_header(out, '$', static_cast<int64_t>(keys));
-  for (size_t i = 0; i < keys; ++i)
-    out.push_back(static_cast<char>(policies.lease_prefix_number(command[1 + i * step])));
-  out.append("\r\n");
+  const bool has_bounds = version >= 4;
+  std::string prefixes(has_bounds ? 2 * keys : keys, '\0');
+  for (size_t i = 0; i < keys; ++i) {
+    const size_t number = policies.lease_prefix_number(command[1 + i * step]);
+    prefixes[i] = static_cast<char>(number);
+    if (!has_bounds || number == 0) continue;
+    const size_t length = policies.lease_prefixes[number - 1].size();
+    prefixes[keys + i] = static_cast<char>(std::min<size_t>(length, UINT8_MAX));
+  }
+  wire::append_bulk(out, prefixes);
   wire::append_bulk(out, name);
   for (const std::string_view word : command.subspan(1)) wire::append_bulk(out, word);
 }

@@ -40,6 +40,11 @@ std::string placement_guard(const PlacementRules& rules, const ScriptAnalysis& s
          " local server=redis" + std::string(kHiddenGlobals);
 }
 
+bool has_guard_with_tag(std::string_view script) {
+  const size_t guard = script.find(kPlacementCode);
+  return guard != std::string_view::npos && script.find("},{tag=", guard) != std::string_view::npos;
+}
+
 std::string guarded_library(std::string_view hash_tag, std::string_view code) {
   std::string plain = unguarded_library(code);
   const ScriptAnalysis analysis = analyze_script(plain);

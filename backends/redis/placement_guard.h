@@ -26,6 +26,9 @@ struct PlacementRules {
 std::string placement_guard(const PlacementRules& rules, const ScriptAnalysis& script,
                             bool hides_key);
 
+/// Returns true if the script has a guard whose rules have a `hash_tag`.
+bool has_guard_with_tag(std::string_view script);
+
 /// Returns the code for FUNCTION LOAD with a guard for all of its functions, if they need one.
 std::string guarded_library(std::string_view hash_tag, std::string_view code);
 /// Returns the code without the guard of guarded_library(), if it has one.

@@ -4,6 +4,12 @@
 
 namespace quorate::cluster {
 
+BusyScripts without_users(BusyScripts record) {
+  for (ScriptPattern& pattern : record.patterns) pattern.user.clear();
+  record.is_running = false;
+  return record;
+}
+
 void put(std::vector<BusyScripts>& records, const BusyScripts& record) {
   std::erase_if(records, [&](const BusyScripts& one) { return one.id == record.id; });
   if (records.size() >= kMaxBusyScripts) {
@@ -26,7 +32,9 @@ namespace steps {
 
 Verdict check(const ClusterMap&, const NoteBusyScripts& change) {
   const BusyScripts& record = change.record;
-  const auto is_long = [](const ScriptPattern& one) { return one.name.size() > kMaxNameBytes; };
+  const auto is_long = [](const ScriptPattern& one) {
+    return std::max(one.name.size(), one.user.size()) > kMaxNameBytes;
+  };
   if (record.pool.size() > kMaxNameBytes || record.backend.size() > kMaxTextBytes ||
       record.patterns.size() > kMaxScriptPatterns ||
       std::ranges::any_of(record.patterns, is_long)) {

@@ -18,6 +18,7 @@ struct ScriptPattern {
   std::string name;        ///< the SHA-1 of a script, or a function's name, in lower case
   uint64_t keys = 0;       ///< a hash of the call's keys; 0 for any keys
   uint64_t arguments = 0;  ///< a hash of its keys and arguments; 0 for any arguments
+  std::string user{};      ///< the calls of this user; empty for those of all users
 
   bool operator==(const ScriptPattern&) const = default;
 };
@@ -30,6 +31,9 @@ struct BusyScripts {
   /// Otherwise the server is only silent, and the calls wait, at most until this cluster time.
   uint64_t wait_until_ms = 0;
   std::vector<ScriptPattern> patterns;
+  /// The record lasts only while the server is silent or busy. It also applies to each script of
+  /// the patterns' users that has never ended normally.
+  bool is_running = false;
 
   bool refuses() const { return wait_until_ms == 0; }
   bool names(std::string_view pool_name, std::string_view script) const {
@@ -38,6 +42,8 @@ struct BusyScripts {
   bool operator==(const BusyScripts&) const = default;
 };
 
+/// Returns the record as cluster version 3 knows it: for all users, and for no other scripts.
+BusyScripts without_users(BusyScripts record);
 /// Adds `record`, or replaces the record with its id. Keeps at most kMaxBusyScripts records.
 void put(std::vector<BusyScripts>& records, const BusyScripts& record);
 /// Removes the script from all records of the pool.

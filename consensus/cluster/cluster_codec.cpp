@@ -176,9 +176,13 @@ struct Format {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
     if (io.version() >= 3) io(m.drill);
   }
-  static void fields(auto& io, Is<ScriptPattern> auto& m) { io(m.name, m.keys, m.arguments); }
+  static void fields(auto& io, Is<ScriptPattern> auto& m) {
+    io(m.name, m.keys, m.arguments);
+    if (io.version() >= 4) io(m.user);
+  }
   static void fields(auto& io, Is<BusyScripts> auto& m) {
     io(m.id, m.pool, m.backend, m.wait_until_ms, m.patterns);
+    if (io.version() >= 4) io(m.is_running);
   }
   static void fields(auto& io, Is<ClusterMap> auto& m) {
     io.assign(m.cluster_version, io.version());

@@ -32,6 +32,8 @@
 //                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
 //                     NoteUnmarked, Backend::unmarked_data and forgeries,
 //                     JoinRefusal::is_mark_changed, ManagedServer::own_diskless_load
+//                     ScriptPattern::user, BusyScripts::is_running
+//                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

@@ -179,10 +179,14 @@ class RedisDialect final : public relay::Dialect {
     } else {
       redirects_.prepare(link, pending, request, asking);
     }
-    script_gate_.note_next(link, request);
+    script_gate_.note_next(session, link, request);
   }
-  relay::SendDecision admit_retry(const PoolPlan& pool, std::string_view request) override {
-    return script_gate_.admit(pool, request);
+  relay::SendDecision admit_retry(const Session& session, const PoolPlan& pool,
+                                  std::string_view request) override {
+    return script_gate_.admit(session, pool, request);
+  }
+  bool is_dangerous(const PoolPlan& pool, std::string_view request) override {
+    return script_gate_.is_dangerous(pool, request);
   }
   std::string_view substitute_reply(const Session& session,
                                     const link::Pending& pending) const override {
@@ -235,7 +239,7 @@ class RedisDialect final : public relay::Dialect {
   std::string text_;         // scratch buffer
 
   UrgentRequests urgent_{relay_};
-  ScriptCalls script_calls_;
+  ScriptCalls script_calls_{relay_.facts.ended_scripts};
   ScriptWatch script_watch_{relay_, script_calls_, urgent_};
   ScriptGate script_gate_{relay_, script_calls_, script_watch_};
   ScriptKills script_kills_{relay_, urgent_};
@@ -263,6 +267,7 @@ class RedisDialect final : public relay::Dialect {
 
   // Scripts and data commands.
   Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_, script_gate_};
+  ScriptKeyFilter script_key_filter_{relay_, guards_, script_calls_, replies_, scripts_};
   PausedWrites paused_writes_{relay_, failed_};
   LearnedCommands learned_{relay_, replies_};
   KeyedCommands keyed_{relay_, failed_, replies_, forwarder_, scripts_};
@@ -287,7 +292,7 @@ class RedisDialect final : public relay::Dialect {
   Blocking blocking_{relay_, invalidations_, rounds_,    replies_, databases_,
                      marks_, steps_,         unblocker_, pops_,    last_ids_};
   Interrupter interrupter_{relay_};
-  Rerouter rerouter_{relay_, learned_};
+  Rerouter rerouter_{relay_, learned_, script_key_filter_};
   ClientQuestions client_questions_{relay_, tracking_, unblocker_};
   ClientModes modes_{relay_, failed_, replies_, server_};
   ClientCommands client_{relay_, replies_, server_, users_, modes_, tracking_, client_questions_};
@@ -327,7 +332,6 @@ class RedisDialect final : public relay::Dialect {
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
                               paused_writes_, cross_pool_commands_, cross_pool_listings_};
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
-  ScriptKeyFilter script_key_filter_{relay_, guards_, script_calls_, replies_, scripts_};
   LibraryFilter library_filter_{relay_};
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};

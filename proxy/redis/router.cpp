@@ -44,7 +44,7 @@ DispatchResult Router::route(const Command& command) {
       if (kills_script(spec.id)) return kills_.send(command);
       if (const DispatchResult sent = broadcasts_.send(command, route.join); !sent.is_done())
         return sent;
-      if (spec.container == RedisCommand::kScript) scripts_.update_cache(command);
+      scripts_.update_cache(command);
       if (spec.id == RedisCommand::kScriptLoad || spec.id == RedisCommand::kScriptFlush) {
         scripts_.pass_to_replicas(command);
       }

@@ -56,7 +56,7 @@ struct NewRoute {
 
   link::Backend* backend = nullptr;  ///< takes the request as it is
   std::string reply{};               ///< an error, because no backend can take the request
-  std::vector<Part> parts{};         ///< the fragments that replace the request
+  std::vector<Part> parts{};         ///< the fragments, or the changed request, that replace it
   std::string command{};             ///< a blocking command, which its session dispatches again
 };
 
@@ -152,6 +152,9 @@ class Dialect {
   /// The session's pinned link is lost, and the session's state on the server is lost too.
   virtual void on_pin_lost(Session&) {}
 
+  /// Returns true if the request can stall or crash a server (shards/suspect_requests.h).
+  virtual bool is_dangerous(const PoolPlan&, std::string_view /*request*/) { return false; }
+
   // --- blocked sessions (Wait::kBlocked) ---
 
   /// Handles a client that has ended its input. As on a server, its blocking command is answered if
@@ -174,7 +177,9 @@ class Dialect {
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
   /// Decides whether the held `request` may be sent again.
-  virtual SendDecision admit_retry(const PoolPlan&, std::string_view /*request*/) { return {}; }
+  virtual SendDecision admit_retry(const Session&, const PoolPlan&, std::string_view /*request*/) {
+    return {};
+  }
   /// Sends what a server must get before the held `request`, which follows on `link`. With
   /// `asking`, the server is importing the request's hash slot.
   virtual void prepare_retry(Session&, link::Link&, link::Pending&, std::string_view /*request*/,

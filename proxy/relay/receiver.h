@@ -55,6 +55,11 @@ class Receiver {
   virtual void on_link_closing(const link::Link&, LinkLoss) {}
   /// The reply to the link's oldest request says that SCRIPT KILL or FUNCTION KILL has ended it.
   virtual void on_script_killed(const link::Link&) {}
+  /// With has_new_script: the reply to the link's oldest request is an error or has one, or is the
+  /// nil of an EXEC.
+  virtual void on_request_failed(const link::Link&) {}
+  /// With has_new_script: the replies of one read have been handled.
+  virtual void on_replies_read(link::Link&) {}
   /// A link that was lent to the session is closed.
   virtual void on_link_lost(Session&, const link::Link&) {}
   /// The backend's feed is closed. `misses` means that messages may have been lost.

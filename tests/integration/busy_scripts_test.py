@@ -19,6 +19,9 @@ LIBRARY = ("#!lua name=loops\nredis.register_function('spin', function() while t
 # The servers stay silent for longer than the proxies wait. With the defaults, both times are 5 s.
 SERVER = ("--busy-reply-threshold", "1000")
 POOL = {"busy_timeout": "500ms"}
+USERS = "\n".join(f"user {name} on {login} ~* &* +@all" for name, login in
+                  (("default", "nopass"), ("app", ">secret"), ("bank", ">secret")))
+SHARED = "while ARGV[1] == 'loop' do end return 1"
 
 
 def name_of(script):
@@ -114,6 +117,7 @@ class BusyScripts(ShardsTest, QuorumTest):
                 members = self.found_with_shards([servers], mode, names, **POOL)
                 clients = [Resp(one.proxy.address()) for one in members]
                 clients[0].ask("FUNCTION", "LOAD", LIBRARY)
+                self.serves_scripts(members[2])
                 clients[0].send_raw(b"".join(encode(*one) for one in commands))
                 wait_until(lambda: self.primary_of(members[1], servers) is servers[1], "the failover")
                 for client in clients[1:]:
@@ -126,6 +130,67 @@ class BusyScripts(ShardsTest, QuorumTest):
                     self.assertNotIn("spin", members[2].get(path)[1])
                 self.assertEqual(clients[2].ask(kind, "KILL"), b"OK")
                 self.wait_for_copies(members[0], [servers])
+
+    def login(self, member, user):
+        client = self.enterContext(Resp(member.proxy.address()))
+        self.assertEqual(client.ask("AUTH", user, "secret"), b"OK")
+        return client
+
+    def check_one_user_is_refused(self, members, servers):
+        """The script of user app blocks a server. Returns when it has been killed."""
+        for member in members:
+            self.assertEqual(self.login(member, "bank").ask_all([("EVAL", SHARED, 1, "k", "end"), ("EVAL", INNOCENT, 1, member.name)]), [1, 1])
+        self.login(members[0], "app").send("EVAL", SHARED, 1, "k", "loop")
+        for member in members:
+            wait_until(lambda: "the new scripts of user app are refused" in self.status(member), "status to tell")
+        for member in members:
+            app, bank = self.login(member, "app"), self.login(member, "bank")
+            self.assertIn(b"is refused, because it has kept", app.ask("EVAL", SHARED, 1, "k", "end"))
+            for key in "abc":
+                self.assertIn(b"is refused, because it is new", app.ask("EVAL", SHARED + " ", 1, key, "loop"))
+            for client, script in ((bank, SHARED), (bank, f"return 1 --{member.name}"), (app, INNOCENT)):
+                self.assertEqual(client.ask("EVAL", script, 1, "k" + member.name, "end"), 1)
+        self.assertEqual(sum(map(is_busy, servers)), 1)
+        self.assertEqual(bank.ask("SCRIPT", "KILL"), b"OK")
+        wait_until(lambda: app.ask("EVAL", "return 2", 1, "k") == 2, "a new script to run")
+        self.assertIn(b"is refused", app.ask("EVAL", SHARED, 1, "k", "end"))
+
+    @slow
+    def test_shards_only_the_user_of_a_loop_is_refused_and_also_its_new_scripts(self):
+        (servers,) = self.shard_servers(options=SERVER)
+        members = self.found_with_shards([servers], "all", "abc", users=USERS, **POOL)
+        self.check_one_user_is_refused(members, servers)
+
+    @slow
+    def test_quorum_only_the_user_of_a_loop_is_refused_and_also_its_new_scripts(self):
+        members, servers = self.quorum(options=SERVER, users=USERS)
+        self.wait_for_transactions(members)
+        self.check_one_user_is_refused(members, servers)
+
+    @slow
+    def test_a_variant_that_is_sent_before_the_verdict_waits_for_it(self):
+        (servers,) = self.shard_servers(options=SERVER)
+        (member,) = self.found_with_shards([servers], "async", **POOL)
+        with Resp(member.proxy.address()) as client:
+            self.assertIsInstance(client.ask("EVAL", LOOP, 1, "k"), Error)
+            self.assertIn(b"is refused, because it is new", client.ask("EVAL", LOOP + " ", 1, "k"))
+            servers[0].kill()
+            wait_until(lambda: client.ask("EVAL", "return 2", 1, "k") == 2, "a new script to run")
+
+    @slow
+    def test_below_cluster_version_4_the_other_proxies_refuse_the_script_for_all_users(self):
+        (servers,) = self.shard_servers(options=SERVER)
+        pool = {"consistency": "async", "backends": [[one.address for one in servers]], "users": USERS, **POOL}
+        a, b, _ = members = self.found("abc", pool, max_cluster_version=3)
+        self.wait_for_copies(a, [servers])
+        self.login(a, "app").send("EVAL", LOOP, 1, "k")
+        for member in members:
+            wait_until(lambda: name_of(LOOP) in self.status(member), "status to name the script")
+        self.assertIn(b"is refused", self.login(b, "bank").ask("EVAL", LOOP, 1, "k"))
+        self.assertIn(b"because it is new", self.login(a, "app").ask("EVAL", LOOP + " ", 1, "k"))
+        self.assertEqual(self.login(b, "bank").ask("SCRIPT", "KILL"), b"OK")
+        self.ok(b.cli("script", "allow", name_of(LOOP)))
+        wait_until(lambda: name_of(LOOP) not in self.status(a), "the records to go")
 
     def test_rehash_innocent_scripts_before_behind_and_beside_the_loop_go_on(self):
         servers = [self.redis(*SERVER, "--requirepass", "secret") for _ in range(3)]
@@ -140,7 +205,10 @@ class BusyScripts(ShardsTest, QuorumTest):
             if isinstance(reply, Error) and b"is refused" in reply:
                 refusals.append(reply)
 
-        with Neighbour(lambda _: call(INNOCENT)), Neighbour(lambda _: call("return redis.error_reply('BUSY x')")):
+        forges_busy = "if redis.call('incr', KEYS[1]) % 2 == 0 then return redis.error_reply('BUSY x') end"
+        for script in forges_busy, INNOCENT, "return 'before'", "return 'behind'":
+            call(script)  # the user's new scripts will be refused
+        with Neighbour(lambda _: call(INNOCENT)), Neighbour(lambda _: call(forges_busy)):
             with Resp(proxy.address()) as client:
                 client.ask_all([("EVAL", script, 1, "k") for script in ("return 'before'", LOOP, "return 'behind'")])
                 wait_until(lambda: b"is refused" in client.ask("EVAL", LOOP, 1, "k"), "the script to be refused")

@@ -26,7 +26,11 @@ START = 4_000_000_000_123  # The server's own clock never reaches the virtual on
 PREFIX_NUMBERS = {"a": 1, "b": 2, "plain": 0}
 STORED, DROPPED, SHORT, UNLEASED = range(4)
 
+# The bound of the sum, and one that has room for one record. A lock finds room in both.
+ROOM, TIGHT_ROOM = "mib * 2 ^ 20", "mib ^ 3 - 1"
+
 # Runs the script at the time of the last argument, and returns its reply and the state of all keys.
+# DBSIZE is large, so that the sum counts each record.
 # The clock of Redis 7.0 goes on during a script, so EXPIREAT and PEXPIREAT see the next millisecond here.
 WITH_VIRTUAL_CLOCK = """
 local real, now, names = redis.call, tonumber(table.remove(ARGV)), {'a', 'b', 'plain'}
@@ -37,7 +41,8 @@ local function expire(key, before)
   elseif at > 0 and at < before then real('DEL', key) end
 end
 for _, key in ipairs(names) do expire(key, now) expire('~q:lease:' .. key, now) end
-local redis = {call = function(name, key, ...)
+expire('~q:lease:~q:sum', now)
+local redis = {sha1hex = redis.sha1hex, pcall = function() return 1e6 end, call = function(name, key, ...)
   if name == 'TIME' then return {math.floor(now / 1000), now %% 1000 * 1000} end
   if name == 'PTTL' then
     local at = real('PEXPIRETIME', key)
@@ -70,6 +75,7 @@ class Mix:
     deaths: float = 0       # the share of the writers that die after their commit
     locks: float = 0        # the share of the writers that use PREPARE
     lost_records: int = 0
+    is_tight: bool = False  # the sum has room for one record
 
 
 @dataclass
@@ -116,7 +122,7 @@ class World:
 
     def call(self, keys, *command):
         reply = self.server.ask("EVALSHA", self.sha, len(keys), *keys, TIMEOUT, WAIT,
-                                bytes(PREFIX_NUMBERS[key] for key in keys), *command, self.now)
+                                bytes(PREFIX_NUMBERS[key] for key in keys) + bytes(len(keys)), *command, self.now)
         assert not isinstance(reply, Error) and not isinstance(reply[0], Error), (command, reply)
         for row, state in zip(self.rows.values(), reply[1:]):
             row.state = State(*state)
@@ -177,6 +183,8 @@ class World:
             if value is None:
                 misses[key] = None if row.open_misses or self.is_locked(key) else row.invalidations
                 row.open_misses, row.last_miss = row.open_misses + 1, self.now
+                if key != "plain" and row.state.record_expires == -2:
+                    self.counts["uncounted"] += 1
         self.check()
         return reply, misses
 
@@ -223,8 +231,9 @@ class World:
             row, (number, outcome) = self.rows[key], divmod(reply, 4)
             expected = {DROPPED: before[key], UNLEASED: None}.get(outcome, values[key])
             self.require(number == PREFIX_NUMBERS[key] and self.value(key) == expected, "a fill has a wrong reply")
-            self.require(outcome == STORED or misses[key] != row.invalidations or not self.keeps_records, "a good fill is not stored")
-            row.open_misses -= 1
+            if not self.mix.is_tight:  # otherwise a fill may leave its lease open
+                self.require(outcome == STORED or misses[key] != row.invalidations or not self.keeps_records, "a good fill is not stored")
+                row.open_misses -= 1
             if outcome == SHORT:
                 row.last_short_fill = self.now
                 self.start(self.random.randrange(2 * WAIT), self.prolonger(key))
@@ -304,6 +313,8 @@ class World:
         for process in processes:
             self.start(random.randrange(span), process)
         self.run()
+        if not mix.is_tight and self.keeps_records and not (mix.lost_fills or mix.locks or self.counts[SHORT]):
+            self.require(not self.server.ask("EXISTS", "~q:lease:~q:sum"), "the sum counts a record that is gone")
         if self.ends_stale():
             self.counts["ends stale"] += 1
             self.require(mix.fill > TIMEOUT or (mix.deaths and mix.locks < 1), "a key ends stale")
@@ -332,6 +343,9 @@ SLOW_WITH_LOCKS = Mix(TIMEOUT, lost_fills=.1, deaths=.5, locks=1)
 SOME_LOCKS = Mix(WAIT, locks=.5)
 LOST_RECORDS = Mix(WAIT, lost_records=3)
 HERDS = Mix(WAIT - POLL)
+TIGHT = Mix(WAIT, lost_fills=.1, is_tight=True)
+SLOW_AND_TIGHT = Mix(TIMEOUT, lost_fills=.1, is_tight=True)
+TIGHT_WITH_LOCKS = Mix(WAIT, deaths=.5, locks=1, is_tight=True)
 
 # name: (a part of the script, its replacement, the mix that finds it, the rule that it breaks)
 FAULTS = {
@@ -356,6 +370,10 @@ FAULTS = {
     "a fill leaves the record busy": ("r.wait, r.short = 0,", "r.short =", QUICK, "busy"),
     "a miss beside a value makes the record busy": (" and not has_value", "", QUICK, "busy"),
     "no reader waits": ("left > 0 and left or grant()", "grant()", HERDS, "herd"),
+    "a miss without room is forgotten": ("call('HSET', sum, 'full', now + timeout)", "", TIGHT, "old value"),
+    "DEL marks no bucket": ("if is_full then call('HSET', sum, bucket(), now) end", "", TIGHT, "old value"),
+    "a marked bucket gives no short TTL": ("max(r.doubt, deleted + timeout)", "r.doubt", SLOW_AND_TIGHT, "lives too long"),
+    "a fill leaves its record in the sum": ("call('DEL', record) return pay()", "return call('DEL', record)", QUICK, "sum"),
 }
 
 
@@ -367,6 +385,9 @@ class LeaseScript(harness.Test):
 
     def simulate(self, server, *mixes, script=SCRIPT, seeds=range(FIRST_SEED, FIRST_SEED + WORLDS)):
         """Returns the sum of the worlds' counts."""
+        if mixes[0].is_tight:
+            self.assertEqual(script.count(ROOM), 1)
+            script = script.replace(ROOM, TIGHT_ROOM)
         sha = server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % script)
         self.assertNotIsInstance(sha, Error)
         worlds = (World(server, sha, mix, seed) for mix in mixes for seed in seeds)
@@ -393,6 +414,10 @@ class LeaseScript(harness.Test):
 
     def test_after_a_lost_record_a_stale_fill_lives_until_the_next_fill(self):
         self.assertGreater(self.simulate(self.connect(), LOST_RECORDS)[UNLEASED], 0)
+
+    def test_without_room_for_their_records_the_keys_keep_the_promise_and_are_still_cached(self):
+        counts = self.simulate(self.connect(), TIGHT, SLOW_AND_TIGHT, TIGHT_WITH_LOCKS)
+        self.assertGreater(min(counts["uncounted"], counts[STORED]), 0)
 
     def test_every_planted_fault_is_found(self):
         server = self.connect()

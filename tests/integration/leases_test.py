@@ -147,6 +147,45 @@ class ThePromiseHolds(LeasesTest):
         self.assertTrue(self.client(second.address).ask("KEYS", "u:*"))
 
 
+class Bounds(LeasesTest):
+    def memory(self, server):
+        return int(self.client(server.address).ask("INFO", "memory").split(b"used_memory:")[1].split()[0])
+
+    def use_up_the_room(self, client):
+        for part in range(20):
+            self.assertEqual(set(client.ask("MGET", *(f"u:{{x}}{part}:{n}".ljust(1000) for n in range(1000)))), {None})
+
+    def test_a_long_name_gets_no_record_and_no_value(self):
+        proxy, (server, *_) = self.redis_pool(**LEASES)
+        client = self.client(proxy.address())
+        for key in "u:" + "x" * 1023, "u:" + "x" * 1_000_000, "u:~q:sum":
+            self.assertEqual(client.ask_all([("GET", key), ("MGET", key)]), [None, [None]])
+            token = client.ask("QUORATE", "PREPARE", key)
+            self.assertEqual(client.ask("DBSIZE"), 0)
+            self.assertEqual(client.ask_all([("QUORATE", "RELEASE", key, token), ("SET", key, 1), ("GET", key)]), [1, OK, None])
+
+    @slow
+    def test_beyond_the_bound_a_miss_is_plain_and_no_stale_fill_stays_also_after_a_migration(self):
+        (first,), (second,) = self.nodes(2)
+        a, = self.found_with_nodes([[first]], **{**LEASES, "lease_prefixes": ["u:", "v:"]}, **self.PATIENT)
+        client = self.client(a.proxy.address())
+        self.use_up_the_room(client)
+        self.assertLess(client.ask("DBSIZE"), 15_000)
+        self.assertLess(self.memory(first), 24 << 20)
+        good, stale, moved = (f"u:{name}".ljust(1000) for name in ("good", "stale", "moved"))
+        self.assertEqual(client.ask_all([("GET", good), ("GET", moved), ("GET", "v:1")]), [None] * 3)
+        self.assertEqual([self.client(first.address).ask("EXISTS", "~q:lease:" + key) for key in (good, "v:1")], [0, 1])
+        self.assertEqual(client.ask_all([("SET", good, "row"), ("GET", good), ("TTL", good)]), [OK, b"row", -1])
+        self.assertEqual([client.ask(*words) for words in (("GET", stale), ("DEL", stale), ("SET", stale, "old"), ("GET", stale))],
+                         [None, 0, OK, None])
+        self.ok(a.cli("backend", "replace", first.address, second.address, "--yes", "--no-wait", *self.LONG_PAUSE))
+        self.wait_for_state(a, "cleaning")
+        # The new server has room, so the stale fill finds the lease of another reader.
+        for words in ("DEL", moved), ("GET", moved), ("SET", moved, "old"):
+            client.ask(*words)
+        wait_until(lambda: not client.ask("EXISTS", moved), "the stale fill to go")
+
+
 class Commands(LeasesTest):
     def test_cache_aside_gets_the_replies_of_a_plain_server(self):
         proxy, _ = self.redis_pool(**LEASES)

@@ -76,6 +76,7 @@ class CommandsInFlight(SettlementTest):
     @slow
     def test_with_default_settings_a_frozen_primary_only_delays_commands_and_scripts(self):
         primary = self.start()
+        self.assertEqual(self.client().ask("EVAL", INCREMENT, 1, "earlier"), 1)
         self.assert_replies(self.send_to_frozen(primary, ([("EVAL", INCREMENT, 1, "e")], [1])))
         primary.thaw()
         self.wait_for_copies_again()

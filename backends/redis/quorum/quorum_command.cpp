@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/redis/costly_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/script_effects.h"
 #include "backends/redis/quorum/waiting_command.h"
@@ -200,6 +201,21 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
         return refusal_text(spec, QuorumClass::kUnsupported, pool) +
                " for fields of more than 53 bits";
       }
+      break;
+    // Several replicas run a read at once, so a costly one would stall a majority.
+    case RedisCommand::kSscan:
+    case RedisCommand::kHscan:
+    case RedisCommand::kZscan:
+      if (glob_factor(spec.id, args) > kMaxGlobFactor) {
+        return refusal_text(spec, QuorumClass::kUnsupported, pool) +
+               " for a pattern with more than 64 bytes from its first * or [ on";
+      }
+      break;
+    case RedisCommand::kSrandmember:
+    case RedisCommand::kHrandfield:
+    case RedisCommand::kZrandmember:
+      if (repeated_draws(spec.id, args) > 100'000)
+        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " for a count below -100000";
       break;
     default: break;
   }

@@ -2,7 +2,8 @@
 --
 -- KEYS     the command's keys
 -- ARGV[1]  lease_timeout, and ARGV[2] lease_wait, in ms
--- ARGV[3]  one byte for each key: 0, or the number of its prefix if the key has leases
+-- ARGV[3]  one byte for each key: 0, or the number of its prefix if the key has leases. If the
+--          records have bounds, then again one byte for each key: the length of its prefix
 -- ARGV[4…] the command, with its name in lower case; or one of these:
 --            miss KEY DEADLINE       returns the value, nil (a lease), or the ms to wait
 --            count KEY               returns nil (a lease), even if the key has a value
@@ -16,19 +17,31 @@
 --   ends   the newest lease expires      wait   readers wait until then; 0 after a fill
 --   drop   fills are dropped until then  doubt  fills get a short TTL until then
 --   short  the value must expire then    TOKEN  the lock of one writer expires
+--   paid   the period in which the sum counts the record; 0 if it does not
+--
+-- The sum of a prefix is a hash, too:
+--   sizes  the beginnings of this period and the last one, and the bytes of the records of each
+--   full   a miss that was not counted, for lack of room, may be open until then
+--   XXXX   meanwhile: the last delete of a key whose SHA-1 begins so; `all` stands for every key
 local call, max = redis.call, math.max
 local timeout, wait, name = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[4]
 local clock = call('TIME')
 local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
-local key, record, r, locks, locked
+local key, record, r, locks, locked, is_new, sum, is_full
 
--- Returns false if key i has no leases. Otherwise reads its record.
+-- Returns false if key i has no leases. Otherwise reads its record. A key that is never cached
+-- has none.
 local function open(i)
   key = KEYS[i]
   if ARGV[3]:byte(i) == 0 then return false end
   record, locks, locked = '~q:lease:' .. key, 0, 0
-  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0}
-  local fields = call('HGETALL', record)
+  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0, paid = 0}
+  local length = ARGV[3]:byte(#KEYS + i)
+  sum = length and '~q:lease:' .. key:sub(1, length) .. '~q:sum'
+  if sum and (#key > 1024 or key:sub(-6) == '~q:sum') then record, sum = nil end
+  is_full = sum and now < (tonumber(call('HGET', sum, 'full')) or 0)
+  local fields = record and call('HGETALL', record) or {}
+  is_new = #fields == 0
   for f = 1, #fields, 2 do
     local field, number = fields[f], tonumber(fields[f + 1])
     if r[field] then r[field] = number
@@ -39,13 +52,38 @@ local function open(i)
   return true
 end
 
+-- Returns false if a new record would bring the sum above `mib`. Otherwise counts the record in this
+-- period, or without `mib` in none. A period has the length of a lease, so the records of older
+-- periods have expired. A database with few keys cannot have many records, and needs no sum.
+local function pay(mib)
+  if not sum or r.paid == 0 and (not mib or (tonumber(redis.pcall('DBSIZE')) or 8192) < 8192) then
+    return true
+  end
+  local since, before, new, old = (call('HGET', sum, 'sizes') or '0 0 0 0'):match('(.*) (.*) (.*) (.*)')
+  local size, paid = #key + 256, r.paid
+  since, before, new, old = since + 0, before + 0, new + 0, old + 0
+  if now >= since + timeout then
+    since, before, new, old = now, since, 0, now < since + 2 * timeout and new or 0
+  end
+  if paid == since then new = max(new - size, 0) elseif paid == before then old = max(old - size, 0) end
+  if mib and is_new and new + old + size > mib * 2 ^ 20 then return false end
+  r.paid, new = mib and since or 0, mib and new + size or new
+  if new + old == 0 and not is_full then return call('UNLINK', sum) end
+  call('HSET', sum, 'sizes', table.concat({since, before, new, old}, ' '))
+  return call('PEXPIREAT', sum, now + 2 * timeout)
+end
+
+local function bucket() return redis.sha1hex(key):sub(1, 4) end
+
 local function save()
+  if not record then return end
   if r.count == 0 then r.ends = 0 end
   local last = max(r.ends, locked, r.short + wait)
-  if last <= now then return call('DEL', record) end
+  if last <= now then call('DEL', record) return pay() end
   local busy = r.count > 0 and max(r.wait, r.drop) > now and 1 or 0
   call('HSET', record, 'count', r.count, 'busy', busy, 'ends', r.ends, 'wait', r.wait,
     'drop', r.drop, 'doubt', r.doubt, 'short', r.short)
+  if sum then call('HSET', record, 'paid', r.paid) end
   call('PEXPIREAT', record, last)
 end
 
@@ -55,6 +93,7 @@ local function revoke() r.wait, r.drop, r.doubt = 0, now + wait, r.ends end
 local function invalidate()
   local deleted = call('UNLINK', key)
   r.short = 0
+  if is_full then call('HSET', sum, bucket(), now) end
   if r.count > 0 then revoke() end
   save()
   return deleted
@@ -62,6 +101,11 @@ end
 
 -- No reader must wait for a fill while the key has a value.
 local function grant(has_value)
+  if not pay(8) then
+    call('HSET', sum, 'full', now + timeout)
+    call('PEXPIREAT', sum, now + 2 * timeout)
+    return false
+  end
   r.count, r.ends = r.count + 1, max(r.ends, now + timeout)
   if r.wait == 0 and not has_value then r.wait = now + wait end
   if locked > 0 then revoke() end
@@ -75,11 +119,18 @@ local function shorten()
   if left == -1 or now + left > r.short then call('PEXPIREAT', key, r.short) end
 end
 
+-- While a miss may be uncounted, no fill uses up a lease: that may be the lease of another reader.
+-- The last delete in the key's bucket then has the effect of a revocation.
 local function fill(...)
-  if r.count == 0 then invalidate() return 3 end
-  r.count = r.count - 1
+  if is_full then
+    local deleted = max(call('HGET', sum, bucket()) or 0, call('HGET', sum, 'all') or 0)
+    if r.count == 0 and now < deleted + timeout then return 1 end
+    r.drop, r.doubt = max(r.drop, deleted + wait), max(r.doubt, deleted + timeout)
+  elseif r.count == 0 then invalidate() return 3
+  else r.count = r.count - 1 end
   if now < r.drop or locked > 0 then save() return 1 end
   call(...)
+  if is_full then pay() end
   r.wait, r.short = 0, now < r.doubt and now + wait or 0
   save()
   shorten()
@@ -111,8 +162,13 @@ local function run()
     return grant(call('EXISTS', key) == 1)
   elseif name:find('set') then
     return {4 * ARGV[3]:byte() + fill(unpack(ARGV, 4))}
+  elseif not record and (name == 'prepare' or name == 'release') then
+    invalidate()
+    return name == 'prepare' and ARGV[6] or 1
   elseif name == 'prepare' then
     if locks >= 1000 then error('ERR the key has 1000 locks', 0) end
+    call('UNLINK', key)
+    if not pay(16) then error('ERR the prefix has too many locks', 0) end
     locked = max(locked, now + ARGV[7])
     invalidate()
     call('HSET', record, ARGV[6], now + ARGV[7])

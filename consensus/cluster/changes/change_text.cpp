@@ -148,6 +148,8 @@ class Describer {
     const BusyScripts& record = c.record;
     if (record.patterns.empty()) return "no script waits for " + record.backend + " any more";
     const std::string script = "script " + record.patterns.front().name + " of " + record.pool;
+    if (record.refuses() && record.is_running)
+      return "refuse the new scripts of a user while " + script + " runs on " + record.backend;
     return record.refuses() ? "refuse " + script + ", which keeps " + record.backend + " busy"
                             : script + " waits, because " + record.backend + " is silent";
   }

@@ -128,7 +128,9 @@ ClusterVersion version_needed(const RemoveShard&) { return 3; }
 ClusterVersion version_needed(const NoteLoss&) { return 3; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
 ClusterVersion version_needed(const AdoptServers&) { return 3; }
-ClusterVersion version_needed(const NoteBusyScripts&) { return 3; }
+ClusterVersion version_needed(const NoteBusyScripts& change) {
+  return change.record == without_users(change.record) ? 3 : 4;
+}
 ClusterVersion version_needed(const AllowScript&) { return 3; }
 ClusterVersion version_needed(const BeginDrill&) { return 3; }
 ClusterVersion version_needed(const BeginFault&) { return 3; }

@@ -109,8 +109,10 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   if (begin.from.nodes.size() == 1 && begin.ring.nodes.size() > 1) {
     command.consequences.emplace_back(
         "the pool has had one server for all keys: afterwards, a transaction or a script whose "
-        "keys "
-        "have no common hash tag can get -CROSSSLOT");
+        "keys have no common hash tag can get -CROSSSLOT");
+    command.consequences.emplace_back(
+        "from the cutover on, a script fails in its middle at a key that is not in its KEYS and "
+        "lacks their hash tag; functions are checked only after you load their libraries again");
   }
   command.steps.emplace_back(cluster::Change(std::move(begin)));
   command.awaits = {};

@@ -92,18 +92,28 @@ std::string shown_script_name(const std::string& name, Incident& incident) {
 
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
                     std::vector<Finding>& findings) {
-  constexpr size_t kMaxScripts = 7;
+  constexpr size_t kMaxLines = 7;
   Incident incident{.kind = IncidentKind::kScriptRefused, .pool = pool.name};
   std::set<std::string_view> names;
+  std::set<std::pair<std::string_view, std::string_view>> listed;   // scripts with their users
+  std::set<std::pair<std::string_view, std::string_view>> blocked;  // users with their servers
   for (const cluster::BusyScripts& record : situation.busy_scripts) {
     if (record.pool != pool.name || !record.refuses()) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
-      if (!names.insert(pattern.name).second || names.size() > kMaxScripts) continue;
+      if (record.is_running && blocked.emplace(pattern.user, record.backend).second &&
+          blocked.size() <= kMaxLines) {
+        incident.details.push_back(
+            fmt::format("the new scripts of user {} are refused while {} is busy", pattern.user,
+                        record.backend));
+      }
+      names.insert(pattern.name);
+      if (!listed.emplace(pattern.name, pattern.user).second || listed.size() > kMaxLines) continue;
       const std::string shown = shown_script_name(pattern.name, incident);
       incident.details.push_back(
-          fmt::format("{}  {}  {}", shown, record.backend,
-                      pattern.arguments == 0 ? "every call" : "only some arguments"));
-      if (names.size() > 1) continue;
+          fmt::format("{}  {}  {}{}", shown, record.backend,
+                      pattern.arguments == 0 ? "every call" : "only some arguments",
+                      pattern.user.empty() ? "" : " of user " + pattern.user));
+      if (listed.size() > 1) continue;
       incident.why = fmt::format("script {} has kept {} busy", shown, record.backend);
       incident.command =
           fmt::format("quorate script allow {} -p {}{}", shown, pool.name, situation.admin_option);

@@ -39,6 +39,7 @@ struct CopierTask {
   std::map<size_t, cluster::BackendSerial> servers{};
   /// kAwaitReplicas, by node. From then on, kAwaitProxies includes these replicas.
   std::multimap<size_t, cluster::BackendSerial> replicas{};
+  bool is_paused = false;  ///< kCopyChanges: this is the last round before the cutover
 };
 
 struct CopierResult {

@@ -188,7 +188,7 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
                                       base::Instant now) {
   task_ = step;
   task_began_ = now;
-  CopierTask task{.step = step, .epoch = epoch_};
+  CopierTask task{.step = step, .epoch = epoch_, .is_paused = state_ == MigrationState::kPaused};
   if (step == CopierStep::kAwaitProxies) {
     task.timeout = std::min(std::max<base::Duration>(kProxyGrace, max_pause_ / 5), max_pause_ / 2);
   }

@@ -76,6 +76,7 @@ MigrationRoutes::Ring MigrationRoutes::place(const cluster::MigrationRing& ring)
 }
 
 std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view key) const {
+  if (redis::is_lease_sum_key(key)) return std::nullopt;
   key = redis::placing_key(key);
   // Only in a pool with shards are clients kept from all other keys with the prefix.
   const bool is_own = has_shards_ ? key.starts_with(cluster::kReservedKeyPrefix) &&

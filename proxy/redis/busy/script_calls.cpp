@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <utility>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/fields.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/relay/shared/script_cache.h"
 
 namespace quorate::redis {
@@ -17,9 +20,14 @@ namespace {
 
 constexpr size_t kKnownScripts = 4096;
 constexpr size_t kKnownCalls = 4096;
+constexpr size_t kKnownUsers = 4096;
 /// A call that has ended a few times may still loop on other data.
 constexpr uint64_t kRareTimes = 16;
 constexpr std::string_view kNameComment = "\n--quorate:";
+/// Precedes kNameComment. It goes on with 1 or 0 for ScriptCall::has_ended, and the user in
+/// hexadecimal digits.
+constexpr std::string_view kCallerComment = "\n--quorate-caller:";
+constexpr std::string_view kDefaultUser = "default";
 
 uint64_t hash_words(uint64_t hash, Arguments words) {
   constexpr uint64_t kOddFactor = 0x9E3779B97F4A7C15;
@@ -29,10 +37,13 @@ uint64_t hash_words(uint64_t hash, Arguments words) {
   return 1 + hash % base::kMaxFieldNumber;
 }
 
+uint64_t hash_of_name(std::string_view name) { return hash_words(0, {&name, 1}); }
+
+bool is_in_name(unsigned char c) { return std::isalnum(c) != 0 || c == '_'; }
+
 bool is_name(std::string_view text) {
   return !text.empty() && text.size() <= cluster::kMaxNameBytes &&
-         std::ranges::all_of(text,
-                             [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
+         std::ranges::all_of(text, is_in_name);
 }
 
 /// Returns the name that with_name() has given to `body`, or an empty text.
@@ -41,6 +52,27 @@ std::string_view given_name(std::string_view body) {
   if (body.size() < size || !body.substr(body.size() - size).starts_with(kNameComment)) return {};
   const std::string_view name = body.substr(body.size() - relay::kScriptNameSize);
   return is_name(name) ? name : std::string_view();
+}
+
+struct Caller {
+  std::string user{kDefaultUser};
+  bool has_ended = true;
+};
+
+/// Returns what with_caller() has written into `body`.
+Caller caller_in(std::string_view body) {
+  if (given_name(body).empty()) return {};
+  body.remove_suffix(kNameComment.size() + relay::kScriptNameSize);
+  std::string_view line = body.substr(std::min(body.rfind('\n'), body.size()));
+  if (!line.starts_with(kCallerComment) || line.size() < kCallerComment.size() + 3) return {};
+  line.remove_prefix(kCallerComment.size());
+  Caller caller{.user = {}, .has_ended = line.front() == '1'};
+  for (line.remove_prefix(1); line.size() >= 2; line.remove_prefix(2)) {
+    unsigned char byte = 0;
+    std::from_chars(line.data(), line.data() + 2, byte, 16);
+    caller.user.push_back(static_cast<char>(byte));
+  }
+  return caller;
 }
 
 }  // namespace
@@ -62,8 +94,27 @@ bool claims_name(const Command& command) {
          !given_name(command.arguments[1]).empty();
 }
 
-std::optional<ScriptCall> ScriptCalls::of(const wire::CommandSpec& spec, Arguments arguments,
-                                          base::Instant now) {
+std::optional<std::string> with_caller(std::string_view body, const ScriptCall& call) {
+  // Before a given name, the client's own text could look like the comment.
+  if (call.has_ended && *call.user == kDefaultUser && given_name(body).empty()) return std::nullopt;
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text(body);
+  text.append(kCallerComment).push_back(call.has_ended ? '1' : '0');
+  for (const char c : *call.user) {
+    const auto byte = static_cast<unsigned char>(c);
+    text.append({kDigits[byte / 16], kDigits[byte % 16]});
+  }
+  return with_name(std::move(text), call.script->name);
+}
+
+bool is_own_script(Arguments arguments) {
+  return arguments.size() > 3 &&
+         (is_hiding_script(arguments[1]) || is_script_of_hidden_prefixes(arguments[1]) ||
+          command_in_lease_call(arguments));
+}
+
+std::optional<ScriptCall> ScriptCalls::of(const wire::AclUser* user, const wire::CommandSpec& spec,
+                                          Arguments arguments, base::Instant now) {
   if (!runs_script(spec) || arguments.size() < 3) return std::nullopt;
   const bool has_body = spec.name == "eval" || spec.name == "eval_ro";
   const auto keys = base::parse_integer<size_t>(arguments[2]);
@@ -71,7 +122,7 @@ std::optional<ScriptCall> ScriptCalls::of(const wire::CommandSpec& spec, Argumen
     return std::nullopt;
   }
   return call_of(has_body ? Given::kBody : Given::kName, arguments[1], arguments.subspan(3), *keys,
-                 now);
+                 user != nullptr ? std::string_view(user->name) : kDefaultUser, now);
 }
 
 std::optional<ScriptCall> ScriptCalls::of(const acceptor::Request& request, base::Instant now) {
@@ -84,23 +135,29 @@ std::optional<ScriptCall> ScriptCalls::of(const acceptor::Request& request, base
   wire::RespCursor cursor(delta->arguments);
   for (wire::RespElement word; cursor.read(word);) words_.push_back(word.text);
   if (words_.size() <= delta->shown_keys) return std::nullopt;
-  return call_of(Given::kBody, words_.front(), Arguments(words_).subspan(1), delta->shown_keys,
-                 now);
+  const Caller caller = caller_in(words_.front());
+  ScriptCall call = call_of(Given::kBody, words_.front(), Arguments(words_).subspan(1),
+                            delta->shown_keys, caller.user, now);
+  call.has_ended = call.has_ended || caller.has_ended;
+  return call;
 }
 
-std::vector<ScriptCall> ScriptCalls::in(std::string_view request, base::Instant now) {
+std::vector<ScriptCall> ScriptCalls::in(const wire::AclUser* user, std::string_view request,
+                                        base::Instant now) {
   std::vector<ScriptCall> calls;
   for (wire::Request framed; frame_again(request, framed); request.remove_prefix(framed.size)) {
     const auto lookup = wire::look_up_command(framed.arguments);
     if (lookup.error != wire::CommandError::kNone) continue;
-    if (auto call = of(*lookup.spec, framed.arguments, now)) calls.push_back(std::move(*call));
+    if (runs_script(*lookup.spec) && is_own_script(framed.arguments)) continue;
+    if (auto call = of(user, *lookup.spec, framed.arguments, now))
+      calls.push_back(std::move(*call));
   }
   return calls;
 }
 
 void ScriptCalls::add_alias(std::string_view alias, std::string_view name, base::Instant now) {
   const uint64_t hash = hash_words(static_cast<uint64_t>(Given::kName), {&alias, 1});
-  auto script = call_of(Given::kName, name, {}, 0, now).script;
+  auto script = call_of(Given::kName, name, {}, 0, kDefaultUser, now).script;
   if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
   scripts_[hash] = std::move(script);
 }
@@ -112,8 +169,17 @@ bool ScriptCalls::note_sent(const ScriptCall& call) {
   return ++sent.times <= kRareTimes;
 }
 
+void ScriptCalls::forget_functions_in(std::string_view library) {
+  while (!library.empty()) {
+    const auto size =
+        static_cast<size_t>(std::ranges::find_if_not(library, is_in_name) - library.begin());
+    if (size != 0) ended_.remove(hash_of_name(base::lower(library.substr(0, size))));
+    library.remove_prefix(std::max<size_t>(size, 1));
+  }
+}
+
 ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments words, size_t keys,
-                                base::Instant now) {
+                                std::string_view user, base::Instant now) {
   const uint64_t hash = hash_words(static_cast<uint64_t>(given), {&text, 1});
   if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
   std::shared_ptr<KnownScript>& script = scripts_[hash];
@@ -122,13 +188,20 @@ ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments wo
     // All spellings of a script share one record, so that none of them counts as a new script.
     const std::string_view word = name;
     auto& named = scripts_[hash_words(static_cast<uint64_t>(Given::kName), {&word, 1})];
-    if (named == nullptr) named = std::make_shared<KnownScript>(KnownScript{name, now});
+    if (named == nullptr)
+      named = std::make_shared<KnownScript>(KnownScript{name, hash_of_name(name), now});
     script = named;
   }
   // EVAL and EVALSHA of one script are the same call.
-  const std::string_view name = script->name;
-  const uint64_t of_keys = hash_words(hash_words(0, {&name, 1}), words.first(keys));
-  return {script, of_keys, hash_words(of_keys, words.subspan(keys))};
+  const uint64_t of_keys = hash_words(script->hash, words.first(keys));
+  user = user.substr(0, cluster::kMaxNameBytes);
+  auto known = users_.find(user);
+  if (known == users_.end()) {
+    if (users_.size() >= kKnownUsers) users_.clear();
+    known = users_.emplace(user, std::make_shared<const std::string>(user)).first;
+  }
+  return {script, of_keys, hash_words(of_keys, words.subspan(keys)), known->second,
+          ended_.contains(script->hash)};
 }
 
 }  // namespace quorate::redis

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
+
+#include "backends/redis/costly_commands.h"
+#include "proxy/redis/common/hidden_keys.h"
 
 namespace quorate::redis {
 
@@ -28,11 +30,18 @@ std::string refusal_of(const cluster::BusyScripts& record, const cluster::Script
          pattern.name + " -p " + record.pool;
 }
 
+std::string refusal_of_new(const cluster::BusyScripts& record,
+                           const cluster::ScriptPattern& pattern, const ScriptCall& call) {
+  return "ERR script " + call.script->name + " is refused, because it is new, and script " +
+         pattern.name + " of the same user keeps backend " + record.backend +
+         " busy; end that one with SCRIPT KILL or FUNCTION KILL";
+}
+
 }  // namespace
 
 std::optional<ScriptCall> ScriptGate::call_of(const Command& command) {
   if (!relay_.pools[command.session.pool].plan->fails_over) return std::nullopt;
-  return calls_.of(command.spec, command.arguments, relay_.turn.now());
+  return calls_.of(command.session.user.get(), command.spec, command.arguments, relay_.turn.now());
 }
 
 relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
@@ -46,10 +55,17 @@ relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::span<const Scri
   for (const cluster::BusyScripts& record : records_) {
     if (record.pool != pool.name) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
-      if (std::ranges::none_of(calls, std::bind_front(matches, std::cref(pattern)))) continue;
-      if (record.refuses()) return {.refusal = refusal_of(record, pattern)};
-      if (relay_.cluster_time() < std::chrono::milliseconds(record.wait_until_ms)) {
-        decision.pause = kLookForVerdict;
+      for (const ScriptCall& call : calls) {
+        if (!pattern.user.empty() && pattern.user != *call.user) continue;
+        const bool is_named = matches(pattern, call);
+        if (!is_named && !(record.is_running && is_new(call))) continue;
+        if (record.refuses()) {
+          if (record.is_running) watch_.follow(pool, record);
+          return {.refusal = is_named ? refusal_of(record, pattern)
+                                      : refusal_of_new(record, pattern, call)};
+        }
+        if (relay_.cluster_time() < std::chrono::milliseconds(record.wait_until_ms))
+          decision.pause = kLookForVerdict;
       }
     }
   }
@@ -62,9 +78,10 @@ relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::span<const Scri
   return decision;
 }
 
-relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::string_view request) {
+relay::SendDecision ScriptGate::admit(const Session& session, const PoolPlan& pool,
+                                      std::string_view request) {
   if (!pool.fails_over) return {};
-  return admit(pool, calls_.in(request, relay_.turn.now()));
+  return admit(pool, calls_.in(session.user.get(), request, relay_.turn.now()));
 }
 
 Wait ScriptGate::wait(const relay::SendDecision& decision) {
@@ -76,9 +93,26 @@ void ScriptGate::note_next(link::Link& link, std::span<const ScriptCall> calls) 
   for (const ScriptCall& call : calls) watch_.note_next(link, call);
 }
 
-void ScriptGate::note_next(link::Link& link, std::string_view request) {
+void ScriptGate::note_next(const Session& session, link::Link& link, std::string_view request) {
   if (relay_.backends.pool_of(link).plan->fails_over)
-    note_next(link, calls_.in(request, relay_.turn.now()));
+    note_next(link, calls_.in(session.user.get(), request, relay_.turn.now()));
+}
+
+bool ScriptGate::is_dangerous(const PoolPlan& pool, std::string_view request) {
+  constexpr size_t kBeforeArgv = 3;
+  std::string_view rest = request;
+  for (wire::Request framed; frame_again(rest, framed); rest.remove_prefix(framed.size)) {
+    Arguments arguments = framed.arguments;
+    if (arguments.size() > kBeforeArgv && is_hiding_script(arguments[1]))
+      arguments = arguments.subspan(kBeforeArgv);
+    const auto lookup = wire::look_up_command(arguments);
+    // A newer server may accept more arguments.
+    if (lookup.spec != nullptr && is_costly(lookup.spec->id, arguments)) return true;
+  }
+  // Only a pool that fails over knows which scripts have ended.
+  return pool.fails_over &&
+         std::ranges::any_of(calls_.in(nullptr, request, relay_.turn.now()),
+                             [this](const ScriptCall& call) { return is_new(call); });
 }
 
 }  // namespace quorate::redis

@@ -18,6 +18,13 @@ constexpr base::Duration kSilenceUntilDelay = std::chrono::seconds(1);
 constexpr base::Duration kPauseAfterBusy = std::chrono::milliseconds(20);
 /// An application that makes more new scripts per second has one for each call. These do not wait.
 constexpr uint32_t kNewScriptsPerSecond = 16;
+constexpr base::Duration kLookAtBlockage = std::chrono::milliseconds(200);
+constexpr std::string_view kPing = "*1\r\n$4\r\nPing\r\n";
+
+/// A module can make a server answer -BUSY, too, but then names no command that ends it.
+bool tells_of_busy_script(std::string_view reply) {
+  return reply.starts_with("-BUSY ") && reply.find(" KILL") != std::string_view::npos;
+}
 
 }  // namespace
 
@@ -27,7 +34,10 @@ void ScriptWatch::note_next(link::Link& link, const ScriptCall& call) {
   scripts.link = &link;
   if (scripts.sent.size() == scripts.sent.capacity()) drop_answered(scripts);
   const bool is_new = !std::exchange(call.script->was_sent, true);
-  scripts.sent.push_back({call, link.pushed(), now, is_new, calls_.note_sent(call)});
+  // The reply of a quorum pool's server does not show how the script has ended.
+  const bool awaits_end = !call.has_ended && !relay_.backends.pool_of(link).plan->is_quorum();
+  scripts.sent.push_back({call, link.pushed(), now, is_new, calls_.note_sent(call), awaits_end});
+  if (awaits_end) link.redis.has_new_script = true;
   if (!is_new) return;
   scripts.last_new = now;
   if (now >= counted_until_) {
@@ -53,9 +63,31 @@ bool ScriptWatch::is_too_early(const link::Link& link, const ScriptCall& call) {
 }
 
 void ScriptWatch::drop_answered(LinkScripts& scripts) {
-  std::erase_if(scripts.sent, [popped = scripts.link->popped()](const SentScript& one) {
-    return static_cast<int32_t>(one.position - popped) < 0;
+  const auto open = std::ranges::find_if(scripts.sent, [&](const SentScript& one) {
+    return static_cast<int32_t>(one.position - scripts.link->popped()) >= 0;
   });
+  for (const SentScript& one : std::span(scripts.sent.begin(), open)) {
+    if (one.awaits_first_end) relay_.facts.ended_scripts.add(one.call.script->hash);
+  }
+  scripts.sent.erase(scripts.sent.begin(), open);
+}
+
+void ScriptWatch::on_request_failed(const link::Link& link) {
+  const auto found = links_.find(&link);
+  if (found == links_.end()) return;
+  drop_answered(found->second);
+  for (SentScript& one : found->second.sent) {
+    if (one.position != link.popped()) break;
+    one.awaits_first_end = false;
+  }
+}
+
+void ScriptWatch::on_replies_read(link::Link& link) {
+  const auto found = links_.find(&link);
+  if (found != links_.end()) drop_answered(found->second);
+  link.redis.has_new_script =
+      found != links_.end() &&
+      std::ranges::any_of(found->second.sent, &SentScript::awaits_first_end);
 }
 
 ScriptWatch::Watch* ScriptWatch::watch_of(const link::Link& link) {
@@ -97,6 +129,7 @@ void ScriptWatch::on_time() {
     entry = is_large_and_idle ? links_.erase(entry) : std::next(entry);
   }
   advance_all();
+  ping_blocked_servers();
 }
 
 void ScriptWatch::advance_all() {
@@ -121,6 +154,10 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
   if (stays_silent || (watch.was_killed && watch.busy_replies > 0)) {
     if (const auto found = links_.find(link); found != links_.end())
       found->second.judged_heard = watch.heard;
+    if (stays_silent) {
+      follow(*relay_.pools[relay_.backends[watch.backend].pool()].plan,
+             publish(new_id(), watch.backend, 0, watch.suspects.to_refuse, true));
+    }
     publish(id, watch.backend, 0, watch.suspects.to_refuse);
     return false;
   }
@@ -134,12 +171,13 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
   if (std::exchange(watch.delays_calls, delays_calls) != delays_calls) {
     const auto until = relay_.cluster_time() + (watch.silent_since + kUntilBusyReply - now);
     publish(id, watch.backend, static_cast<uint64_t>(until / std::chrono::milliseconds(1)),
-            delays_calls ? watch.suspects.to_delay : std::vector<cluster::ScriptPattern>());
+            delays_calls ? watch.suspects.to_delay : std::vector<cluster::ScriptPattern>(),
+            delays_calls);
   }
   if (!goes_on) return false;
   if (now >= watch.next_ping) {
     watch.next_ping = base::kNever;
-    urgent_.ask(backend, "*1\r\n$4\r\nPing\r\n", std::bind_front(&ScriptWatch::on_ping, this, id));
+    urgent_.ask(backend, std::string(kPing), std::bind_front(&ScriptWatch::on_ping, this, id));
   }
   relay_.turn.wake_at(std::min(watch.next_ping, now + kCandidateWindow));
   return true;
@@ -150,8 +188,7 @@ void ScriptWatch::on_ping(uint64_t id, const UrgentRequests::Result& result) {
   if (found == watches_.end()) return;
   Watch& watch = found->second;
   const base::Instant now = relay_.turn.now();
-  // A module can make a server answer -BUSY, too, but then names no command that ends it.
-  if (result.reply.starts_with("-BUSY ") && result.reply.find(" KILL") != std::string_view::npos) {
+  if (tells_of_busy_script(result.reply)) {
     watch.next_ping =
         now + (++watch.busy_replies == 1 ? kPauseAfterBusy : std::chrono::milliseconds(1));
   } else if (result.is_silent) {
@@ -165,16 +202,61 @@ void ScriptWatch::on_ping(uint64_t id, const UrgentRequests::Result& result) {
   relay_.turn.wake_at(watch.was_killed ? now : std::min(watch.next_ping, now + kPauseAfterBusy));
 }
 
-void ScriptWatch::publish(uint64_t id, cluster::BackendId backend, uint64_t wait_until_ms,
-                          std::vector<cluster::ScriptPattern> patterns) {
+void ScriptWatch::follow(const PoolPlan& pool, const cluster::BusyScripts& record) {
+  if (blockages_.contains(record.id) || blockages_.size() >= cluster::kMaxBusyScripts) return;
+  cluster::BusyScripts withdrawal{record.id, record.pool, record.backend, 0, {}};
+  const auto& servers = relay_.pools.plan().backends;
+  const auto server = std::ranges::find_if(servers, [&](const auto& one) {
+    return one != nullptr && one->pool == pool.id && one->label == record.backend;
+  });
+  if (server == servers.end()) return relay_.facts.busy_scripts.note(withdrawal);
+  const base::Instant first_ping = relay_.turn.now() + kPauseAfterBusy;
+  blockages_[record.id] = {(*server)->id, std::move(withdrawal), first_ping};
+  relay_.turn.wake_at(first_ping);
+}
+
+void ScriptWatch::ping_blocked_servers() {
+  for (auto entry = blockages_.begin(); entry != blockages_.end();) {
+    auto& [id, blockage] = *entry++;
+    link::Backend& server = relay_.backends[blockage.backend];
+    if (server.removed()) {
+      on_ping_of_blocked(id, {});
+    } else if (blockage.next_ping <= relay_.turn.now()) {
+      blockage.next_ping = base::kNever;
+      urgent_.ask(server, std::string(kPing),
+                  std::bind_front(&ScriptWatch::on_ping_of_blocked, this, id));
+    } else if (blockage.next_ping != base::kNever) {
+      relay_.turn.wake_at(blockage.next_ping);
+    }
+  }
+}
+
+void ScriptWatch::on_ping_of_blocked(uint64_t id, const UrgentRequests::Result& result) {
+  const auto found = blockages_.find(id);
+  if (found == blockages_.end()) return;
+  if (result.is_silent || tells_of_busy_script(result.reply)) {
+    found->second.next_ping = relay_.turn.now() + kLookAtBlockage;
+    return relay_.turn.wake_at(found->second.next_ping);
+  }
+  relay_.facts.busy_scripts.note(found->second.withdrawal);
+  blockages_.erase(found);
+}
+
+cluster::BusyScripts ScriptWatch::publish(uint64_t id, cluster::BackendId backend,
+                                          uint64_t wait_until_ms,
+                                          std::vector<cluster::ScriptPattern> patterns,
+                                          bool is_running) {
   const link::Backend& server = relay_.backends[backend];
-  relay_.facts.busy_scripts.note({.id = id,
-                                  .pool = relay_.pools[server.pool()].plan->name,
-                                  .backend = server.label(),
-                                  .wait_until_ms = wait_until_ms,
-                                  .patterns = std::move(patterns)});
+  cluster::BusyScripts record{.id = id,
+                              .pool = relay_.pools[server.pool()].plan->name,
+                              .backend = server.label(),
+                              .wait_until_ms = wait_until_ms,
+                              .patterns = std::move(patterns),
+                              .is_running = is_running};
+  relay_.facts.busy_scripts.note(record);
   // Every event makes the control thread look at the list.
   relay_.backends.report(backend, relay::LinkEvent::Kind::kLate, relay::LinkLoss::kStuck);
+  return record;
 }
 
 bool ScriptWatch::on_push(link::Link& link, const link::ReplyPiece& piece) {
@@ -197,7 +279,8 @@ void ScriptWatch::on_script_killed(const link::Link& link) {
   Suspects suspects = suspects_among({scripts.sent.begin(), later}, {});
   // A script can return these words itself, except from inside the scripts of a quorum pool.
   if (relay_.backends.pool_of(link).plan->is_quorum()) {
-    return publish(new_id(), link.backend(), 0, std::move(suspects.to_refuse));
+    publish(new_id(), link.backend(), 0, std::move(suspects.to_refuse));
+    return;
   }
   for (auto& [id, watch] : watches_) {
     if (watch.link != &link) continue;
@@ -211,6 +294,7 @@ void ScriptWatch::on_script_killed(const link::Link& link) {
 
 void ScriptWatch::on_link_closing(const link::Link& link, relay::LinkLoss loss) {
   auto scripts = links_.extract(&link);
+  if (!scripts.empty()) drop_answered(scripts.mapped());
   const bool is_given_up = loss == relay::LinkLoss::kStuck || loss == relay::LinkLoss::kUnwanted;
   if (!scripts.empty() && is_given_up && link.io != nullptr) {
     Watch* watch = watch_of(link);

@@ -9,6 +9,11 @@
 // A busy server answers -BUSY on every connection but one: that of the script. So a link that stays
 // silent has the script, and a script that only waits behind another proxy's script is answered.
 // For this reason the socket of a link that has timed out *lingers* until the server has answered.
+//
+// A second record refuses the new scripts of the same user, until a PING gets anything but -BUSY.
+// Each worker that has obeyed this record sends such PINGs, so the record outlasts no blockage.
+//
+// The watch also tells the process which scripts have ended normally (shared/ended_scripts.h).
 #pragma once
 
 #include <cstdint>
@@ -34,9 +39,13 @@ class ScriptWatch final : public Receiver {
   /// Returns true if the call must wait a moment, so that a new script and another script are not
   /// candidates together (suspects.h).
   bool is_too_early(const link::Link& link, const ScriptCall& call);
+  /// Withdraws the record when its server is no longer busy. REQUIRES: record.is_running.
+  void follow(const PoolPlan& pool, const cluster::BusyScripts& record);
 
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_script_killed(const link::Link& link) override;
+  void on_request_failed(const link::Link& link) override;
+  void on_replies_read(link::Link& link) override;
   void on_link_closing(const link::Link& link, relay::LinkLoss loss) override;
   void on_time() override;
 
@@ -61,7 +70,14 @@ class ScriptWatch final : public Receiver {
     bool delays_calls = false;
   };
 
-  static void drop_answered(LinkScripts& scripts);
+  /// A server that a script is known to block.
+  struct Blockage {
+    cluster::BackendId backend;
+    cluster::BusyScripts withdrawal;
+    base::Instant next_ping{};  ///< kNever while a PING is unanswered
+  };
+
+  void drop_answered(LinkScripts& scripts);
   Watch* watch_of(const link::Link& link);
   /// Returns nullptr if no script has left, or too many links are watched.
   Watch* begin(LinkScripts& scripts);
@@ -69,8 +85,12 @@ class ScriptWatch final : public Receiver {
   /// Returns false if the watch has ended.
   bool advance(uint64_t id, Watch& watch);
   void on_ping(uint64_t id, const UrgentRequests::Result& result);
-  void publish(uint64_t id, cluster::BackendId backend, uint64_t wait_until_ms,
-               std::vector<cluster::ScriptPattern> patterns);
+  void ping_blocked_servers();
+  void on_ping_of_blocked(uint64_t id, const UrgentRequests::Result& result);
+  /// Returns the record.
+  cluster::BusyScripts publish(uint64_t id, cluster::BackendId backend, uint64_t wait_until_ms,
+                               std::vector<cluster::ScriptPattern> patterns,
+                               bool is_running = false);
   /// Returns a number that no other proxy uses.
   uint64_t new_id() { return relay_.random.below(base::kMaxFieldNumber); }
 
@@ -78,8 +98,9 @@ class ScriptWatch final : public Receiver {
   ScriptCalls& calls_;
   UrgentRequests& urgent_;
   std::unordered_map<const link::Link*, LinkScripts> links_;
-  std::map<uint64_t, Watch> watches_;  // by the id of their record
-  uint32_t new_scripts_ = 0;           // in the second that ends at counted_until_
+  std::map<uint64_t, Watch> watches_;       // by the id of their record
+  std::map<uint64_t, Blockage> blockages_;  // likewise
+  uint32_t new_scripts_ = 0;                // in the second that ends at counted_until_
   base::Instant counted_until_{};
 };
 

@@ -15,7 +15,8 @@ void add_pattern(std::vector<cluster::ScriptPattern>& patterns,
 
 bool is_one_script(const std::vector<SentScript>& sent) {
   return std::ranges::all_of(sent, [&](const SentScript& one) {
-    return one.call.script->name == sent.front().call.script->name;
+    const ScriptCall& first = sent.front().call;
+    return one.call.script->name == first.script->name && *one.call.user == *first.user;
   });
 }
 
@@ -43,8 +44,9 @@ Suspects suspects_among(std::span<const SentScript> unanswered, base::Instant he
   Suspects suspects;
   for (const SentScript& one : candidates) {
     const std::string& name = one.call.script->name;
-    add_pattern(suspects.to_refuse, {name, 0, is_by_name ? 0 : one.call.arguments});
-    add_pattern(suspects.to_delay, {name, one.is_new_script ? 0 : one.call.keys, 0});
+    add_pattern(suspects.to_refuse, {name, 0, is_by_name ? 0 : one.call.arguments, *one.call.user});
+    add_pattern(suspects.to_delay,
+                {name, one.is_new_script ? 0 : one.call.keys, 0, *one.call.user});
     suspects.has_new_script = suspects.has_new_script || one.is_new_script;
   }
   return suspects;

@@ -5,9 +5,11 @@
 // need not be the one that runs. The *candidates* are the scripts that were sent at about the same
 // time.
 //
-//   one script among the candidates     that script
+//   one script of one user              that script
 //   one of them was never sent before   that script; it has waited to be the only new one
 //   otherwise                           only the very calls; if some are rare, only these
+//
+// Each pattern applies only to the user who has made the call.
 #pragma once
 
 #include <chrono>
@@ -29,6 +31,8 @@ struct SentScript {
   base::Instant sent_at{};
   bool is_new_script = false;
   bool is_rare_call = false;
+  bool awaits_first_end =
+      false;  ///< a reply without an error will be the script's first normal end
 };
 
 struct Suspects {

@@ -178,6 +178,10 @@ bool is_hiding_script(std::string_view script) {
   });
 }
 
+bool is_script_of_hidden_prefixes(std::string_view script) {
+  return script == kCountHidden || script == kDrawVisible;
+}
+
 bool hides_prefixes(const Core& relay, const PoolPlan& pool) {
   return relay::may_have_hidden_prefix(relay.pools.plan(), pool, relay.turn.wall_time());
 }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/costly_commands.h"
 #include "backends/wire/glob.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -67,14 +68,22 @@ DispatchResult PubSub::subscribe(const Command& command, TopicKind kind) {
   if (std::ranges::any_of(names, [](auto name) { return name.size() > limits::kTopicNameBytes; })) {
     return replies_.refuse(command.session, "ERR a channel or pattern is longer than 64 KiB");
   }
+  // Each copy has the subscription, and matches the pattern with the channel of each message.
+  const PoolPlan& pool = *relay_.pools[command.session.listener_pool].plan;
+  const auto is_too_costly = [](auto name) { return glob_factor(name) > kMaxGlobFactor; };
+  if (kind == TopicKind::kPattern && (pool.is_quorum() || pool.has_shard_replicas()) &&
+      std::ranges::any_of(names, is_too_costly)) {
+    return replies_.refuse(
+        command.session,
+        "ERR in a pool with copies, a pattern may have 64 bytes from its first * or [ on");
+  }
   // The cluster takes a subscriber of this channel for a Sentinel, and lets no server join.
-  if (kind == TopicKind::kChannel &&
-      !relay_.pools[command.session.listener_pool].plan->shards.empty() &&
+  if (kind == TopicKind::kChannel && !pool.shards.empty() &&
       std::ranges::find(names, "__sentinel__:hello") != names.end()) {
     return replies_.refuse(command.session,
                            "ERR a pool with shards has no channel __sentinel__:hello");
   }
-  if (relay_.pools[command.session.listener_pool].plan->is_quorum() &&
+  if (pool.is_quorum() &&
       std::ranges::any_of(names, [kind](auto name) { return is_keyspace_topic(kind, name); })) {
     return replies_.refuse(command.session, "ERR a quorum pool has no keyspace events");
   }

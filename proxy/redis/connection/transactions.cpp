@@ -242,8 +242,7 @@ DispatchResult Transactions::exec(const Command& command) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
-  if (const auto error =
-          transaction.keys_moved ? rerouter_.error_of_queued(session) : std::nullopt) {
+  if (const auto error = transaction.keys_moved ? rerouter_.route_queued(session) : std::nullopt) {
     drop(session);
     return replies_.refuse(session, *error);
   }

@@ -130,7 +130,7 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   if (wire::Request framed; frame_again(missing->request, framed)) {
     probe_before_script(relay_, *link, *wire::find_command(framed.name()), framed.arguments);
   }
-  gate_.note_next(*link, missing->request);
+  gate_.note_next(session, *link, missing->request);
   relay_.requests.forward_again(*link, missing->pending, missing->request);
   note_of(relay_.backends.of(*link), missing->name) = loaded_note(relay_.backends.of(*link));
 }
@@ -157,6 +157,7 @@ void Scripts::update_cache(const Command& command) {
         add_to_cache(session, arguments[1]);
       return;
     case RedisCommand::kScriptLoad: return add_to_cache(session, arguments[2]);
+    case RedisCommand::kFunctionLoad: return gate_.note_library(arguments.back());
     case RedisCommand::kScriptFlush:
       if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.listener_pool);
       return;

@@ -53,7 +53,8 @@ class Scripts final : public QuestionReceiver {
 
   /// Counts a script that was queued in a transaction, as run() counts the others.
   void count_queued(const Command& command) { undeclared_keys_.count(command); }
-  /// Caches the script of EVAL or SCRIPT LOAD, and empties the cache for SCRIPT FLUSH.
+  /// Caches the script of EVAL or SCRIPT LOAD, and empties the cache for SCRIPT FLUSH. After
+  /// FUNCTION LOAD, the functions of the library count as new.
   void update_cache(const Command& command);
   void add_to_cache(const Session& session, std::string_view body);
   /// Marks the cached scripts in the join of SCRIPT EXISTS, where they count as loaded.

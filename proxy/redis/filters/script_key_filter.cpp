@@ -33,6 +33,41 @@ DispatchResult ScriptKeyFilter::run(const Command& command, const Next& next) {
   return next(command);
 }
 
+std::optional<std::string> ScriptKeyFilter::add_guards(Session& session, cluster::PoolId pool,
+                                                       std::string_view commands) {
+  if (!relay_.pools[pool].plan->guards_placement()) return std::nullopt;
+  std::string guarded;
+  const std::function<DispatchResult(const Command&)> collect = [&](const Command& passed) {
+    guarded.append(passed.raw);
+    return kDone;
+  };
+  std::string_view rest = commands;
+  for (wire::Request framed; frame_again(rest, framed); rest.remove_prefix(framed.size)) {
+    const std::string_view raw = rest.substr(0, framed.size);
+    const auto lookup = wire::look_up_command(framed.arguments);
+    if (lookup.error != wire::CommandError::kNone ||
+        !may_lack_guard({session, *lookup.spec, framed.arguments, raw})) {
+      guarded.append(raw);
+      continue;
+    }
+    const cluster::PoolId current = session.pool;
+    relay_.pools.switch_pool(session, pool);
+    static_cast<void>(call({session, *lookup.spec, framed.arguments, raw}, {{}, collect}));
+    relay_.pools.switch_pool(session, current);
+  }
+  guarded.append(rest);
+  return guarded == commands ? std::nullopt : std::optional(std::move(guarded));
+}
+
+bool ScriptKeyFilter::may_lack_guard(const Command& command) const {
+  if (!has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return false;
+  const std::string_view word = command.arguments[1];
+  if (!is_evalsha(command.spec.id))
+    return !is_own_script(command.arguments) && !has_guard_with_tag(word);
+  const auto text = relay_.facts.scripts.find(command.session.listener_pool, base::lower(word));
+  return text == nullptr || !has_guard_with_tag(*text);
+}
+
 bool ScriptKeyFilter::checks_route(const Session& session) const {
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   // In another pool, the guard of GuardedScripts knows the rules.

@@ -41,6 +41,10 @@ class ScriptKeyFilter final : public Filter, public Receiver {
   }
   DispatchResult run(const Command& command, const Next& next) override;
   void on_plan() override { known_.clear(); }
+  /// Returns `commands` with the guards that their scripts need now, or nullopt if they lack none.
+  /// They have passed this filter before, perhaps while one backend of `pool` had all keys.
+  std::optional<std::string> add_guards(Session& session, cluster::PoolId pool,
+                                        std::string_view commands);
 
  private:
   struct Script {
@@ -53,6 +57,7 @@ class ScriptKeyFilter final : public Filter, public Receiver {
 
   /// Returns true if a prefix rule may put a key of the session's script into another pool.
   bool checks_route(const Session& session) const;
+  bool may_lack_guard(const Command& command) const;
   DispatchResult call(const Command& command, const Next& next);
   /// Returns nullptr for a name that the cache lacks. The result is valid until the next call.
   const Script* script_of(const Command& command);

@@ -187,7 +187,7 @@ void DeleteFilter::send_step(link::Link& link, Replay& replay, Step step,
   } else if (step == kDelete) {
     std::vector<std::string_view> words{"UNLINK"};
     words.insert(words.end(), keys.begin(), keys.end());
-    append_lease_call(request, pool.policies, pool.limits, words);
+    append_lease_call(request, relay_, pool, words);
   }
   replay.step = step;
   send(link, replay, request);

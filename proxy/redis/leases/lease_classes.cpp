@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/redis/lease_script.h"
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 
@@ -79,6 +80,11 @@ bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
     if (pool.has_lease(words[i])) return true;
   }
   return false;
+}
+
+void append_lease_call(std::string& out, const Core& relay, const PoolPlan& pool,
+                       std::span<const std::string_view> command) {
+  append_lease_call(out, pool.policies, pool.limits, relay.pools.plan().cluster_version, command);
 }
 
 std::optional<std::string_view> refusal_of_size(wire::RedisCommand id, size_t words) {

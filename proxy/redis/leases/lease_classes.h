@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "proxy/redis/common/command.h"
@@ -27,6 +28,10 @@ LeaseClass lease_class_of(const Command& command);
 /// `words` are the part's keys, each with its value for MSET.
 bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
                       std::span<const std::string_view> words);
+
+/// See backends/redis/lease_script.h.
+void append_lease_call(std::string& out, const Core& relay, const PoolPlan& pool,
+                       std::span<const std::string_view> command);
 
 /// Returns the client's error if a script with so many words behind the command's name would stop
 /// its server for too long.

@@ -88,22 +88,21 @@ DispatchResult LeaseFilter::run(const Command& command, const Next& next) {
 void LeaseFilter::make_call(const Command& command, LeaseClass kind) {
   const PoolPlan& pool = *relay_.pools[command.session.pool].plan;
   call_.clear();
-  if (kind != LeaseClass::kLock)
-    return append_lease_call(call_, pool.policies, pool.limits, command.arguments);
+  if (kind != LeaseClass::kLock) return append_lease_call(call_, relay_, pool, command.arguments);
 
   wire::Request framed;
   frame_again(command.raw, framed);
   const Arguments given = framed.arguments;
   if (!is_prepare(given)) {
     const std::array words{given[1], given[2], is_lock_token(given[3]) ? given[3] : "-"};
-    return append_lease_call(call_, pool.policies, pool.limits, words);
+    return append_lease_call(call_, relay_, pool, words);
   }
   const std::string token =
       fmt::format("{:016x}{:016x}", relay_.random.next(), relay_.random.next());
   const std::string time = std::to_string(pool.limits.lease_timeout / std::chrono::milliseconds(1));
   const std::array<std::string_view, 4> words{given[1], given[2], token,
                                               given.size() == 4 ? given[3] : time};
-  append_lease_call(call_, pool.policies, pool.limits, words);
+  append_lease_call(call_, relay_, pool, words);
 }
 
 DispatchResult LeaseFilter::queue(const Command& command, LeaseClass kind, const Next& next) {

@@ -140,8 +140,7 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
   const std::string_view without_wait = session->has_write_after(reader.slot) ? "count" : "get";
   const std::string deadline = std::to_string(reader.deadline.time_since_epoch().count());
   const std::array<std::string_view, 3> words{waits ? "miss" : without_wait, name.key, deadline};
-  append_lease_call(request_, pool.plan->policies, pool.plan->limits,
-                    std::span(words).first(waits ? 3 : 2));
+  append_lease_call(request_, relay_, *pool.plan, std::span(words).first(waits ? 3 : 2));
   if (session->has_lent || session->bulky > 0) session->keeps_order = true;
   relay_.requests.select_database(*link, name.database);
   relay_.requests.append(*link, request_);

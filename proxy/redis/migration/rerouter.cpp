@@ -8,10 +8,12 @@
 #include "backends/redis/lease_script.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/hidden_keys.h"
+#include "proxy/redis/leases/lease_classes.h"
 
 namespace quorate::redis {
 
@@ -91,6 +93,8 @@ relay::NewRoute Rerouter::route(Session& session, const link::Pending& pending,
   // The beginning of this transaction was lost with its link.
   if (id == RedisCommand::kExec) return refusal_of_route(kSendAgain, true);
   if (id == RedisCommand::kDiscard) return {.reply = std::string(kOkReply)};
+  if (auto guarded = script_keys_.add_guards(session, former.pool(), request))
+    return {.parts = {{pending, std::move(*guarded)}}};
 
   Owners owners;
   add(session, pool, request, owners);
@@ -144,7 +148,7 @@ std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime
   for (size_t i = 0; i < parts.size(); ++i) {
     parts[i].pending = pendings[i];
     if (leased) {
-      append_lease_call(parts[i].request, pool.plan->policies, pool.plan->limits, commands[i]);
+      append_lease_call(parts[i].request, relay_, *pool.plan, commands[i]);
     } else {
       wire::append_command(parts[i].request, commands[i]);
     }
@@ -152,7 +156,26 @@ std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime
   return parts;
 }
 
-std::optional<std::string> Rerouter::error_of_queued(Session& session) {
+void Rerouter::guard_queued(Session& session) {
+  session::Transaction& transaction = *session.transaction;
+  for (std::string& command : transaction.queued) {
+    auto guarded = script_keys_.add_guards(session, session.pool, command);
+    if (!guarded) continue;
+    transaction.held_bytes += guarded->size() - command.size();
+    command = std::move(*guarded);
+    wire::Request framed;
+    frame_again(command, framed);
+    const Arguments arguments = framed.arguments;
+    const wire::CommandSpec& spec = *wire::look_up_command(arguments).spec;
+    if (is_evalsha(spec.id)) transaction.scripts.insert(base::lower(arguments[1]));
+    // A script without KEYS may have got a key.
+    if (const wire::KeyWalk keys(spec, arguments); !keys.empty() && !transaction.shard_key)
+      transaction.shard_key = arguments[keys.front()];
+  }
+}
+
+std::optional<std::string> Rerouter::route_queued(Session& session) {
+  guard_queued(session);
   PoolRuntime& pool = relay_.pools[session.pool];
   Owners owners;
   if (session.holds_pin) owners.backend = &relay_.backends.of(*session.pin);

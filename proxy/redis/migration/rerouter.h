@@ -5,8 +5,11 @@
 //   MGET, MSET, DEL and the like     split again, also if the request is a fragment already
 //   a blocking command               dispatched again, with the rest of its timeout
 //   other keys of several owners     -CROSSSLOT, as for a new command
-//   KEYS, FLUSHALL and the like      -TRYAGAIN, because their other parts may have used the old
-//   ring no keys                          the same backend, as long as it is on the ring
+//   KEYS, FLUSHALL and the like      -TRYAGAIN, because their other parts may have used the
+//                                    old ring
+//   no keys                          the same backend, as long as it is on the ring
+//   a script from the time of one    gets its placement guard first
+//   backend
 #pragma once
 
 #include <optional>
@@ -16,18 +19,21 @@
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/learned_commands.h"
+#include "proxy/redis/filters/script_key_filter.h"
 
 namespace quorate::redis {
 
 class Rerouter {
  public:
-  Rerouter(Core& relay, const LearnedCommands& learned) : relay_(relay), learned_(learned) {}
+  Rerouter(Core& relay, const LearnedCommands& learned, ScriptKeyFilter& script_keys)
+      : relay_(relay), learned_(learned), script_keys_(script_keys) {}
 
   /// See Dialect::route_again(). `request` is one command, or a whole transaction.
   relay::NewRoute route(Session& session, const link::Pending& pending, std::string_view request,
                         link::Backend& former, bool is_outdated);
   /// Returns the error for EXEC, without its "-", if no backend can run the queued commands now.
-  std::optional<std::string> error_of_queued(Session& session);
+  /// Gives their scripts the guards that they lack.
+  std::optional<std::string> route_queued(Session& session);
 
  private:
   /// What the ring says about some commands.
@@ -38,12 +44,14 @@ class Rerouter {
   };
 
   void add(Session& session, PoolRuntime& pool, std::string_view commands, Owners& owners) const;
+  void guard_queued(Session& session);
   /// Returns no parts if the command cannot be split.
   std::vector<relay::NewRoute::Part> split(Session& session, PoolRuntime& pool,
                                            const link::Pending& pending, Arguments arguments);
 
   Core& relay_;
   const LearnedCommands& learned_;
+  ScriptKeyFilter& script_keys_;
 };
 
 /// Returns the blocking command of `pending` with the time that is left of its timeout.

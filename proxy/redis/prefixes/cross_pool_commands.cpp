@@ -203,7 +203,7 @@ void CrossPoolCommands::send_part(const Command& command, const Part& part, Join
   std::string bytes;
   wire::ReplyTypes wrong_types = command.form().wrong_types;
   if (needs_lease_call(plan, command.spec.id, part.words)) {
-    append_lease_call(bytes, plan.policies, plan.limits, words);
+    append_lease_call(bytes, relay_, plan, words);
     if (command.spec.id == RedisCommand::kMset) wrong_types = 0;
   } else {
     wire::append_command(bytes, words);

@@ -9,6 +9,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/filters/command_hooks.h"
 
 namespace quorate::redis {
 
@@ -59,7 +60,8 @@ DispatchResult QuorumScripts::eval(const Command& command) {
   if (QuorumDataCommands::names_reserved_key(command))
     return replies_.refuse(session, kReservedKey);
   // The slot's owner asks the gate, too. A call that waits there holds up its key.
-  if (const auto call = gate_.call_of(command)) {
+  const auto call = gate_.call_of(command);
+  if (call) {
     const relay::SendDecision decision = gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1});
     if (!decision.refusal.empty()) return replies_.refuse(session, decision.refusal);
     if (!decision.passes()) return gate_.wait(decision);
@@ -69,10 +71,20 @@ DispatchResult QuorumScripts::eval(const Command& command) {
     body = relay_.facts.scripts.find(session.listener_pool, base::lower(arguments[1]));
     if (body == nullptr) return replies_.refuse(session, kNoScript);
   }
-  const std::span<const std::string_view> rest = arguments.subspan(3);
-  const size_t keys = static_cast<size_t>(*count);
-  const bool read_only = spec.id == RedisCommand::kEvalRo || spec.id == RedisCommand::kEvalshaRo;
   const std::string_view source = by_name ? std::string_view(*body) : arguments[1];
+  const auto commented = call ? with_caller(source, *call) : std::nullopt;
+  const auto send = [&] {
+    return submit(command, commented ? *commented : source, static_cast<size_t>(*count));
+  };
+  if (!call || call->has_ended) return send();
+  return send_with_hook(session, *this, std::to_string(call->script->hash), send);
+}
+
+DispatchResult QuorumScripts::submit(const Command& command, std::string_view source, size_t keys) {
+  Session& session = command.session;
+  const RedisCommand id = command.spec.id;
+  const Arguments rest = command.arguments.subspan(3);
+  const bool read_only = id == RedisCommand::kEvalRo || id == RedisCommand::kEvalshaRo;
   const std::string_view pool = relay_.pools[session.pool].plan->name;
   const bool has_latch = !read_only && LatchedScript::has_latch(rest.first(keys));
   auto latched = has_latch ? std::make_unique<LatchedScript>() : nullptr;
@@ -81,9 +93,15 @@ DispatchResult QuorumScripts::eval(const Command& command) {
                            : quorum_command_.assign_script(source, rest.first(keys),
                                                            rest.subspan(keys), read_only, pool);
   if (refusal) return replies_.refuse(session, *refusal);
-  if (!by_name) scripts_.add_to_cache(session, arguments[1]);
+  if (!is_evalsha(id)) scripts_.add_to_cache(session, command.arguments[1]);
   if (has_latch) return quorum_driver_.operations().submit(session, std::move(latched));
   return quorum_commands_.submit_operation(session, quorum_command_);
+}
+
+std::string_view QuorumScripts::on_reply(Session&, std::string_view note, std::string_view reply) {
+  if (!reply.empty() && !reply.starts_with('-'))
+    relay_.facts.ended_scripts.add(*base::parse_integer<uint64_t>(note));
+  return reply;
 }
 
 }  // namespace quorate::redis

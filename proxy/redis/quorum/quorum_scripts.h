@@ -16,7 +16,7 @@
 
 namespace quorate::redis {
 
-class QuorumScripts {
+class QuorumScripts final : private session::ReplyHandler {
  public:
   QuorumScripts(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies, Scripts& scripts,
                 QuorumDataCommands& quorum_commands, ScriptGate& gate)
@@ -33,6 +33,15 @@ class QuorumScripts {
 
  private:
   DispatchResult eval(const Command& command);
+  /// REQUIRES: the call has `keys` keys, and has passed the gate.
+  DispatchResult submit(const Command& command, std::string_view source, size_t keys);
+
+  // The hook for the reply to a new script. The note is KnownScript::hash.
+  std::string_view on_reply(Session&, std::string_view note, std::string_view reply) override;
+  bool needs_reply(std::string_view, std::string_view) override { return false; }
+  std::string_view on_too_large(Session&, std::string_view, link::ClientLimit) override {
+    return "-ERR the script was executed, but the proxy has no room for its reply\r\n";
+  }
 
   Core& relay_;
   QuorumDriver& quorum_driver_;

@@ -268,7 +268,7 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
   PoolRuntime& pool = pools_[from.pool()];
-  if (const SendDecision decision = dialects_.of(session).admit_retry(*pool.plan, text);
+  if (const SendDecision decision = dialects_.of(session).admit_retry(session, *pool.plan, text);
       !decision.passes()) {
     if (decision.refusal.empty()) return false;
     held.bytes.clear(chunks_);
@@ -302,7 +302,7 @@ Backend* HeldRequests::route_again(Session& session, HeldRequest& held, std::str
   held.bytes.clear(chunks_);
   if (!route.reply.empty()) answer(held.pending, route.reply);
   for (const NewRoute::Part& part : route.parts) {
-    joins_.move_fragment(part.pending, former.number());
+    if (joins_.receives(part.pending)) joins_.move_fragment(part.pending, former.number());
     hold_unexecuted(former, part.pending, part.request, false);
   }
   if (!route.command.empty()) {

@@ -25,6 +25,8 @@ void LinkReader::read(Link& link, const char* begin, const char* end) {
   turn_.allow_borrowing(true);
   read_replies(link, begin, end);
   turn_.allow_borrowing(false);
+  if (link.redis.has_new_script) [[unlikely]]
+    receivers_.notify(&Receiver::on_replies_read, link);
 }
 
 bool LinkReader::may_be_broken_by_client(const Link& link) {
@@ -107,7 +109,12 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
   if (link::may_be_error(link.flavor(), piece.view())) {
     const auto code = link::code_of_reply(link.flavor(), piece.view());
     if (code) script_errors_.judge(link, *code);
+    note_failure(link);
     return look_for_kill(link, piece);
+  }
+  if (link.redis.has_new_script && HeldRequests::is_bound(link, link.pendings().front()) &&
+      (piece.view() == "*-1\r\n" || piece.view() == "_\r\n")) {
+    note_failure(link);
   }
   if (*piece.bytes != '*' || !piece.last || !link.speaks_resp()) return;
   // A replica of a quorum pool gives its own refusals as the whole reply.
@@ -123,6 +130,7 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
                                                                     : code);
       continue;
     }
+    note_failure(link);
     pending().runs_script = runs_script;
     script_errors_.judge(link, code);
     has_refusal = has_refusal || (!pending().runs_script && is_about_server(code));
@@ -130,6 +138,10 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
   pending().runs_script = runs_script && !has_refusal;
   if (runs_script) look_for_kill(link, piece);
   if (has_refusal) recovery_.look_for_readonly(link, piece.view());
+}
+
+void LinkReader::note_failure(const Link& link) {
+  if (link.redis.has_new_script) receivers_.notify(&Receiver::on_request_failed, link);
 }
 
 void LinkReader::look_for_kill(const Link& link, const ReplyPiece& piece) {

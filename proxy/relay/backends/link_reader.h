@@ -56,6 +56,7 @@ class LinkReader {
   /// Counts the reply's error, or the errors among its elements.
   void judge_errors(link::Link& link, const link::ReplyPiece& piece);
   void look_for_kill(const link::Link& link, const link::ReplyPiece& piece);
+  void note_failure(const link::Link& link);
   /// Returns true if the error was handled and must not be delivered.
   bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the reply must not be delivered. A server may answer a command that its client

@@ -13,6 +13,15 @@ using link::LinkState;
 using link::Pending;
 using link::PendingKind;
 
+namespace {
+
+constexpr std::string_view kScriptNotRepeated =
+    "-ERR the script was not executed: the primary has failed, perhaps because of this script\r\n";
+constexpr std::string_view kCommandNotRepeated =
+    "-ERR the command was not executed: its server has failed, perhaps because of this command\r\n";
+
+}  // namespace
+
 void Losses::drop(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
   clients_.recover_traces(link);
@@ -87,7 +96,7 @@ void Losses::record(Link& link, LinkLoss loss, bool served) {
   }
 }
 
-void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
+void Losses::count_end(Backend& backend, const Pending& pending, RequestEnd end) {
   switch (end) {
     case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
     case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
@@ -96,6 +105,10 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
       if (blocks(pending)) ++backend.counters.unknown_pops;
       break;
   }
+}
+
+void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
+  count_end(backend, pending, end);
   if (pending.kind == PendingKind::kDiscard) return;
   if (pending.kind == PendingKind::kReceiver) {
     return receivers_[pending.receiver].on_no_reply(backend, pending, end);
@@ -110,6 +123,30 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   dialects_.of(*session).append_end(scratch_, backend, pending, end);
   if (blocks(pending)) return output_.close_blocked(*session, pending.slot, scratch_);
   output_.answer(*session, pending.slot, scratch_, is_silent);
+}
+
+bool Losses::is_suspect(const Link& link, uint32_t index, const OldestTurn& turn) {
+  return joins_.session_of(link.pendings()[index]) != nullptr &&
+         relay::is_suspect(dialects_.of(link.flavor()), *backends_.pool_of(link).plan, link, index,
+                           turn);
+}
+
+void Losses::end_suspect(Backend& backend, const Pending& pending, RequestEnd end) {
+  Session* session = joins_.session_of(pending);
+  const PoolPlan& pool = *pools_[backend.pool()].plan;
+  if (session == nullptr || (!pool.fails_over && pool.shards.empty()))
+    return end_request(backend, pending, end);
+  count_end(backend, pending, end);
+  ++pools_[backend.pool()].counters.own_errors;
+  output_.tracer().on_request(*session, *joins_.slot_of(pending), backend.number(),
+                              pending.arrival);
+  std::string reply;
+  if (end != RequestEnd::kNotExecuted) {
+    dialects_.of(*session).append_end(reply, backend, pending, end);
+  } else {
+    reply = pending.runs_script && !pool.shards.empty() ? kScriptNotRepeated : kCommandNotRepeated;
+  }
+  held_.answer(pending, reply);
 }
 
 void Losses::cancel_partial_reply(Link& link) {
@@ -143,6 +180,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
   const bool moves = backends_.is_outdated(link) ||
                      (primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend)));
+  const OldestTurn oldest_turn = oldest_turn_of(backend, link);
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -161,7 +199,9 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
                             !is_abandoned && (!sent || is_wanted);
     const RequestEnd end =
         sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted;
-    if (moves && HeldRequests::is_bound(link, pending)) {
+    if (is_suspect(link, i, oldest_turn)) {
+      end_suspect(backend, pending, end);
+    } else if (moves && HeldRequests::is_bound(link, pending)) {
       if (end == RequestEnd::kUnknown || !held_.substitute_reply(pending))
         end_request(backend, pending, end);
     } else if (moves && repeatable) {

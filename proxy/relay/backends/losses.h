@@ -3,6 +3,7 @@
 //   not yet given to the socket   certainly not executed: queued for the next connection, or failed
 //   a read that was sent          retried once, or failed
 //   a write that was sent         unknown: the client gets -INDETERMINATE, and nothing is retried
+//   a suspect request             never retried: see shards/suspect_requests.h
 //   a command that blocks         in place of an error, its client is closed
 //
 // In a shard, the requests that may be retried are held for its primary, whoever that will be.
@@ -32,6 +33,7 @@
 #include "proxy/relay/pools.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/shards/primaries.h"
+#include "proxy/relay/shards/suspect_requests.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -64,6 +66,11 @@ class Losses {
   void give_up(link::Link& lent) { drop(lent, LinkLoss::kUnwanted); }
   /// Ends a request without a reply: sends its client an error, or calls its receiver.
   void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
+  /// Returns true if the link's request at `index` is a client's, and is suspect.
+  bool is_suspect(const link::Link& link, uint32_t index, const OldestTurn& turn);
+  /// Like end_request(), but closes no client in a pool that has other servers for the request.
+  /// After a closed connection, many client libraries would send it again.
+  void end_suspect(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Handles a reply that has begun and will not end. Its beginning is taken back from the slot; if
   /// the client has already been sent a part, the client is closed.
   void cancel_partial_reply(link::Link& link);
@@ -75,6 +82,7 @@ class Losses {
   /// A connection that is lost at a lower age causes a backoff, unless it was useful.
   static constexpr base::Duration kYoungLink = std::chrono::seconds(1);
 
+  static void count_end(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Counts and reports the loss, and starts a backoff. `served` means that the link was ready.
   void record(link::Link& link, LinkLoss loss, bool served);
   /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.

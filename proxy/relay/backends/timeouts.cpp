@@ -66,6 +66,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   bool expired = false;
   bool live = false;
   bool all_sent = true;
+  OldestTurn oldest_turn{};
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     Pending& pending = pendings[i];
     if (pending.is_timed_out) continue;
@@ -83,11 +84,14 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       backend.on_timeout();
       return losses_.drop(link, LinkLoss::kStuck);
     }
-    if (!expired) clients_.recover_traces(link);
+    if (!expired) {
+      clients_.recover_traces(link);
+      oldest_turn = oldest_turn_of(backend, link);
+    }
     expired = true;
     const bool sent = pending.end <= link.requests().sent();
     all_sent = all_sent && sent;
-    expire_request(backend, link, pending, sent);
+    expire_request(backend, link, pending, sent, losses_.is_suspect(link, i, oldest_turn));
   }
   if (!expired) return;
   backend.on_timeout();
@@ -99,13 +103,15 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   if (link.takes_requests()) backend.retire(link);
 }
 
-void Timeouts::expire_request(Backend& backend, Link& link, Pending& pending, bool sent) {
+void Timeouts::expire_request(Backend& backend, Link& link, Pending& pending, bool sent,
+                              bool is_suspect) {
   pending.is_timed_out = true;
   if (&pending == &link.pendings().front()) losses_.cancel_partial_reply(link);
-  losses_.end_request(backend, pending,
-                      !sent              ? RequestEnd::kNotExecuted
-                      : pending.is_write ? RequestEnd::kUnknown
-                                         : RequestEnd::kTimedOut);
+  const RequestEnd end = !sent              ? RequestEnd::kNotExecuted
+                         : pending.is_write ? RequestEnd::kUnknown
+                                            : RequestEnd::kTimedOut;
+  is_suspect ? losses_.end_suspect(backend, pending, end)
+             : losses_.end_request(backend, pending, end);
   pending.kind = PendingKind::kDiscard;
 }
 

@@ -35,7 +35,8 @@ class Timeouts {
 
  private:
   void expire_link(link::Backend& backend, link::Link& link);
-  void expire_request(link::Backend& backend, link::Link& link, link::Pending& pending, bool sent);
+  void expire_request(link::Backend& backend, link::Link& link, link::Pending& pending, bool sent,
+                      bool is_suspect);
   /// Fails the reads that have waited too long for a side link.
   void expire_deferred(link::Backend& backend);
   /// Resumes the sessions that have waited too long for a side link; their command is refused.

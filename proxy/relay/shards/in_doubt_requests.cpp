@@ -17,8 +17,6 @@ namespace {
 
 /// A shorter silence says nothing about the scripts on a link.
 constexpr base::Duration kSuspiciousSilence = std::chrono::seconds(1);
-constexpr std::string_view kScriptNotResent =
-    "-ERR the script was not executed: the primary has failed, perhaps because of this script\r\n";
 
 }  // namespace
 
@@ -42,6 +40,7 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
   core_.clients.recover_traces(link);
   const link::PoolLimits& limits = core_.backends.of(link).limits();
   const base::Instant suspects_until = end_of_suspects(link, loss);
+  const OldestTurn oldest_turn = oldest_turn_of(core_.backends.of(link), link);
   const link::RequestQueue& queue = link.requests();
   const auto& fences = link.fences.in_flight;
   RequestPlace place{link.opening(), link.front_position(), link.redis.last_marker};
@@ -63,7 +62,8 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
         .deadline = (has_timeout ? pending.arrival : core_.turn.now()) + limits.wait_limit(),
         .is_whole = i != 0 || !link.partly_delivered(),
         .is_bound = HeldRequests::is_bound(link, pending),
-        .may_loop = pending.runs_script && pending.arrival < suspects_until};
+        .is_suspect = (pending.runs_script && pending.arrival < suspects_until) ||
+                      core_.losses.is_suspect(link, i, oldest_turn)};
     if (first >= link.redis.whole_from && first >= queue.kept() && !pending.is_upload)
       queue.copy_range(core_.chunks, first, pending.end, request.bytes);
     if (i == 0 && link.is_gated) take_gated_reply(link, request);
@@ -131,9 +131,8 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
       resend(primary, request);
     } else {
       drop_reply(request);
-      core_.losses.end_request(
-          primary, request.pending,
-          request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
+      fail(primary, request,
+           request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
     }
     request.bytes.clear(core_.chunks);
   }
@@ -159,9 +158,7 @@ void InDoubtRequests::expire(link::Backend& primary) {
     }
     request.bytes.clear(core_.chunks);
     drop_reply(request);
-    core_.losses.end_request(
-        primary, request.pending,
-        request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kTimedOut);
+    fail(primary, request, request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kTimedOut);
   }
 }
 
@@ -172,18 +169,20 @@ void InDoubtRequests::deliver(const InDoubtRequest& request) {
 
 void InDoubtRequests::resend(link::Backend& primary, InDoubtRequest& request) {
   Pending& pending = request.pending;
-  if (request.is_bound && core_.held.substitute_reply(pending)) {
+  // After the nil of a watched EXEC, its client would repeat a suspect transaction.
+  if (request.is_bound && !request.is_suspect && core_.held.substitute_reply(pending)) {
     ++primary.counters.settled;
-  } else if (request.may_loop) {
-    // After a closed connection, many client libraries would send the script again.
-    ++primary.counters.unavailable;
-    core_.held.answer(pending, kScriptNotResent);
-  } else if (request.is_bound || request.bytes.empty()) {
-    core_.losses.end_request(primary, pending, RequestEnd::kNotExecuted);
+  } else if (request.is_suspect || request.is_bound || request.bytes.empty()) {
+    fail(primary, request, RequestEnd::kNotExecuted);
   } else {
     ++primary.counters.settled;
     core_.held.hold_unapplied(primary, pending, std::move(request.bytes));
   }
+}
+
+void InDoubtRequests::fail(link::Backend& primary, const InDoubtRequest& request, RequestEnd end) {
+  if (request.is_suspect) return core_.losses.end_suspect(primary, request.pending, end);
+  core_.losses.end_request(primary, request.pending, end);
 }
 
 void InDoubtRequests::drop_reply(const InDoubtRequest& request) {

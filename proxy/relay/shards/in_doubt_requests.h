@@ -8,7 +8,7 @@
 //                                                       a later write of its client
 //
 // HeldRequests sends them again, in the order of each client. A client's new commands wait for
-// that.
+// that. A suspect request (suspect_requests.h) gets an error in place of a second attempt.
 #pragma once
 
 #include <cstddef>
@@ -30,9 +30,9 @@ struct InDoubtRequest {
   base::ByteChain bytes{};  ///< empty if the request was not kept
   /// The rest of the reply, which the client's slot or the join does not have yet.
   std::optional<std::string> reply{};
-  bool is_whole = true;   ///< `reply` is the whole reply
-  bool is_bound = false;  ///< see HeldRequests::is_bound()
-  bool may_loop = false;  ///< a script that may have stopped the primary
+  bool is_whole = true;     ///< `reply` is the whole reply
+  bool is_bound = false;    ///< see HeldRequests::is_bound()
+  bool is_suspect = false;  ///< it may have stopped the primary
 };
 
 class InDoubtRequests {
@@ -66,6 +66,7 @@ class InDoubtRequests {
   void take_gated_reply(link::Link& link, InDoubtRequest& request);
   void deliver(const InDoubtRequest& request);
   void resend(link::Backend& primary, InDoubtRequest& request);
+  void fail(link::Backend& primary, const InDoubtRequest& request, RequestEnd end);
   /// Takes back the beginning of the request's reply, or closes the client that has got it.
   void drop_reply(const InDoubtRequest& request);
 

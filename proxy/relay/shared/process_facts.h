@@ -15,6 +15,7 @@
 #include "consensus/base/time.h"
 #include "proxy/relay/shared/audited_commands.h"
 #include "proxy/relay/shared/busy_script_list.h"
+#include "proxy/relay/shared/ended_scripts.h"
 #include "proxy/relay/shared/login_failures.h"
 #include "proxy/relay/shared/memory_budget.h"
 #include "proxy/relay/shared/pop_order.h"
@@ -88,6 +89,7 @@ struct ProcessFacts {
   MemoryBudget memory;
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
+  EndedScripts ended_scripts;
   LoginFailures login_failures;
   AuditedCommands audited_commands;
   PopOrder pop_order;

@@ -278,10 +278,10 @@ struct PoolPlan {
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
   /// of a Redis Cluster notice that.
   bool hides_sharding() const { return !has_one_backend() && !by_slot && !is_quorum(); }
-  /// Returns true if scripts must be kept from the keys of other backends. That begins with the
-  /// migration to a second node, because a call may be routed before the cutover and run after it.
+  /// Returns true if scripts must be kept from the keys of other backends. While one backend has
+  /// all keys, a script works as on one server. Rerouter guards a call that outlasts a cutover.
   bool guards_placement() const {
-    return nodes.size() > 1 && !by_slot && !is_quorum() && limits.check_script_keys &&
+    return holders.size() > 1 && !by_slot && !is_quorum() && limits.check_script_keys &&
            placement.spec().distribution != ring::Distribution::kRandom;
   }
   /// Returns true if one backend has all keys. A migration may have a second node.

@@ -138,8 +138,11 @@ CopierResult Copier::carry_out(const Order& order) {
     case CopierStep::kDeleteCopies: keys_->delete_copies(false); break;
     case CopierStep::kStartFeed: keys_->start_feed(); break;
     case CopierStep::kCopyAll: keys_->copy_all(); break;
-    case CopierStep::kCopyChanges:
-      return result_with(CopierResult::End::kDone, keys_->copy_changes());
+    case CopierStep::kCopyChanges: {
+      base::Problem copied = keys_->copy_changes();
+      if (task.is_paused) keys_->prepare_cutover();
+      return result_with(CopierResult::End::kDone, copied);
+    }
     case CopierStep::kRaiseFence: fence_->raise(task.epoch); break;
     case CopierStep::kAwaitProxies: return fence_->await_proxies(task);
     case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;

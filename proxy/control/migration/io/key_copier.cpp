@@ -8,7 +8,11 @@
 #include <thread>
 #include <utility>
 
+#include "backends/redis/lease_script.h"
+#include "backends/redis/placement_guard.h"
 #include "consensus/base/format.h"
+#include "consensus/base/saturating.h"
+#include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 
@@ -382,20 +386,65 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
   }
 }
 
+keys::Words KeyCopier::libraries_at(size_t node) {
+  keys::Keyspace& server = nodes_.at(node).keyspace();
+  const std::string memory = server.info("memory");
+  if (redis::Info(memory).number("number_of_libraries") == 0) return {};
+  keys::Reply libraries =
+      server.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front();
+  keys::Words codes;
+  for (keys::Reply& library : libraries.elements)
+    codes.push_back(library.field("library_code").text);
+  return codes;
+}
+
+void KeyCopier::load_library(size_t node, const std::string& code) {
+  nodes_.at(node).keyspace().ask_all(
+      0, client::redis_command({"FUNCTION", "LOAD", "REPLACE", code}), 1);
+}
+
 void KeyCopier::copy_functions() {
   if (sources_.empty()) return;
-  keys::Keyspace& source = nodes_.at(sources_.begin()->first).keyspace();
-  const std::string memory = source.info("memory");
-  if (redis::Info(memory).number("number_of_libraries") == 0) return;
-  keys::Reply libraries =
-      source.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front();
+  for (const std::string& code : libraries_at(sources_.begin()->first)) {
+    for (auto& [index, node] : nodes_) {
+      if (node.node().is_off_ring) load_library(index, code);
+    }
+  }
+}
+
+void KeyCopier::prepare_cutover() {
   for (auto& [index, node] : nodes_) {
-    if (!node.node().is_off_ring) continue;
-    for (keys::Reply& library : libraries.elements) {
-      node.keyspace().ask_all(0,
-                              client::redis_command({"FUNCTION", "LOAD", "REPLACE",
-                                                     library.field("library_code").text}),
-                              1);
+    if (node.node().is_owner && site_.pool->has_leases()) copy_uncounted_misses(index);
+    if (!node.node().gets_copies || !site_.routes->leads_to_one_node()) continue;
+    // On a server that has all keys, a guard would fail a function for nothing. No client can
+    // replace a library now.
+    for (const std::string& code : libraries_at(index)) {
+      if (const std::string plain = redis::unguarded_library(code); plain != code)
+        load_library(index, plain);
+    }
+  }
+}
+
+void KeyCopier::copy_uncounted_misses(size_t source) {
+  NodeConnection& server = nodes_.at(source);
+  const std::vector<std::string>& prefixes = site_.pool->policies.lease_prefixes;
+  std::string requests;
+  for (const std::string& prefix : prefixes)
+    requests += client::redis_command({"HGET", redis::lease_sum_key(prefix), "full"});
+  for (const auto& size : server.sizes()) {
+    const auto ends = server.keyspace().ask_all(size.first, requests, prefixes.size());
+    for (size_t i = 0; i < prefixes.size(); ++i) {
+      const auto end = base::parse_integer<int64_t>(ends[i].text);
+      for (auto& [index, target] : nodes_) {
+        if (!end || !target.node().gets_copies || index == source) continue;
+        const std::string shifted =
+            std::to_string(base::saturating_add(*end, clock_shift_ms(source, index)));
+        target.keyspace().ask_all(
+            server.database_at(target, size.first),
+            client::redis_command({"EVAL", redis::kTakeUncountedMisses, "1",
+                                   redis::lease_sum_key(prefixes[i]), shifted}),
+            1);
+      }
     }
   }
 }

@@ -45,6 +45,8 @@ class KeyCopier {
   void copy_all();
   /// Returns what the round has copied.
   base::Problem copy_changes();
+  /// Follows the last round. REQUIRES: the proxies are fenced.
+  void prepare_cutover();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.
@@ -92,6 +94,11 @@ class KeyCopier {
   void write(size_t node, uint32_t database, std::vector<keys::Record>& records);
   void copy_changed_keys(size_t node);
   void copy_functions();
+  /// Returns the code of each library of functions.
+  keys::Words libraries_at(size_t node);
+  void load_library(size_t node, const std::string& code);
+  /// Tells the targets of the misses that a source has not counted (docs/internals/leases.md).
+  void copy_uncounted_misses(size_t source);
   /// Returns how much an expiry must grow on its way between two nodes.
   int64_t clock_shift_ms(size_t from, size_t to) const;
   /// Waits until `keys` further keys keep the rate.

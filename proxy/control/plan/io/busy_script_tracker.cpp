@@ -21,7 +21,13 @@ void BusyScriptTracker::share(member::Membership& membership, base::Instant now)
     return std::ranges::count(local, one.first, &cluster::BusyScripts::id) == 0;
   });
   for (const cluster::BusyScripts& record : local) {
-    const cluster::Change change = cluster::NoteBusyScripts{record};
+    // Older proxies know no users, so they get a record for all users. A record that is_running
+    // also stays here, and it is shared only if it ends by itself.
+    const bool knows_users = map.cluster_version >= 4;
+    const bool stays_local = !knows_users && record.is_running;
+    if (stays_local && record.refuses()) continue;
+    const cluster::Change change =
+        cluster::NoteBusyScripts{knows_users ? record : cluster::without_users(record)};
     if (!may_propose_ || map.cluster_version < cluster::version_needed_by(change)) {
       if (record.patterns.empty()) list_.forget_local(record);
       continue;
@@ -32,6 +38,7 @@ void BusyScriptTracker::share(member::Membership& membership, base::Instant now)
       const bool is_done = earlier.done_at != 0 && map.index >= earlier.done_at;
       if (!is_done && now < earlier.retry_at) continue;
       if (is_done && earlier.record == record) {
+        if (stays_local) continue;
         list_.forget_local(record);
         proposals_.erase(found);
         continue;

@@ -155,6 +155,14 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
   }
 }
 
+TEST_CASE("a record of busy scripts needs cluster version 4 only for its users") {
+  const BusyScripts record{1, "p", "b", 2, {{"n", 3, 4, "app"}}, true};
+  CHECK(version_needed_by(NoteBusyScripts{record}) == 4);
+  CHECK(version_needed_by(NoteBusyScripts{without_users(record)}) == 3);
+  const auto decoded = decode_change(encode(Change{NoteBusyScripts{record}}));
+  CHECK(std::get<NoteBusyScripts>(decoded.value()).record == record);
+}
+
 TEST_CASE("another version and another kind are named as such, not guessed") {
   std::string bytes = encode(Change{RemovePool{PoolSerial{1}}});
   bytes[0] = kNewestClusterVersion + 1;

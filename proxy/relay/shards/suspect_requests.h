@@ -1,0 +1,49 @@
+// Suspect requests: those that may have stalled or crashed their server. Sent again, they would
+// take the next copy, too. So they end with an error (Losses::end_suspect()).
+//
+// A request is suspect if it is dangerous (Dialect::is_dangerous()), was sent, has no reply, and
+// belongs to the oldest unanswered turn of its link. Losses, Timeouts and InDoubtRequests ask.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+#include "consensus/base/time.h"
+#include "proxy/relay/shards/mutation.h"
+
+namespace quorate::link {
+class Backend;
+class Link;
+}  // namespace quorate::link
+
+namespace quorate::relay {
+
+class Dialect;
+struct PoolPlan;
+
+/// The requests that a server may have begun before it failed. Pure.
+///
+/// A server reads all turns that have arrived, and runs them before it writes any reply. So the
+/// oldest turn counts together with those that were sent just after it, or while the server was
+/// still working for other connections.
+struct OldestTurn {
+  /// A server that works is assumed to read a connection within this time.
+  static constexpr base::Duration kUntilRead = std::chrono::milliseconds(50);
+
+  base::Instant oldest_sent_at;  ///< of the link's oldest unanswered request
+  base::Instant heard;           ///< the server's last bytes on any link
+
+  bool includes(base::Instant sent_at) const {
+    return sent_at - kUntilRead < std::max(oldest_sent_at, heard) &&
+           !mutated(MarkerMutation::kRepeatSuspect);
+  }
+};
+
+OldestTurn oldest_turn_of(link::Backend& backend, const link::Link& link);
+
+/// Returns true if the link's request at `index` is suspect. `turn` is oldest_turn_of() the link.
+bool is_suspect(Dialect& dialect, const PoolPlan& pool, const link::Link& link, uint32_t index,
+                const OldestTurn& turn);
+
+}  // namespace quorate::relay

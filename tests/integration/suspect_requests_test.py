@@ -1,0 +1,111 @@
+"""A request that stalls or crashes its server does not reach a second copy of the keys."""
+
+import harness
+from harness import slow, wait_until
+from quorum_test import QuorumTest
+from resp import Error, Resp, encode
+from shard_faults import FaultsTest, ask
+
+INCREMENT = "return redis.call('INCR', KEYS[1])"
+MEMBER, PATTERN = "a" * 200_000, "*" + "a" * 40_000 + "b"
+
+
+def runs_of(server, command):
+    return b"cmdstat_%s:" % command.encode() in ask(server, "INFO", "commandstats")
+
+
+class SuspectRequests(FaultsTest, QuorumTest):
+    reads_failures = False
+    workers = 2
+
+    def start(self, consistency, names="a", **pool):
+        (self.servers,) = self.shard_servers()
+        (self.node,) = self.found_with_shards([self.servers], consistency, names, **pool)
+        self.primary, self.replica = self.servers
+
+    def client(self):
+        client = self.enterContext(Resp(self.node.proxy.address()))
+        # Its worker has then subscribed to the replica, and has connections of both kinds.
+        self.assertEqual(client.ask_all([("SET", "warm", 1), ("MULTI",), ("GET", "warm"), ("EXEC",)])[-1], [b"1"])
+        return client
+
+    def lose_in_flight(self, server, requests):
+        """Returns a client for each request, which `server` had not answered when it died."""
+        clients = [self.client() for _ in requests]
+        sent = self.node.proxy.metric("quorate_backend_requests_total")
+        server.freeze()
+        for client, commands in zip(clients, requests):
+            client.send_raw(b"".join(encode(*words) for words in commands))
+        wait_until(lambda: self.node.proxy.metric("quorate_backend_requests_total") >= sent + len(requests),
+                   "the commands to be sent")
+        server.kill()
+        return clients
+
+    def test_all_a_script_that_crashes_the_primary_spares_the_replica(self):
+        self.start("all")
+        client = self.client()
+        reply = client.ask("EVAL", "error({code=404})", 1, "k")  # only an older Redis crashes
+        self.assertIsInstance(reply, Error)
+        self.assertEqual(client.ask("GET", "warm"), b"1")
+        self.assertTrue(self.replica.child.runs())
+
+    def test_all_a_costly_pattern_gets_no_subscription(self):
+        self.start("all")
+        client = self.client()
+        self.assertIn(b"64 bytes", client.ask("PSUBSCRIBE", "a*", PATTERN))
+        self.assertEqual(client.ask("PSUBSCRIBE", "a" * 999 + "*.b")[-1], 1)
+
+    def test_all_a_new_script_in_a_transaction_gets_an_error(self):
+        self.start("all")
+        (client,) = self.lose_in_flight(self.primary, [[("MULTI",), ("EVAL", INCREMENT, 1, "n"), ("EXEC",)]])
+        self.assertIn(b"the script was not executed", [client.read() for _ in range(3)][-1])
+        self.assertEqual(client.ask("GET", "n"), None)
+
+    def test_all_a_script_that_has_ended_at_any_worker_is_settled(self):
+        self.start("all")
+        self.assertEqual(self.client().ask("EVAL", INCREMENT, 1, "other"), 1)
+        clients = self.lose_in_flight(self.primary, [[("EVAL", INCREMENT, 1, n)] for n in range(8)])
+        self.assertEqual([client.read() for client in clients], [1] * 8)
+
+    def test_async_only_the_harmless_reads_of_a_dead_primary_are_repeated(self):
+        self.start("async")
+        (client,) = self.lose_in_flight(self.primary, [[
+            ("SSCAN", "s", 0, "MATCH", "*a*b"), ("SSCAN", "s", 0, "MATCH", "a*"), ("KEYS", "*"), ("LCS", "a", "b"),
+            ("EVAL_RO", "return 1", 0), ("STRLEN", "none")]])
+        replies = [client.read() for _ in range(6)]
+        self.assertEqual([b"perhaps because of this" in reply if isinstance(reply, Error) else reply for reply in replies],
+                         [True, [b"0", []], True, True, True, 0])
+
+    @slow
+    def test_a_costly_pattern_stalls_one_server(self):
+        cases = [("all", {}, PATTERN), ("async", {}, PATTERN), ("async", {}, "*a" + "a" * 150_000 + "b"),
+                 ("async", {"reads": "replica"}, PATTERN)]
+        for name, (consistency, pool, pattern) in zip("abcd", cases):
+            with self.subTest(consistency=consistency, size=len(pattern), **pool):
+                self.start(consistency, name, busy_timeout="1s", **pool)
+                stalled, spared = reversed(self.servers) if pool else self.servers
+                client = self.client()
+                client.ask("SADD", "s", MEMBER * 5)
+                wait_until(lambda: ask(self.replica, "SCARD", "s") == 1, "the replica to have the set")
+                self.assertIsInstance(client.ask("SSCAN", "s", 0, "MATCH", pattern), Error)
+                stalled.kill()
+                self.assertEqual(client.ask("SCARD", "s"), 1)
+                self.assertFalse(runs_of(spared, "sscan"))
+
+    def test_quorum_bounds_patterns_and_draws(self):
+        (member,), _ = self.quorum(proxies="a")
+        with Resp(member.proxy.address()) as client:
+            self.assertIn(b"64 bytes", client.ask("PSUBSCRIBE", PATTERN))
+            client.ask("SADD", "s", "abc")
+            for words in (("SSCAN", "s", 0, "MATCH", PATTERN), ("SSCAN", "s", 0, "MATCH", "a", "match", "[" + "a" * 99),
+                          ("HSCAN", "h", 0, "MATCH", PATTERN), ("SRANDMEMBER", "s", -10**9)):
+                self.assertIn(b'consistency is "quorum"', client.ask(*words))
+                self.assertIn(b"EXECABORT", client.ask_all([("MULTI",), words, ("EXEC",)])[-1])
+            self.assertEqual(client.ask_all([("SSCAN", "s", 0, "MATCH", "*b*"), ("SSCAN", "s", 0, "MATCH", "x" * 999 + "*")]),
+                             [[b"0", [b"abc"]], [b"0", []]])
+
+
+del FaultsTest, QuorumTest
+
+if __name__ == "__main__":
+    harness.main()
