@@ -98,6 +98,8 @@ inline constexpr auto kShardFaults = [] {
        "a round of the new primary confirms a reply of the former one", "resends"},
       {Marker::kSkippedResync, "skipped_resync",
        "a round from before a replica's full resync is settled", "resends"},
+      {Marker::kRepeatSuspect, "repeat_suspect",
+       "a request that has killed the primary is sent to the next one", "deadly"},
   });
 }();
 

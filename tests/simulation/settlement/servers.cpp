@@ -69,6 +69,11 @@ std::string Servers::answer(Socket& socket, const Words& words) {
     server.is_frozen = true;
     return {};
   }
+  if (name == "sscan") {
+    ++loops;
+    server.is_dead = true;
+    return {};
+  }
   if (name == "eval") return write(socket.backend, {"rpush", words[3], words[4]});
   if (name == "publish" && std::exchange(refuses_next_publish, false)) return "-BUSY script\r\n";
   if (name == "rpush" || name == "lpop" || name == "publish") return write(socket.backend, words);

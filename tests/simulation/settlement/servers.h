@@ -43,7 +43,7 @@ class Servers {
   std::array<Server, 2> all{Server{}, Server{.is_replica = true}};
   uint32_t primary = 0;
   bool refuses_next_publish = false;  ///< as a server whose script ends just after that command
-  uint32_t loops = 0;                 ///< the runs of kLoopingScript
+  uint32_t loops = 0;  ///< the runs of kLoopingScript, and of SSCAN, which kills its server
 
  private:
   struct Connection {

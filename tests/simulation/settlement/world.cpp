@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 using simulation::RelayLoop;
 using simulation::Socket;
 
-enum class Failure : uint8_t { kKill, kFreeze, kCutOff, kSwitchover, kLoopingScript };
+enum class Failure : uint8_t { kKill, kFreeze, kCutOff, kSwitchover, kLoopingScript, kDeadlyRead };
 
 struct Client {
   RelayLoop* loop;
@@ -61,6 +61,7 @@ class World {
   base::Random random_;
   const bool verbose_;
   const uint32_t connected_users_;  // of three; 0 for a pool without users
+  const Failure harm_;              // what a client does to a server in this world
   const bool is_clean_ = one_in(2);
   const bool closes_on_failure_ = one_in(2);
   const uint32_t main_links_ = one_in(3) ? 2 : 1;
@@ -76,7 +77,10 @@ class World {
 };
 
 World::World(uint64_t seed, bool verbose)
-    : random_(seed), verbose_(verbose), connected_users_(seed % 4 == 3 ? 1 + seed / 4 % 3 : 0) {
+    : random_(seed),
+      verbose_(verbose),
+      connected_users_(seed % 4 == 3 ? 1 + seed / 4 % 3 : 0),
+      harm_(seed % 2 == 0 ? Failure::kLoopingScript : Failure::kDeadlyRead) {
   const auto facts = std::make_shared<relay::ProcessFacts>();
   facts->workers = loops_.size();
   for (uint32_t worker = 0; worker < loops_.size(); ++worker)
@@ -89,7 +93,8 @@ void World::run() {
   for (int i = 0; i < 3; ++i) {
     rest(100ms);
     work(600);
-    fail_over(static_cast<Failure>(random_.below(is_clean_ ? 4 : 5)));
+    const auto failure = static_cast<Failure>(random_.below(is_clean_ ? 4 : 5));
+    fail_over(failure == Failure::kLoopingScript ? harm_ : failure);
   }
   rest(12s);
   for (const Client& client : clients_) {
@@ -159,9 +164,16 @@ void World::fail_over(Failure failure) {
     send(clients_.front(), Call::Kind::kOther, {"EVAL", std::string(kLoopingScript), "0"});
     rest(2s);
   }
+  if (failure == Failure::kDeadlyRead) {
+    rest(100ms);
+    work(100);
+    send(clients_.front(), Call::Kind::kOther, {"SSCAN", "set", "0", "MATCH", "*a*b"});
+    work(100);
+    rest(12ms);
+  }
   is_replicating_ = false;
   server.is_frozen = failure == Failure::kFreeze;
-  server.is_dead = failure == Failure::kKill || failure == Failure::kLoopingScript;
+  server.is_dead = failure == Failure::kKill || failure >= Failure::kLoopingScript;
   if (server.is_dead) close_connections(former);
   if (failure == Failure::kSwitchover) {
     while (servers_.replicate()) continue;
@@ -179,7 +191,7 @@ void World::fail_over(Failure failure) {
   server.is_frozen = false;
   work(200);
   rest(100ms);
-  if (servers_.loops > 1) throw kit::Violation{"a script that loops was sent again"};
+  if (servers_.loops > 1) throw kit::Violation{"a request that stops a server was sent again"};
 
   close_connections(former);  // as the leader's fence does
   servers_.resync();

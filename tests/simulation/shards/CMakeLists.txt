@@ -32,5 +32,7 @@ add_shards_seed(named_primary_given_up 6212374)
 add_shards_seed(target_detached_in_switchover 6042720)
 add_shards_seed(held_writes_after_switchover 6247483)
 add_shards_seed(swap_while_opening 6451454)
+add_test(NAME simulation/shards/deadly
+         COMMAND shards_simulation --mix deadly --seeds ${again} --allow-zero)
 add_test(NAME simulation/shards/twice
          COMMAND shards_simulation --seeds ${again} --from 50000 --twice --allow-zero)

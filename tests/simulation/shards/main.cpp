@@ -38,6 +38,7 @@ int main(int argc, char** argv) {
     const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
     chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
     if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
+    if (value == mix_of_deadly_requests().name) chosen = &mix_of_deadly_requests();
     if (chosen->name != value) return false;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;

@@ -43,6 +43,7 @@ enum class Fault : uint8_t {
   kHideResync,     ///< a write reaches a replica by a full resync that its proxy does not learn of
   kNameLaggingPrimary,  ///< an operator names a replica that still receives writes
   kDenyClientList,      ///< for a while, no server can be fenced
+  kDeadlyRequest,       ///< a client sends a request that kills each server that runs it
   kSwapWithNeighbour,   ///< a server of another shard has the address for a while
   kSwapInShard,         ///< two servers restart at each other's address
   kUpgrade,             ///< a server restarts with a newer release
@@ -90,6 +91,7 @@ inline const char* to_string(Fault fault) {
                                         "hide resync",
                                         "name lagging primary",
                                         "deny client list",
+                                        "deadly request",
                                         "swap with neighbour",
                                         "swap in shard",
                                         "upgrade",
@@ -188,6 +190,15 @@ inline const std::vector<Mix>& all_mixes() {
         kLoadUsers}},
   };
   return mixes;
+}
+
+/// A client kills servers with its requests. Only `--mix` chooses this mix.
+inline const Mix& mix_of_deadly_requests() {
+  using enum Fault;
+  static const Mix mix = {"deadly",
+                          {kDeadlyRequest, kDeadlyRequest, kDeadlyRequest, kEjectPrimary,
+                           kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kKillLeader}};
+  return mix;
 }
 
 /// Changes of the consistency interrupt failovers and rollbacks. Only `--mix` chooses this mix.

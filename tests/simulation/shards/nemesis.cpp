@@ -1,5 +1,6 @@
 // The faults of a world. Each fault ends by itself, at the latest at World::faults_end_.
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "tests/simulation/shards/world.h"
@@ -44,6 +45,7 @@ void World::strike(Fault fault) {
       faults_end_ = std::max(faults_end_, until + 1s);
       proxy.delay_requests(until + 1s);
       return begin_command(proxy);
+    case Fault::kDeadlyRequest: return send_deadly_request(proxy);
     case Fault::kHideResync: return hide_resync(server, proxy);
     case Fault::kNameLaggingPrimary:
       server.cut(scheduler_.now() + 20ms);
@@ -217,6 +219,19 @@ void World::ambush_joiner(Server& server) {
   for (Proxy& proxy : proxies_) begin_command(proxy);
   scheduler_.run_for(scheduler_.between({}, 50ms));
   strike(Fault::kEjectPrimary);
+}
+
+void World::send_deadly_request(Proxy& proxy) {
+  const bool writes = scheduler_.one_in(2) && next_element_ < Elements().size() / 2;
+  const auto kills = std::make_shared<size_t>(0);
+  proxy.begin_deadly(writes ? std::optional(next_element_++) : std::nullopt,
+                     [this, kills](Server& server) {
+                       if (++*kills > 1) scheduler_.violate("one request has killed two servers");
+                       const Instant until = scheduler_.now() + 500ms + fault_length();
+                       faults_end_ = std::max(faults_end_, until);
+                       strike_server(Fault::kKill, server, until);
+                     });
+  scheduler_.run_for(scheduler_.between({}, 1s));
 }
 
 void World::hide_resync(Server& server, Proxy& proxy) {

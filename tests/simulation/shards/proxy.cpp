@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/relay/shards/suspect_requests.h"
+
 namespace quorate::shard_simulation {
 namespace {
 
@@ -65,6 +67,7 @@ void Proxy::adopt(const Map& map) {
   if (std::ranges::count(feeds_, 0, &Feed::subscription) > 0) subscribe_later();
   if (is_new_term) {
     give_up(in_doubt_);
+    mark_suspects();
     in_doubt_.swap(commands_);
     if (!markers_.is_settling()) give_up(in_doubt_);
     lose_link();
@@ -99,7 +102,22 @@ bool Proxy::dial() {
   return true;
 }
 
+Instant Proxy::oldest_sent_at() const {
+  const auto oldest = std::ranges::find_if(
+      commands_, [](const Command& one) { return !one.reply && !one.is_lost; });
+  return oldest != commands_.end() ? oldest->sent_at : base::kNever;
+}
+
+void Proxy::mark_suspects() {
+  const relay::OldestTurn turn{oldest_sent_at(), heard_};
+  for (Command& command : commands_) {
+    if (command.harm && !command.reply && !command.is_lost)
+      command.is_suspect = turn.includes(command.sent_at);
+  }
+}
+
 void Proxy::lose_link() {
+  mark_suspects();
   // The commands that were sent may still run.
   if (link_ != nullptr)
     link_->out.send([link = link_] { link->server.disconnect(link->connection); });
@@ -228,7 +246,7 @@ void Proxy::settle() {
       answer(command);
     } else if (outcome == relay::Applied::kNo || !command.element) {
       if (command.element) check_not_applied(*command.element);
-      resend(command, scheduler_.now() + kWaitLimit);
+      if (!command.is_suspect) resend(command, scheduler_.now() + kWaitLimit);
     } else {
       scheduler_.count(kUnknownEnds);
     }
@@ -258,7 +276,7 @@ void Proxy::resend(const Command& command, Instant deadline) {
   scheduler_.count(kResent);
   scheduler_.say("proxy %zu sends command %zu again", number_, command.element.value_or(0));
   if (command.element) site_.oracle.note_resent(*command.element, command.since);
-  send(command.element, command.began, command.before);
+  send(command.element, command.began, command.before, command.harm);
 }
 
 // ---- Commands.
@@ -275,16 +293,26 @@ void Proxy::begin(std::optional<size_t> element) {
     send(element, scheduler_.now(), site_.oracle.shown());
 }
 
-void Proxy::send(std::optional<size_t> element, Instant began, const Elements& before) {
+void Proxy::begin_deadly(std::optional<size_t> element, const Harm& harm) {
+  // A known limit: behind a server's long silence, no request is suspect.
+  if (oldest_sent_at() > scheduler_.now() - 20ms && can_send())
+    send(element, scheduler_.now(), site_.oracle.shown(), harm);
+}
+
+void Proxy::send(std::optional<size_t> element, Instant began, const Elements& before,
+                 const Harm& harm) {
   const bool waits = pool_in(plan_).spec.consistency == cluster::Consistency::kAll;
   Command& command = commands_.emplace_back(Command{
       ++numbers_, element, waits, scheduler_.one_in(4), shard_in(plan_).since, began, before});
+  command.sent_at = scheduler_.now();
+  command.harm = harm;
   const bool has_markers = waits && element;
   const uint64_t marker = has_markers ? publish(0, true) : 0;
   command.place = {links_.size(), ++link_->requests, marker};
-  link_->out.send([this, link = link_, element, number = command.number] {
+  link_->out.send([this, link = link_, element, harm, number = command.number] {
     Server& server = link->server;
     if (!link->is_open()) return;
+    if (harm) return harm(server);
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
         [this, link, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
@@ -299,6 +327,7 @@ void Proxy::send(std::optional<size_t> element, Instant began, const Elements& b
 
 void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
   const auto command = std::ranges::find(commands_, number, &Command::number);
+  heard_ = scheduler_.now();
   if (command == commands_.end()) return;
   if (!reply || !command->waits) {
     if (reply && command->element) {

@@ -1,9 +1,10 @@
-// Proxy: one worker of a proxy, with the production AckTracker, MarkerTracker and MarkCheck. It has
-// a link to the primary of its plan, and a feed at each replica that the plan awaits. Its plan may
-// be very old.
+// Proxy: one worker of a proxy, with the production AckTracker, MarkerTracker, OldestTurn and
+// MarkCheck. It has a link to the primary of its plan, and a feed at each replica that the plan
+// awaits. Its plan may be very old.
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -18,8 +19,12 @@ class Proxy {
  public:
   Proxy(Site& site, size_t number);
 
+  /// What a dangerous command does to the server that runs it. Empty for any other command.
+  using Harm = std::function<void(Server&)>;
+
   /// Sends a write of `element`, or a read.
   void begin(std::optional<size_t> element);
+  void begin_deadly(std::optional<size_t> element, const Harm& harm);
   /// Returns the time at which the last acknowledged write had begun.
   Instant last_written() const { return last_written_; }
 
@@ -53,6 +58,9 @@ class Proxy {
     Round round = 0;
     relay::RequestPlace place{};
     bool is_lost = false;  // its link has closed before the reply
+    Instant sent_at{};
+    Harm harm{};
+    bool is_suspect = false;
   };
   struct Link {
     Server& server;
@@ -77,7 +85,11 @@ class Proxy {
   void subscribe_later();
   void on_reply(uint64_t number, std::optional<Elements> reply);
   bool can_send();
-  void send(std::optional<size_t> element, Instant began, const Elements& before);
+  void send(std::optional<size_t> element, Instant began, const Elements& before,
+            const Harm& harm = {});
+  /// Returns the time at which the oldest unanswered command of the link was sent, or kNever.
+  Instant oldest_sent_at() const;
+  void mark_suspects();
   void resend(const Command& command, Instant deadline);
   /// Returns the position of the PUBLISH.
   uint64_t publish(Round round, bool is_marker);
@@ -114,6 +126,7 @@ class Proxy {
   Instant deaf_until_{};
   Instant frozen_until_{};
   Instant last_written_{};
+  Instant heard_{};  // the last reply to a command
 };
 
 }  // namespace quorate::shard_simulation
