@@ -8,6 +8,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "proxy/config/substitution.h"
+
 namespace quorate::cli {
 
 namespace {
@@ -48,6 +50,7 @@ base::Result<tls::Choice, std::string> choice_of(const TlsFlags& flags, const st
   if (flags.cert.empty() != flags.key.empty()) {
     return base::Failure{dashes + "cert and " + dashes + "key belong together"};
   }
+  if (!flags.key.empty()) config::set_dumpable(false);
   std::string problem = read_pem_option(dashes + "cacert", flags.cacert, material.ca);
   if (problem.empty()) problem = read_pem_option(dashes + "cert", flags.cert, material.certificate);
   if (problem.empty()) problem = read_pem_option(dashes + "key", flags.key, material.key);

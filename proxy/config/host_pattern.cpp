@@ -66,6 +66,16 @@ std::string problem_with_network(std::string_view pattern) {
   return R"(takes IP addresses and networks, as in "10.0.1.7" or "10.0.1.0/24")";
 }
 
+bool is_wider_than_private(std::string_view network) {
+  const auto bits = network_bits(network);
+  if (!bits) return false;
+  const size_t length = bits->size() - 1;
+  if (bits->front() == '4') return length < 8;
+  // A dual-stack socket shows the addresses of IPv4 in this network.
+  const std::string mapped = network_bits("::ffff:0:0/96").value_or("");
+  return length < 7 || mapped.starts_with(*bits) || (bits->starts_with(mapped) && length < 96 + 8);
+}
+
 bool is_ip_address(std::string_view host) { return address_bits(host).has_value(); }
 
 bool matches_host(const std::vector<std::string>& patterns, std::string_view host) {

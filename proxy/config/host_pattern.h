@@ -14,6 +14,8 @@ namespace quorate::config {
 std::string problem_with_host_pattern(std::string_view pattern);
 /// The same for a pattern that must be an IP address or a network.
 std::string problem_with_network(std::string_view pattern);
+/// Returns true for a network that is larger than 10.0.0.0/8, or in IPv6 than fc00::/7.
+bool is_wider_than_private(std::string_view network);
 
 /// Returns true for IPv4 and IPv6. In this file, a `host` has no port and no brackets.
 bool is_ip_address(std::string_view host);

@@ -96,9 +96,13 @@ bool may_all_write(const std::filesystem::path& path) {
 
 bool is_writable_by_all(const std::string& path) {
   std::error_code error;
-  return may_all_write(path) ||
-         may_all_write(std::filesystem::absolute(path, error).parent_path()) ||
-         may_all_write(std::filesystem::canonical(path, error).parent_path());
+  for (std::filesystem::path part :
+       {std::filesystem::absolute(path, error), std::filesystem::canonical(path, error)}) {
+    for (; part.has_relative_path(); part = part.parent_path()) {
+      if (may_all_write(part)) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -107,7 +111,7 @@ void set_dumpable(bool is_dumpable) { ::prctl(PR_SET_DUMPABLE, is_dumpable ? 1L 
 
 std::string writable_file_warning(const std::string& path) {
   return "every user of this machine can change or replace " + path +
-         "; use chmod o-w on the file and on its folder";
+         "; use chmod o-w on the file and on the folders above it that lack the sticky bit";
 }
 
 base::Result<Substituted, std::string> substitute(std::string_view text,

@@ -20,15 +20,14 @@ std::string_view audited_name(wire::RedisCommand id) {
 
 /// Returns the names of the settings of CONFIG SET. Their values may be passwords.
 std::string names_of_settings(Arguments arguments) {
-  constexpr size_t kMaxNames = 8;
   constexpr size_t kLongestName = 48;
   std::string names;
   // If a word is missing, a value may stand in the place of a name.
   if (arguments.size() % 2 != 0) return names;
-  for (size_t i = 2; i < arguments.size() && i <= 2 * kMaxNames; i += 2) {
+  for (size_t i = 2; i < arguments.size(); i += 2) {
     const std::string name = base::lower(arguments[i].substr(0, kLongestName));
     const bool is_name = name.find_first_not_of("abcdefghijklmnopqrstuvwxyz-_.") == name.npos;
-    names.append(names.empty() ? "" : " ").append(is_name ? name : "?");
+    if (!relay::add_details(names, is_name ? name : "?")) break;
   }
   return names;
 }
@@ -65,7 +64,8 @@ DispatchResult dispatch_with_audit(Core& relay, const Command& command,
   if (!progress.is_done() || audit.is_refused()) return progress;
   if (in_multi(session)) {
     auto& queued = session.transaction->audited[audited_name(command.spec.id)];
-    queued = {audited_detail(command), queued.count + 1};
+    relay::add_details(queued.detail, audited_detail(command));
+    ++queued.count;
   } else {
     audit.record(audited_name(command.spec.id), audited_detail(command));
   }

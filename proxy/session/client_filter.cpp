@@ -23,4 +23,9 @@ std::string PeerAddress::ip_text() const {
   return text.data();
 }
 
+bool PeerAddress::is_loopback() const {
+  const std::string text = ip_text();
+  return text.starts_with("127.") || text.starts_with("::ffff:127.") || text == "::1";
+}
+
 }  // namespace quorate::session

@@ -25,6 +25,8 @@ struct PeerAddress {
   std::string text(const std::string& local) const;
   /// Returns "127.0.0.1" or "::1", and "" for a unix socket.
   std::string ip_text() const;
+  /// Returns true for 127.0.0.0/8, also in the form of IPv6, and for ::1.
+  bool is_loopback() const;
   bool operator==(const PeerAddress&) const = default;
 };
 

@@ -101,7 +101,7 @@ struct Transaction {
   std::vector<redis::ScriptCall> script_calls;  ///< if the pool fails over; some of many
   size_t held_bytes = 0;                        ///< size of `own` and `queued`
   struct Audited {
-    std::string detail;  ///< of the last one
+    std::string detail;  ///< see relay::add_details()
     uint64_t count = 0;
   };
   std::map<std::string_view, Audited> audited;  ///< the queued commands for the audit log, by name

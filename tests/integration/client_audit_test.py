@@ -66,6 +66,18 @@ class ClientAudit(ShardsTest):
         self.assertEqual(sum(int(line.rsplit("times=", 1)[1]) for line in lines), 2001)
         self.assertIn("FLUSHALL", self.commands(proxy, 2))
 
+    def test_no_setting_hides_behind_others_and_a_refused_one_has_no_line(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "users": USERS}})
+        client = self.boss(proxy)
+        many = [word for letter in "abcdefghi" for word in ("pad-" + letter, 1)]
+        client.ask_all([("CONFIG", "SET", "hz", 10), ("CONFIG", "SET", "maxmemory", 0), ("CONFIG", "SET", *many), ("CONFIG", "SET", "hz", 10),
+                        ("CONFIG", "SET", "timeout", 0, "slowlog-max-len", 1),
+                        ("MULTI",), ("CONFIG", "SET", "appendonly", "no"), ("CONFIG", "SET", "hz", 10), ("EXEC",)])
+        client.close()
+        proxy.end()
+        lines = "".join(proxy.events("client's command"))
+        self.assertEqual([name in lines for name in ("hz", "maxmemory", "pad-i", "appendonly", "timeout")], [True] * 4 + [False], lines)
+
     def test_memcached_records_text_and_binary_flushes(self):
         for count in (1, 2):
             proxy = self.quorate({"p": {"protocol": "memcached", "backends": [self.memcached().address for _ in range(count)]}})

@@ -1,9 +1,9 @@
-"""In a cluster, a proxy never encrypts less than its own file asks for."""
+"""In a cluster, a proxy's own file limits what the map can do to its encrypted keys."""
 
 import json
 
 from harness import QUORATE, main, run, slow, wait_until
-from policies import OLD, PoliciesTest, header
+from policies import NEW, OLD, PoliciesTest, header
 from resp import Error, Resp
 from rollout_test import Load
 from shards import ShardsTest
@@ -41,6 +41,15 @@ class StagesTest(ShardsTest):
     def incident(member):
         return next((one for one in member.proxy.status()["incidents"]["active"] if one["kind"] == "encryption_not_applied"), None)
 
+    def change_rule(self, member, action, pool, prefix, **others):
+        """Does what any holder of the cluster's secret can do."""
+        def rules():
+            return next(one for one in member.proxy.status()["pools"] if one["name"] == pool).get("prefixes")
+        before = rules()
+        code, reply = member.change(**{"do": f"pool rule {action}", "pool": pool, "prefix": prefix, "force": True, "no_migrate": True, **others})
+        self.assertEqual(code, 200, json.dumps(reply))
+        wait_until(lambda: rules() != before, "the rule")
+
     def assert_refused(self, reply):
         self.assertIn(REFUSAL, reply)
 
@@ -75,6 +84,29 @@ class Start(StagesTest):
         self.assert_encrypts(a, server)
         self.assertIsNone(self.incident(a))
 
+    def test_no_form_of_a_large_command_stores_plaintext(self):
+        big = "x" * 200_000
+        for count, lists in ((1, {}), (2, {}), (1, {"near_cache_prefixes": ["s:"]})):
+            servers = [self.redis() for _ in range(count)]
+            a, = self.found([f"a{count}{len(lists)}"], {"backends": [one.address for one in servers], **lists})
+            self.restart(a, **ENCRYPTED)
+            with Resp(a.proxy.address()) as client:
+                for command in [("MSET", "{k}", big, "s:{k}", "secret"), ("MSET", "s:k", big), ("MSETNX", "{k}", big, "s:{k}", "secret"),
+                                ("SET", "s:" + big, "secret"), ("EVAL", "redis.call('SET', KEYS[1], 'secret') --" + big, 1, "s:k"),
+                                ("COMMAND", "GETKEYS", "SET", "s:k", "secret")]:
+                    self.assert_refused(client.ask(*command))
+                self.assert_refused(client.ask_all([("MULTI",), ("MSET", "{k}", big, "s:{k}", "secret"), ("EXEC",)])[1])
+                self.assertEqual(client.ask("MSET", "k", big, "j", "1"), b"OK")
+            self.assertEqual([ask(one.address, "KEYS", "s:*") for one in servers], [[]] * count)
+
+    def test_a_byzantine_pool_is_not_told_to_apply(self):
+        a, = self.found("a", {"backends": [self.redis().address for _ in range(4)], "consistency": "byzantine", "mac_key": NEW})
+        self.restart(a, **ENCRYPTED)
+        self.assertIn(b"does not encrypt it yet: see quorate status", ask(a.proxy.address(), "SET", "s:k", "secret"))
+        incident = json.dumps(wait_until(lambda: self.incident(a), "the incident"))
+        self.assertIn("quorate restore", incident)
+        self.assertNotIn("quorate apply", incident)
+
     def test_memcached_refuses_writes_in_each_protocol(self):
         server = self.memcached()
         a, = self.found("a", {"protocol": "memcached", "backends": [server.address]})
@@ -98,7 +130,8 @@ class Start(StagesTest):
         observer.proxy.wait_until_ready()
         self.reload([a], **ENCRYPTED)
         self.assertEqual(ask(a.proxy.address(), "SET", "s:k", "v"), b"OK")
-        upgrade(self, a.proxy)
+        self.assertIn("a proxy that starts refuses their writes", run(QUORATE, "check", "--online", a.config).stderr)
+        self.assertIn("the new process refuses some keys", upgrade(self, a.proxy).stderr)
         for member in (a, observer):
             self.assert_refused(ask(member.proxy.address(), "SET", "s:k", "secret"))
             self.reload([member], encrypt="read")
@@ -153,10 +186,10 @@ class Start(StagesTest):
 
 
 class Lowering(StagesTest):
-    def lower(self, member):
+    def lower(self, member, pool="p"):
         """Does what any holder of the cluster's secret can do."""
         for stage in ("write", "read", "off"):
-            self.ok(member.cli("pool", "rollout", "-p", "p", "--prefix", "s:", "--encrypt", stage, "--force", "--yes"))
+            self.ok(member.cli("pool", "rollout", "-p", pool, "--prefix", "s:", "--encrypt", stage, "--force", "--yes"))
 
     def assert_is_strict(self, member, server):
         wait_until(lambda: self.incident(member), "the incident")
@@ -189,11 +222,69 @@ class Lowering(StagesTest):
         self.other_pools = {"other": {"backends": [other.address]}}
         a, = self.found("a", {"backends": [self.redis().address], **ENCRYPTED})
         self.lower(a)
-        code, reply = a.change(**{"do": "pool rule add", "pool": "p", "prefix": "s:1", "to_pool": "other", "force": True, "no_migrate": True})
-        self.assertEqual(code, 200, json.dumps(reply))
-        wait_until(lambda: a.proxy.status()["pools"][0].get("prefixes"), "the rule")
+        self.change_rule(a, "add", "p", "s:1", to_pool="other")
         self.assertIsInstance(ask(a.proxy.address(), "SET", "s:1", "secret"), Error)
         self.assertEqual([ask(a.proxy.address(), "SET", "s:2", "v"), ask(other.address, "KEYS", "s:*")], [b"OK", []])
+
+    @slow
+    def test_a_lower_stage_and_then_a_removed_rule_leave_the_keys_strict(self):
+        own = self.redis()
+        self.other_pools = {"vault": {"backends": [self.redis().address], **ENCRYPTED}}
+        a, = self.found("a", {"backends": [own.address], **ENCRYPTED, "encrypt_prefixes": ["t:"], "rule": [{"prefix": "s:", "pool": "vault"}]})
+        self.lower(a, "vault")
+        self.change_rule(a, "remove", "p", "s:")
+        self.assert_is_strict(a, own)
+
+    def test_a_stage_outlasts_the_pool(self):
+        server = self.redis()
+        plain = {"backends": [server.address]}
+        self.other_pools = {"other": {"backends": [self.redis().address]}}
+        a, = self.found("a", {**plain, **ENCRYPTED})
+        observer = self.join("o", [a], {**plain, **ENCRYPTED}, role="observer")  # a member would create the pool anew
+        observer.proxy.wait_until_ready()
+        listen = a.pools.pop("p")["listen"]
+        self.reload([a], pool="other")
+        self.ok(a.cli("pool", "remove", "-p", "p", "--yes"))
+        wait_until(lambda: isinstance(ask(observer.proxy.address(), "SET", "s:k", "v"), Error), "the removal")
+        a.pools["p"] = {**plain, "protocol": "redis", "listen": listen}
+        self.reload([a])
+        observer.proxy.wait_until_ready()
+        self.assert_is_strict(observer, server)
+
+
+class Rules(StagesTest):
+    NO_RULE = b"the proxy's file lacks the rule"
+
+    def test_a_rule_that_only_the_map_has_reaches_no_encrypted_key(self):
+        self.other_pools = {"open": {"backends": [self.redis().address]}}
+        a, = self.found("a", {"backends": [self.redis().address], **ENCRYPTED})
+        ask(a.proxy.address(), "MSET", "s:k", "secret", "sun", "plain")
+        self.change_rule(a, "add", "open", "s", to_pool="p")
+        with Resp(a.proxy.address("open")) as client:
+            for command in [("GET", "s:k"), ("MGET", "k", "s:k"), ("STRLEN", "s:k"), ("SET", "s:k", "forged"), ("SET", "s:k", "x" * 200_000)]:
+                self.assertIn(self.NO_RULE, client.ask(*command))
+            self.assertEqual(client.ask("GET", "sun"), b"plain")
+        wait_until(lambda: "refuses encrypted keys that begin with 's'" in json.dumps(a.proxy.status()["incidents"]), "the incident")
+        self.assertEqual([a.get("/readyz")[0], ask(a.proxy.address(), "GET", "s:k")], [200, b"secret"])
+
+    def test_nor_does_it_in_memcached(self):
+        self.other_pools = {"open": {"protocol": "memcached", "backends": [self.memcached().address]}}
+        a, = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address], **ENCRYPTED})
+        self.change_rule(a, "add", "open", "s:", to_pool="p")
+        for request in (b"get k s:k\r\n", b"mg s:k v\r\n", b"set s:k 0 0 1\r\n1\r\n"):
+            self.assertIn(self.NO_RULE, PoliciesTest.meta(a.proxy.address("open"), request))
+
+    def test_a_rule_comes_and_goes_by_reload_and_apply_without_an_error(self):
+        self.other_pools = {"vault": {"backends": [self.redis().address], **ENCRYPTED}}
+        a, = self.found("a", {"backends": [self.redis().address]})
+        ask(a.proxy.address("vault"), "SET", "s:k", "v")
+        for rules, before, after in (([{"prefix": "s:", "pool": "vault"}], None, b"v"), ([], b"v", None)):
+            self.reload([a], rule=rules)
+            self.assertEqual(ask(a.proxy.address(), "GET", "s:k"), before)
+            self.apply(a, "--allow-hidden-keys", "--allow-plaintext")
+            self.assertEqual(ask(a.proxy.address(), "GET", "s:k"), after)
+        self.change_rule(a, "add", "p", "s:", to_pool="vault")
+        self.assertIn(self.NO_RULE, ask(a.proxy.address(), "GET", "s:k"))
 
 
 if __name__ == "__main__":

@@ -57,6 +57,16 @@ class ProxyProtocol(UpgradeTest):
         entries = json.loads(self.proxy.get("/api/v1/slowlog", self.proxy.token())[1])["entries"]
         self.assertEqual([one["client"]["address"] for one in entries if one["command"] == "flushall"], ["192.0.2.7:4711"])
 
+    def test_a_client_on_the_machine_of_a_remote_balancer_has_the_address_of_that_machine(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as probe:
+            if probe.connect_ex(("198.51.100.1", 9)) != 0:  # sends nothing
+                self.skipTest("this machine has only loopback")
+            machine = probe.getsockname()[0]
+        self.serve(proxy_protocol_from=[machine, BALANCER])
+        for source, named, shown in [(machine, "127.0.0.1", machine), (machine, "::1", machine), (machine, "::ffff:127.0.0.1", machine),
+                                     (machine, "198.51.100.7", "198.51.100.7"), (BALANCER, "127.0.0.9", "127.0.0.9")]:
+            self.assertIn(f" addr={shown}:".encode(), self.ask(self.connect(version_2(named) + b"CLIENT INFO\r\n", source)))
+
     def test_only_a_listed_address_may_send_a_header_and_it_must(self):
         self.serve(top={"handshake_timeout": "300ms"})
         stranger = self.connect(version_1("192.0.2.7"), source=HOST)

@@ -3,6 +3,7 @@
 import os
 import pwd
 import shutil
+import socket
 
 import harness
 from certificates import Authority
@@ -63,6 +64,17 @@ class CoreDumps(UpgradeTest):
         wait_until(lambda: len(os.listdir(f"/proc/{command.pid}/task")) > 1, "the thread that asks the server")
         self.assertFalse(self.is_dumpable(command))
 
+    def test_a_command_with_a_key_as_its_option_forbids_dumps(self):
+        profile = Authority(self.folder).issue().profile()
+        for name in ("certificate", "key"):
+            os.chmod(profile[name], 0o644)
+        with socket.create_server(("127.0.0.1", 0)) as admin:
+            admin.settimeout(30)
+            command = self.spawn([self.program, "status", "--admin", "%s:%d" % admin.getsockname(), "--tls", "--insecure",
+                                  "--cert", profile["certificate"], "--key", profile["key"]], self.path("status.log"), env=self.env)
+            with admin.accept()[0]:
+                self.assertFalse(self.is_dumpable(command))
+
 
 class Warnings(harness.Test):
     def warnings(self, tls=None, **pool):
@@ -75,15 +87,22 @@ class Warnings(harness.Test):
         memcached = {"protocol": "memcached"}
         for pool, warns in [({}, True), ({"password": "x"}, False), ({"users": "user default off"}, False),
                             ({"users": "user default on nopass ~* +@all"}, True), ({"users": "user app on >x"}, True),
+                            ({"users": "user default off\nuser app on nopass +@all"}, True), ({"users": "user default on > +@all"}, True),
+                            ({"users": "user default off\nuser app off nopass"}, False), ({"users": "user app on >x", "password": "x"}, False),
                             (memcached, True), ({**memcached, "users": "user app on >x"}, False), ({"listen": "[::1]:1234"}, False)]:
             self.assertEqual("needs no password" in self.warnings(**{"listen": "0.0.0.0:1234", **pool}), warns, pool)
         for clients in ("none", "required"):
             text = self.warnings({"site": site.profile(clients=clients)}, listen=[{"address": "0.0.0.0:1234", "tls": "site"}])
             self.assertEqual("needs no password" in text, clients == "none")
 
+    def test_check_warns_if_too_many_hosts_may_name_a_client(self):
+        for network, warns in [("0.0.0.0/0", True), ("128.0.0.0/1", True), ("::/0", True), ("::ffff:0:0/96", True),
+                               ("10.0.0.0/8", False), ("fd00::/8", False), ("::1", False)]:
+            self.assertEqual("can claim any address" in self.warnings(proxy_protocol_from=[network]), warns, network)
+
     def test_check_warns_of_files_that_every_user_may_write(self):
-        os.mkdir(self.path("secrets"))
-        secret = self.write("secrets/password", "hunter2\n")
+        os.makedirs(self.path("secrets/redis"))
+        secret = self.write("secrets/redis/password", "hunter2\n")
         for path, mode, warns in [(secret, 0o666, True), (secret, 0o644, False), (self.path("secrets"), 0o777, True),
                                   (self.path("secrets"), 0o1777, False), (self.path("quorate.toml"), 0o646, True)]:
             os.chmod(path, mode)

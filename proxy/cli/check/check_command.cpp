@@ -238,6 +238,14 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
   }
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (!settings.cluster.grouped() || pool.discovery != config::Discovery::kNone ||
+        !pool.policies().of_any_key("").encrypts()) {
+      continue;
+    }
+    err << options.file << ": note: if the cluster does not encrypt the encrypt_prefixes of pool "
+        << pool.name << " yet, a proxy that starts refuses their writes; quorate diff shows that\n";
+  }
   return kExitOk;
 }
 

@@ -19,6 +19,7 @@
 #include "proxy/config/checks/table_findings.h"
 #include "proxy/config/checks/tls_checks.h"
 #include "proxy/config/dns_names.h"
+#include "proxy/config/host_pattern.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/tls_profiles.h"
 #include "proxy/config/units.h"
@@ -201,17 +202,29 @@ void check_admin(const Settings& settings, const Locations& locations, Findings&
       "the admin address has no password: anyone who can connect to it sees the pools");
 }
 
-bool admits_anonymous(const PoolSettings& pool) {
+/// Returns what the pool lacks if a client can use it without a password, or else "".
+std::string advice_on_login(const PoolSettings& pool) {
+  const bool is_redis = pool.protocol == Protocol::kRedis;
   const auto users = wire::parse_acl_users(pool.users);
-  const wire::AclUser* anonymous = users.ok() ? users.value()->find("default") : nullptr;
-  if (anonymous != nullptr) return anonymous->enabled && anonymous->needs_no_password;
-  return pool.protocol == Protocol::kRedis ? pool.password.empty() : pool.users.empty();
+  if (pool.users.empty() || !users.ok()) {
+    if (!is_redis) return "set \"users\"";
+    return pool.password.empty() ? "set \"password\" or \"users\"" : "";
+  }
+  if (is_redis && pool.password.empty() && users.value()->find("default") == nullptr)
+    return "give the user \"default\" a password";
+  for (const wire::AclUser& user : users.value()->users) {
+    if (!user.accepts("")) continue;
+    return user.name == "default" ? "give the user \"default\" a password"
+                                  : "give each user a password that is not empty";
+  }
+  return {};
 }
 
 void check_open_listeners(const Settings& settings, const PoolSettings& pool,
                           const TableFindings& table) {
-  if (!table.are_valid({"protocol", "listen", "password", "users"}) || !admits_anonymous(pool))
-    return;
+  if (!table.are_valid({"protocol", "listen", "password", "users"})) return;
+  const std::string advice = advice_on_login(pool);
+  if (advice.empty()) return;
   const auto is_open = [&settings](const Address& address) {
     const TlsSettings* profile = find_profile(settings, address.tls.name);
     return !is_loopback(address) &&
@@ -219,11 +232,16 @@ void check_open_listeners(const Settings& settings, const PoolSettings& pool,
   };
   if (std::ranges::none_of(pool.listen, is_open)) return;
   table.warning("listen",
-                std::string("listen: this pool needs no password, so anyone who can connect to it "
-                            "from another host may read and write; ") +
-                    (!pool.users.empty()                 ? "give the user \"default\" a password"
-                     : pool.protocol == Protocol::kRedis ? "set \"password\" or \"users\""
-                                                         : "set \"users\""));
+                "listen: this pool needs no password, so anyone who can connect to it "
+                "from another host may read and write; " +
+                    advice);
+}
+
+void check_load_balancers(const PoolSettings& pool, const TableFindings& table) {
+  if (std::ranges::none_of(pool.proxy_protocol_from, is_wider_than_private)) return;
+  table.warning("proxy_protocol_from",
+                "proxy_protocol_from: each host of such a wide network can claim any address, and "
+                "so evade the limit on wrong passwords; list only the load balancers");
 }
 
 void check_memory(const Settings& settings, const Locations& locations, Findings& findings) {
@@ -256,8 +274,10 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
   check_bounds(settings, locations, findings);
   check_listeners(settings, locations, findings);
   for (const PoolSettings& pool : settings.pools) {
-    if (!findings.has_errors())
-      check_open_listeners(settings, pool, TableFindings("pool." + pool.name, locations, findings));
+    if (findings.has_errors()) break;
+    const TableFindings table("pool." + pool.name, locations, findings);
+    check_open_listeners(settings, pool, table);
+    check_load_balancers(pool, table);
   }
   check_shared_servers(settings, locations, findings);
   check_admin(settings, locations, findings);

@@ -79,6 +79,10 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
   }
   if (to != pool.spec.name) {
     command.consequences.push_back("a proxy whose file lacks pool " + to + " refuses these keys");
+    if (new_holder != nullptr && new_holder->spec.policies.of_any_key(request.prefix).encrypt) {
+      command.consequences.emplace_back(
+          "a proxy whose file lacks this rule refuses those keys that are encrypted");
+    }
     command.consequences.push_back(fmt::format(
         "the clients of pool {} reach these keys without the password and the users of pool {}",
         pool.spec.name, to));

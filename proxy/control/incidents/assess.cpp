@@ -32,6 +32,27 @@ const Finding* refusal_of(const std::vector<Finding>& findings, const std::strin
   return found != findings.end() ? &*found : nullptr;
 }
 
+/// See TrustedRules.
+void assess_untrusted_rules(const Situation& situation, const relay::PoolPlan& pool,
+                            std::vector<Finding>& findings) {
+  std::vector<std::string> prefixes;
+  for (const relay::RoutedPrefix& one : pool.routed_prefixes) {
+    if (one.is_untrusted) prefixes.push_back("'" + base::printable(one.prefix, kPrefixBytes) + "'");
+  }
+  if (prefixes.empty()) return;
+  findings.push_back(
+      {{.kind = IncidentKind::kPrefixRefused,
+        .severity = Severity::kDown,
+        .pool = pool.name,
+        .what = "refuses encrypted keys that begin with " + listed(prefixes),
+        .why = "the cluster's rules send them to another pool, and this proxy's file does not",
+        .advice = "if the clients of this pool may have these keys, put the rule into the file and "
+                  "reload; otherwise remove it from the cluster. To see it, run",
+        .command = "quorate diff " + situation.config_file + situation.admin_option,
+        .hits_all_proxies = true},
+       Certainty::kPassing});
+}
+
 /// REQUIRES: `findings` has those of the pools that the rules name.
 void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
                      std::vector<Finding>& findings) {
@@ -55,7 +76,7 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
           fmt::format("add that pool to {}, and restart this proxy", situation.config_file);
     }
   }
-  if (prefixes.empty()) return;
+  if (prefixes.empty()) return assess_untrusted_rules(situation, pool, findings);
   finding.incident.kind = IncidentKind::kPrefixRefused;
   finding.incident.severity = Severity::kDown;
   finding.incident.pool = pool.name;

@@ -79,6 +79,7 @@ void assess_minimum_stages(const Situation& situation, const relay::PoolPlan& po
   if (prefixes.empty()) return;
   const std::string keys =
       prefixes.front() == "''" ? kAllKeys : "keys that begin with " + listed(prefixes);
+  const bool can_convert = !pool.distrusts_backends();
   findings.push_back(
       {{.kind = IncidentKind::kEncryptionNotApplied,
         .severity = refuses ? Severity::kDown : Severity::kDegraded,
@@ -88,9 +89,13 @@ void assess_minimum_stages(const Situation& situation, const relay::PoolPlan& po
                    ? "this proxy's file has them in encrypt_prefixes, and the cluster does not "
                      "encrypt them yet"
                    : "the cluster has lowered that stage, and this proxy's file still asks for it",
-        .advice = "if the file is wrong, correct it and reload; if it is right, give its "
-                  "encrypt_keys to every proxy, then",
-        .command = "quorate apply " + situation.config_file + situation.admin_option,
+        .advice = std::string("if the file is wrong, correct it and reload; if it is right, ") +
+                  (can_convert ? "give its encrypt_keys to every proxy, then"
+                               : "add a pool with its settings, and copy the keys with quorate "
+                                 "backup and quorate restore: a \"byzantine\" pool cannot convert "
+                                 "its values"),
+        .command =
+            can_convert ? "quorate apply " + situation.config_file + situation.admin_option : "",
         // The proxy stays ready: other proxies would store the plaintext.
         .hits_all_proxies = true},
        Certainty::kPassing});

@@ -104,9 +104,11 @@ class StageUpdate {
     entry.reached = std::min(entry.reached, asked);
     if (own_.given && holder != nullptr && holder->given) {
       // `apply` moves keys to another pool before that pool is strict. Its own table keeps it so.
-      if (holder == wanted && holder != &own_) entry.reached = std::min(entry.reached, kWriteStage);
+      // This table does not forget the stage, because the map may take the keys back.
+      const bool has_own_table = holder == wanted && holder != &own_;
+      const uint8_t kept = has_own_table ? std::min(entry.reached, kWriteStage) : entry.reached;
       const uint8_t given = encryption_stage(*holder->given, key);
-      if (entry.reached > given) keep_stage(*holder, entry);
+      if (kept > given) keep_stage(*holder, {entry.prefix, kept});
       entry.reached = std::max(entry.reached, std::min(asked, given));
     }
     entry.refuses_writes =

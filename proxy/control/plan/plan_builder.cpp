@@ -428,7 +428,10 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     plan->pools[pool->id] = std::move(pool);
   }
   for (relay::PoolPlan* pool : built) find_holders(*plan, *pool);
-  if (is_in_cluster_) minimum_stages_.enforce(settings, map, built);
+  if (is_in_cluster_) {
+    minimum_stages_.enforce(settings, map, built);
+    trusted_rules_.enforce(settings, built);
+  }
   for (const cluster::PoolId id : ids) {
     const relay::PoolPlan& pool = *plan->pools[id];
     if (!pool.is_quorum() && pool.shards.empty()) free_old_ids(id);
@@ -472,6 +475,7 @@ std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan&
   // Only clients use prefix rules, and the last clients keep the rules that they had.
   pool->prefixes = entry.plan != nullptr ? entry.plan->prefixes : std::vector<relay::PrefixPlan>();
   pool->routes_keys = entry.plan != nullptr && entry.plan->routes_keys;
+  if (entry.plan != nullptr) pool->routed_prefixes = entry.plan->routed_prefixes;
   return pool;
 }
 

@@ -21,6 +21,7 @@
 #include "proxy/control/plan/minimum_stages.h"
 #include "proxy/control/plan/pool_registry.h"
 #include "proxy/control/plan/ready_proxies.h"
+#include "proxy/control/plan/trusted_rules.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
@@ -117,6 +118,7 @@ class PlanBuilder {
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> replicas_;
   PoolRegistry registry_;
   MinimumStages minimum_stages_;
+  TrustedRules trusted_rules_;
   std::map<cluster::PoolId, PoolIds> backend_ids_;
   /// During build(): the backends of the map, without the removed ones.
   std::map<cluster::PoolSerial, std::vector<const cluster::Backend*>> backends_by_pool_;

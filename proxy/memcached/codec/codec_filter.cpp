@@ -225,7 +225,7 @@ void CodecFilter::note_key(HookedRequest::Kind kind, const relay::ListedKey& key
 
 bool CodecFilter::serves(const relay::ListedKey& key, bool stores_value) {
   auto refusal = relay_.values.refusal_for(key);
-  if (key.awaits_encryption && stores_value) refusal = relay::Values::kAwaitsEncryption;
+  if (key.awaits_encryption && stores_value) refusal = relay_.values.refusal_of_plaintext(key);
   if (refusal) refuse(BinaryStatusCode::kTemporary, *refusal);
   return !refusal;
 }

@@ -69,7 +69,7 @@ class CodecFilter {
   void change_meta(wire::TextRequest& request, const relay::ListedKey& key);
   void note_retrieval(std::span<const std::string_view> keys);
   void note_key(HookedRequest::Kind kind, const relay::ListedKey& key, std::string_view name);
-  /// Returns false, and refuses the request, if the proxy lacks an encryption key, or must not
+  /// Returns false, and refuses the request, if the proxy must not serve the key, or must not
   /// store plaintext.
   bool serves(const relay::ListedKey& key, bool stores_value);
   /// Returns the stored value, or refuses the request.

@@ -42,6 +42,8 @@ class Predecessor final : private Channel::Listener {
   uint64_t ready_since_ms() const { return ready_since_ms_; }
   /// Returns true between the offer and the commit. The old process still owns everything.
   bool is_taking_over() const { return stage_ != Stage::kNone && stage_ != Stage::kServing; }
+  /// Returns true if report() without a blocker says that this process is ready.
+  bool has_joined() const { return stage_ == Stage::kJoined; }
   /// Returns true while clients may still come.
   bool is_there() const { return channel_.is_open(); }
 

@@ -165,6 +165,17 @@ std::vector<std::string> StateTransfer::warnings(const upgrade::Offer& offer) co
   return lines;
 }
 
+std::vector<std::string> StateTransfer::refusals() const {
+  std::vector<std::string> lines;
+  for (const auto& pool : topology_.plan().pools) {
+    if (pool == nullptr || (pool->unencrypted_prefixes.empty() && pool->routed_prefixes.empty()))
+      continue;
+    lines.push_back("the cluster lacks the file's encryption or rules of pool " + pool->name +
+                    ", so the new process refuses some keys; see quorate status");
+  }
+  return lines;
+}
+
 std::string StateTransfer::blocker(const upgrade::Offer& offer) {
   auto blockers = blockers_in(pages_.readiness());
   for (const std::string& subject : offer.unready) blockers.erase(subject);

@@ -46,6 +46,8 @@ class StateTransfer {
   std::string inherit_map(const upgrade::Offer& offer);
   /// Returns a warning for each part of the old process's map that does not apply any more.
   std::vector<std::string> warnings(const upgrade::Offer& offer) const;
+  /// Returns a warning for each pool whose keys this process refuses until an `apply`.
+  std::vector<std::string> refusals() const;
   /// Returns what works in the old process, but not yet in this one, or "".
   std::string blocker(const upgrade::Offer& offer);
   void on_script(const upgrade::Script& script);

@@ -40,7 +40,12 @@ void Takeover::begin() {
 }
 
 void Takeover::on_tick(const control::Tick&) {
-  if (predecessor_.is_taking_over()) predecessor_.report(state_.blocker(predecessor_.offer()));
+  if (!predecessor_.is_taking_over()) return;
+  const std::string blocker = state_.blocker(predecessor_.offer());
+  if (blocker.empty() && predecessor_.has_joined()) {
+    for (std::string& warning : state_.refusals()) predecessor_.warn(std::move(warning));
+  }
+  predecessor_.report(blocker);
 }
 
 bool Takeover::on_commit(const upgrade::Commit& commit) {

@@ -39,10 +39,6 @@ bool may_store_plaintext(const Command& command) {
   return may_write(command.spec) && (use.is_refused || use.value != 0);
 }
 
-std::string awaits_encryption_error() {
-  return "ERR " + std::string(relay::Values::kAwaitsEncryption);
-}
-
 }  // namespace
 
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
@@ -89,7 +85,8 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
                         command.spec.id == RedisCommand::kCommandGetkeysandflags;
   for (size_t i = 1; (has_unknown_keys || may_leak) && i < arguments.size(); ++i) {
     const relay::ListedKey key = relay_.values.find(command.session, arguments[i]);
-    if (key.awaits_encryption && may_write(command.spec)) return awaits_encryption_error();
+    if (key.awaits_encryption && (may_leak || may_write(command.spec)))
+      return "ERR " + relay_.values.refusal_of_plaintext(key);
     if (key.encrypt || (key.has_policy() && has_unknown_keys)) return refusal_under(command, key);
   }
   if (command.spec.id != RedisCommand::kSort && command.spec.id != RedisCommand::kSortRo)
@@ -101,8 +98,8 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
       const std::string_view pattern = arguments[++i];
       const size_t star = pattern.find('*');
       if (star == pattern.npos) continue;
-      if (const auto policy = relay_.values.of_any_key(command.session, pattern.substr(0, star)))
-        return refusal_under(command, policy, "with a pattern for keys");
+      const auto any = relay_.values.of_any_key(command.session, pattern.substr(0, star));
+      if (any.has_policy()) return refusal_under(command, any, "with a pattern for keys");
     }
   }
   return std::nullopt;
@@ -122,7 +119,8 @@ std::optional<std::string> CodecFilter::encode(const Command& command, const wir
   for (const wire::KeyPosition position : keys) {
     const std::string_view name = arguments[position.index];
     const relay::ListedKey key = relay_.values.find(session, name);
-    if (key.awaits_encryption && may_store_plaintext(command)) return awaits_encryption_error();
+    if (key.awaits_encryption && may_store_plaintext(command))
+      return "ERR " + relay_.values.refusal_of_plaintext(key);
     if (!key.has_policy()) continue;
     if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
     const CodecClass use = codec_class_of(command, key);

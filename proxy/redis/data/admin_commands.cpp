@@ -48,8 +48,10 @@ DispatchResult AdminCommands::send(const Command& command) {
     return replies_.refuse(session, "ERR CONFIG SET requirepass is not possible through quorate");
   }
   if (spec.id == RedisCommand::kConfigSet) {
-    if (const auto reply = configure_slowlog(relay_.facts.slow_log, command))
-      return replies_.send(session, *reply);
+    if (const auto reply = configure_slowlog(relay_.facts.slow_log, command)) {
+      return reply->starts_with('-') ? replies_.refuse(session, reply->substr(1, reply->size() - 3))
+                                     : replies_.send(session, *reply);
+    }
   }
   PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, arguments);

@@ -6,6 +6,25 @@
 
 namespace quorate::relay {
 
+namespace {
+
+/// Returns the flag of the entry with the longest prefix of `key`.
+template <class Entry>
+bool has_flag(const std::vector<Entry>& table, bool Entry::*flag, std::string_view key) {
+  const Entry* entry = cluster::rule_for(table, key);
+  return entry != nullptr && entry->*flag;
+}
+
+/// Returns true if has_flag() is true for any key that begins with `start`.
+template <class Entry>
+bool any_has_flag(const std::vector<Entry>& table, bool Entry::*flag, std::string_view start) {
+  return has_flag(table, flag, start) || std::ranges::any_of(table, [&](const Entry& entry) {
+           return entry.*flag && entry.prefix.starts_with(start);
+         });
+}
+
+}  // namespace
+
 bool Values::any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) const {
   return (pool.*has)() || std::ranges::any_of(pool.prefixes, [&](const PrefixPlan& rule) {
            return (*pools_[rule.target_pool].plan.*has)();
@@ -13,32 +32,55 @@ bool Values::any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) con
 }
 
 ListedKey Values::find(const Session& session, std::string_view key) const {
-  const PoolPlan* pool = pools_[session.listener_pool].plan.get();
-  bool awaits = pool->awaits_encryption(key);
-  if (pool->routes_keys) {
-    if (const PrefixPlan* rule = cluster::rule_for(pool->prefixes, key)) {
-      if (rule->refuser) return {{}, pool->id};
-      pool = pools_[rule->target_pool].plan.get();
-      awaits = awaits || pool->awaits_encryption(key);
-    }
-  }
-  return {pool->policies.of(key), pool->id, awaits};
+  const PoolPlan& own = *pools_[session.listener_pool].plan;
+  const PrefixPlan* rule = own.routes_keys ? cluster::rule_for(own.prefixes, key) : nullptr;
+  if (rule != nullptr && rule->refuser) return {{}, own.id};
+  const PoolPlan& pool = rule != nullptr ? *pools_[rule->target_pool].plan : own;
+  ListedKey listed{pool.policies.of(key), pool.id};
+  listed.awaits_encryption =
+      (has_flag(own.unencrypted_prefixes, &UnencryptedPrefix::refuses_writes, key) ||
+       (rule != nullptr &&
+        has_flag(pool.unencrypted_prefixes, &UnencryptedPrefix::refuses_writes, key))) &&
+      !key.starts_with(cluster::kReservedKeyPrefix);
+  listed.has_untrusted_rule =
+      rule != nullptr && has_flag(own.routed_prefixes, &RoutedPrefix::is_untrusted, key);
+  return listed;
 }
 
-cluster::KeyPolicy Values::of_any_key(const Session& session, std::string_view start) const {
-  const PoolPlan& pool = *pools_[session.listener_pool].plan;
-  cluster::KeyPolicy policy = pool.policies.of_any_key(start);
-  for (const PrefixPlan& rule : pool.prefixes) {
+ListedKey Values::of_any_key(const Session& session, std::string_view start) const {
+  const PoolPlan& own = *pools_[session.listener_pool].plan;
+  ListedKey any{{}, own.id};
+  const auto include = [&any](const PoolPlan& pool, std::string_view prefix) {
+    const cluster::KeyPolicy policy = pool.policies.of_any_key(prefix);
+    any.compress = std::max(any.compress, policy.compress);
+    any.encrypt = std::max(any.encrypt, policy.encrypt);
+    any.awaits_encryption |=
+        any_has_flag(pool.unencrypted_prefixes, &UnencryptedPrefix::refuses_writes, prefix);
+  };
+  include(own, start);
+  for (const PrefixPlan& rule : own.prefixes) {
     if (!start.starts_with(rule.prefix) && !rule.prefix.starts_with(start)) continue;
-    const cluster::KeyPolicy other = pools_[rule.target_pool].plan->policies.of_any_key(
-        start.size() > rule.prefix.size() ? start : rule.prefix);
-    policy = {std::max(policy.compress, other.compress), std::max(policy.encrypt, other.encrypt)};
+    include(*pools_[rule.target_pool].plan,
+            start.size() > rule.prefix.size() ? start : rule.prefix);
   }
-  return policy;
+  any.has_untrusted_rule = any_has_flag(own.routed_prefixes, &RoutedPrefix::is_untrusted, start);
+  return any;
+}
+
+std::string Values::refusal_of_plaintext(const ListedKey& key) const {
+  // `apply` cannot convert the values of a byzantine pool.
+  return std::string(
+             "this key is under the encrypt_prefixes of the proxy's file, and the cluster does not "
+             "encrypt it yet: ") +
+         (pools_[key.pool].plan->distrusts_backends() ? "see quorate status" : "run quorate apply");
 }
 
 std::optional<std::string> Values::refusal_for(const ListedKey& key) const {
   const PoolPlan& pool = *pools_[key.pool].plan;
+  if (key.encrypt && key.has_untrusted_rule) {
+    return "pool " + pool.name +
+           " encrypts this key, and the proxy's file lacks the rule that sends it there";
+  }
   const codec::Keyring& keyring = pool.keyring;
   if (!key.encrypt || (keyring.missing.empty() && !keyring.keys.empty())) return std::nullopt;
   return "this proxy does not serve the encrypt_prefixes of pool " + pool.name +

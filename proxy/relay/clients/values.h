@@ -1,5 +1,6 @@
 // Values: compresses and encrypts the values of a worker's clients, for all dialects. It finds a
-// key's policy, runs the ValueCodec with the pool's keys, and counts.
+// key's policy, runs the ValueCodec with the pool's keys, and counts. It is the only source of that
+// policy for the dialects, and each of its answers includes what this proxy refuses.
 //
 // A dialect encodes a command before it is routed, and decodes the reply in a hook
 // (session/reply_hooks.h). So everything behind the dialect sees ordinary values.
@@ -20,8 +21,9 @@ namespace quorate::relay {
 
 /// The policy of one key. It is false if no list has the key.
 struct ListedKey : cluster::KeyPolicy {
-  cluster::PoolId pool{};          ///< the pool that has the key; its lists apply
-  bool awaits_encryption = false;  ///< see PoolPlan::awaits_encryption()
+  cluster::PoolId pool{};           ///< the pool that has the key; its lists apply
+  bool awaits_encryption = false;   ///< a value would be stored as plaintext, against the file
+  bool has_untrusted_rule = false;  ///< see control::TrustedRules
 
   bool has_policy() const { return compress || encrypt; }
   explicit operator bool() const { return has_policy() || awaits_encryption; }
@@ -32,22 +34,19 @@ class Values {
   /// An error is a sentence for the client, without a code.
   using Result = base::Result<std::string_view, std::string>;
 
-  /// The error for a write to a key that awaits its encryption.
-  static constexpr std::string_view kAwaitsEncryption =
-      "this key is under the encrypt_prefixes of the proxy's file, and the cluster does not "
-      "encrypt "
-      "it yet: run quorate apply";
-
   Values(const ProcessFacts& facts, Pools& pools, Memory& memory)
       : pools_(pools), memory_(memory), codec_(facts.nonces) {}
 
   /// Returns true if `has` is true for the pool, or for a pool that one of its rules names.
   bool any_target(const PoolPlan& pool, bool (PoolPlan::*has)() const) const;
   ListedKey find(const Session& session, std::string_view key) const;
-  /// Returns the features that apply to any of the session's keys that begins with `start`.
-  cluster::KeyPolicy of_any_key(const Session& session, std::string_view start) const;
-  /// Returns the client's error if this proxy lacks an encryption key, and so must not serve `key`.
+  /// Returns all that find() says of any of the session's keys that begins with `start`.
+  ListedKey of_any_key(const Session& session, std::string_view start) const;
+  /// Returns the client's error if this proxy must not serve `key`: it lacks an encryption key, or
+  /// its file lacks the key's rule.
   std::optional<std::string> refusal_for(const ListedKey& key) const;
+  /// Returns the client's error for a write to a key that awaits its encryption.
+  std::string refusal_of_plaintext(const ListedKey& key) const;
 
   /// Returns the stored value, which lasts until the next encode(). REQUIRES: no refusal_for(key).
   Result encode(const Session& session, const ListedKey& key, std::string_view name,

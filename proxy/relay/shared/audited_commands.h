@@ -3,8 +3,8 @@
 //
 // The rate of records has a bound. A *source* is a pool, a command, a user and a host. Its first
 // command is due at once. Its later ones are counted, and are due after a pause that doubles up to
-// a minute. Beyond kMaxSources, all further clients of one pool and command share one source. So a
-// flood of one command hides no other command.
+// a minute. Beyond kMaxSources, all further hosts of one pool, command and user share one source;
+// the file bounds the users. So a flood hides no other command and no other user.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -19,11 +20,15 @@
 
 namespace quorate::relay {
 
+/// Adds those items of `more` that `details` lacks. Both are lists with ", " between their items.
+/// A list that is full ends with the item "and more". Returns false if it is full.
+bool add_details(std::string& details, std::string_view more);
+
 class AuditedCommands {
  public:
   static constexpr size_t kMaxSources = 16;
 
-  /// `user`, `address` and `detail` are those of the last of `count` commands.
+  /// `address` is that of the last of `count` commands. `detail` has the details of all.
   struct Record {
     std::string pool{};
     std::string command{};

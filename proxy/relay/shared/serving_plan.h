@@ -89,6 +89,12 @@ struct UnencryptedPrefix {
   bool refuses_writes = false;  ///< the file asks for an encryption that the cluster has not begun
 };
 
+/// See control::TrustedRules. The entry with the longest prefix of a key applies.
+struct RoutedPrefix {
+  std::string prefix;
+  bool is_untrusted = false;  ///< only the map sends these keys to their pool, which encrypts some
+};
+
 /// A proxy as the clients of emulate_cluster and emulate_sentinel see it.
 struct ClusterNode {
   cluster::SessionId session{};  ///< 0 unless the proxy may own slots that clients see
@@ -199,11 +205,12 @@ struct PoolPlan {
 
   MigrationPlan migration;
 
-  cluster::KeyPolicies policies;
-  codec::Keyring keyring;  ///< the keys that `policies` names
+  cluster::KeyPolicies policies;  ///< for a client's key, ask relay::Values instead
+  codec::Keyring keyring;         ///< the keys that `policies` names
   cluster::Rollout rollout;
   std::vector<UnencryptedPrefix> unencrypted_prefixes;  ///< empty unless one refuses writes
   std::vector<std::string> kept_prefixes;  ///< `policies` has a higher stage for these than the map
+  std::vector<RoutedPrefix> routed_prefixes;  ///< empty unless one is untrusted
   std::string fence_item;  ///< memcached in a cluster: the key whose value is Rollout::fence
 
   Presence presence = Presence::kServed;
@@ -217,12 +224,6 @@ struct PoolPlan {
   }
   /// Returns true if the pool has prefixes to compress or encrypt.
   bool has_codec() const { return !policies.prefixes.empty() || !unencrypted_prefixes.empty(); }
-  /// Returns true if no value may be written to `key`, because it would be stored as plaintext.
-  bool awaits_encryption(std::string_view key) const {
-    const UnencryptedPrefix* entry = cluster::rule_for(unencrypted_prefixes, key);
-    return entry != nullptr && entry->refuses_writes &&
-           !key.starts_with(cluster::kReservedKeyPrefix);
-  }
   bool has_leases() const { return !policies.lease_prefixes.empty() && !is_quorum() && !by_slot; }
   bool has_lease(std::string_view key) const {
     return has_leases() && policies.lease_prefix_number(key) != 0;

@@ -31,4 +31,18 @@ TEST_CASE("a flood from ever new hosts makes few records, loses no count, and hi
   CHECK(records <= 12 * (AuditedCommands::kMaxSources + 1));
 }
 
+TEST_CASE("beyond the last source, a command keeps its user, and a full list of details says so") {
+  AuditedCommands commands;
+  for (int host = 0; host < 1000; ++host) {
+    const std::string number = std::to_string(host);
+    commands.add({.user = host == 500 ? "bob" : "boss", .detail = number}, number);
+  }
+  const auto due = commands.take(base::kNever);
+  CHECK(std::ranges::count(due, "bob", &AuditedCommands::Record::user) == 1);
+  const auto shared = std::ranges::max(due, {}, &AuditedCommands::Record::count);
+  CHECK(shared.detail.starts_with("16, 17, "));
+  CHECK(shared.detail.ends_with(", and more"));
+  CHECK(shared.detail.size() < 1024);
+}
+
 }  // namespace quorate::relay
