@@ -137,7 +137,7 @@ struct Format {
   }
   static void fields(auto& io, Is<JoinRefusal> auto& m) {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
-    if (io.version() >= 4) io(m.is_mark_changed);
+    if (io.version() >= 4) io(m.is_mark_changed, m.ignored);
   }
   static void fields(auto& io, Is<MigrationNode> auto& m) { io(m.name, m.weight, m.holder); }
   static void fields(auto& io, Is<MigrationRing> auto& m) { io(m.placement, m.nodes); }

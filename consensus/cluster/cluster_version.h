@@ -31,7 +31,7 @@
 //                     notes of CopyAlarms
 //                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
 //                     NoteUnmarked, Backend::unmarked_data and forgeries,
-//                     JoinRefusal::is_mark_changed, ManagedServer::own_diskless_load
+//                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

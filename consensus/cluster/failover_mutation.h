@@ -49,6 +49,8 @@ enum class ShardMutation : uint16_t {
   kIgnoreClaim,
   kIgnoreGeneration,
   kIgnoreMarkOfReplica,
+  kRankByMarkAlone,
+  kClaimNeedsMark,
   kEnd,
 };
 

@@ -76,7 +76,8 @@ struct Losses {
   bool operator==(const Losses&) const = default;
 };
 
-/// Why a server is not used. The record only informs the operator and the operator's commands.
+/// Why a server is not used. Except for `ignored`, the record only informs the operator and the
+/// operator's commands.
 struct JoinRefusal {
   std::string text;              ///< empty if nothing is in the way
   uint32_t failed_joins = 0;     ///< in a row
@@ -84,6 +85,9 @@ struct JoinRefusal {
   DataMark foreign{};            ///< the mark of a foreign server
   std::string warning{};         ///< what will fail later, although the server can be used
   bool is_mark_changed = false;  ///< somebody keeps changing the server's mark or fence
+  /// The origin of a mark that has appeared in the pool's own data, and may be forged or true.
+  /// Nobody deletes it, and workers use the server all the same (MarkCheck::ignored).
+  Origin ignored{};
 
   bool operator==(const JoinRefusal&) const = default;
 };

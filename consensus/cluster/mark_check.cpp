@@ -11,7 +11,8 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
                                     uint32_t& known_fence) const {
   if (mark && mark->origin == own) {
     known_fence = mark->fence;
-  } else if (mark && mark->origin != adopted && !mutated(ShardMutation::kIgnoreOrigin)) {
+  } else if (mark && mark->origin != adopted && mark->origin != ignored &&
+             !mutated(ShardMutation::kIgnoreOrigin)) {
     const Origin& found = mark->origin;
     const bool is_in_use = found.cluster != own.cluster || number(found.serial) >= next_pool ||
                            std::ranges::binary_search(pools, found.serial);
@@ -32,6 +33,13 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
   return {};
 }
 
+std::string MarkCheck::refusal_for_deleting(const std::optional<DataMark>& mark) const {
+  MarkCheck strict = *this;
+  strict.ignored = {};
+  uint32_t known_fence = 0;
+  return strict.judge(mark, known_fence).refusal;
+}
+
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
   const PoolSpec& spec = map.pools.at(backend.pool).spec;
   const bool is_redis = spec.protocol == Protocol::kRedis;
@@ -48,6 +56,7 @@ MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
   for (const auto& [serial, pool] : map.pools) check.pools.push_back(serial);
   check.next_pool = map.next_pool;
   check.forgeries = backend.forgeries;
+  check.ignored = backend.join_refusal.ignored;
   return check;
 }
 

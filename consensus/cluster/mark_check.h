@@ -30,6 +30,7 @@ struct MarkCheck {
   std::vector<PoolSerial> pools{};  ///< ascending; only without `has_copies`
   uint32_t next_pool = 0;           ///< likewise: pools from this serial on are newer than the map
   uint32_t forgeries = 0;           ///< likewise: Backend::forgeries
+  Origin ignored{};                 ///< likewise: JoinRefusal::ignored
 
   explicit operator bool() const { return static_cast<bool>(own); }
 
@@ -40,6 +41,8 @@ struct MarkCheck {
   /// `known_fence` is the fence that the server has shown last, or 0. The call updates it. It
   /// stands in for a mark that is missing or cannot be read.
   Verdict judge(const std::optional<DataMark>& mark, uint32_t& known_fence) const;
+  /// Returns why the cluster must not move or delete the server's keys, or "". No mark is ignored.
+  std::string refusal_for_deleting(const std::optional<DataMark>& mark) const;
 };
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend);

@@ -30,11 +30,27 @@ bool has_unchanged_data(const cluster::Shard& shard, cluster::BackendSerial back
                       (!seen.is_replica && seen.former_replid.empty()));
 }
 
+/// Returns true if others have claimed a process that the shard has used, whatever its mark says. A
+/// server that is new to the shard, or was emptied for it, may still have a lost cluster's claim.
+bool was_taken_away(const cluster::ClusterMap& map, const cluster::Shard& shard,
+                    cluster::BackendSerial backend, const cluster::Claim& of_primary,
+                    const ServerState& seen) {
+  const bool is_claimed = is_of_others(map, seen.settings.claim);
+  if (shard.primary == cluster::ShardServer{backend, seen.run_id}) return is_claimed;
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (known == nullptr || known->server.run_id != seen.run_id) return false;
+  const cluster::ShardReplica* replica = shard.find_replica(backend);
+  if (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining)
+    return is_claimed || is_of_others(map, of_primary);
+  return (is_claimed || is_of_others(map, of_primary)) && !seen.mark.origin && !seen.hides_view &&
+         seen.keys != 0;
+}
+
 /// REQUIRES: the server has a mark, and its data is known. `is_own` tells of the mark's origin.
 bool is_forgery(const cluster::ClusterMap& map, const cluster::Shard& shard,
                 cluster::BackendSerial backend, const ServerState& seen, bool is_own) {
   const cluster::DataMark& mark = seen.mark;
-  if (!is_own) return true;
+  if (!is_own) return seen.first_error.empty();  // else the claim is unknown
   const bool has_mac =
       is_authentic(mark, shard.mark_key) || mutated(cluster::ShardMutation::kIgnoreMac);
   if (has_mac && names_newer_generation(map, mark)) return false;
@@ -76,11 +92,15 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool is_newer = (is_of_newer_generation(map, seen.settings.claim) ||
                          (!seen.is_forged && names_newer_generation(map, seen.mark))) &&
                         !mutated(kIgnoreGeneration);
-  seen.is_foreign =
-      is_newer || (found && !is_own && !seen.is_forged &&
-                   (!is_named || cluster::is_foreign(map, named->second, found, seen.keys)));
+  const bool is_lost = is_taken && shard.mark_key && seen.first_error.empty() &&
+                       has_shard_replicas(pool.spec.consistency) &&
+                       was_taken_away(map, shard, backend, of_primary, seen) &&
+                       !mutated(kClaimNeedsMark);
+  seen.is_foreign = is_newer || is_lost ||
+                    (found && !is_own && !seen.is_forged &&
+                     (!is_named || cluster::is_foreign(map, named->second, found, seen.keys)));
   const bool is_usable =
-      is_own && !is_newer && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
+      is_own && !seen.is_foreign && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
   seen.view = is_usable ? seen.mark.view : 0;
 }
 
@@ -89,19 +109,25 @@ std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Back
   const cluster::Claim& claim = seen.settings.claim;
   const bool is_newer =
       is_of_newer_generation(map, claim) || names_newer_generation(map, seen.mark);
+  const cluster::Origin& found = seen.mark.origin;
+  if (!is_newer && !cluster::is_foreign(map, backend, found, seen.keys)) {
+    return "is claimed by another cluster, or its primary is: use another server; or, if that "
+           "cluster is gone for good, send CONFIG SET " +
+           std::string(cluster::kClaimSetting) + " \"\" to each server of the shard";
+  }
   std::string words =
       is_newer ? "is marked by a newer generation of this cluster: if quorate member recover was "
                  "run, stop the members that it has left out"
                : refusal_of_foreign(map, backend, seen.mark, seen.keys, seen.run_id);
-  // A forged mark that has outlived its process looks like a true one.
+  // A forged mark looks like a true one if it has outlived its process, or the claim is unknown.
   const cluster::Shard* shard = shard_of(map, backend);
   const bool was_used =
       shard != nullptr && shard->is_open() &&
       (shard->primary.backend == backend.serial || shard->find_managed(backend.serial) != nullptr);
   if (was_used && !is_of_others(map, claim)) {
     words +=
-        "; but if these are the shard's own keys, a script has forged the mark before the "
-        "server restarted: then delete its key " +
+        "; but if these are the shard's own keys, a script has forged the mark: then delete its "
+        "key " +
         std::string(cluster::kViewKey);
   }
   return words;

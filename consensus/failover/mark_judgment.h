@@ -4,7 +4,7 @@
 // give it other data by replication, or change its claim (data_mark.h). So the leader knows the
 // data of a process that the map names, until another cluster or a newer generation claims that
 // server or its primary. A wrong mark in such data is forged, and counts as missing. Any other mark
-// is believed.
+// is believed. A process of the shard that others have claimed is foreign, also without a mark.
 #pragma once
 
 #include <string>

@@ -77,12 +77,39 @@ bool has_diverged(const cluster::Shard& shard, cluster::BackendSerial backend) {
   return known != nullptr && known->has_diverged;
 }
 
+/// Returns true if the server is known to have the shard's keys, but its mark does not show that: a
+/// script has deleted or forged it, or has put that of an earlier primary term back.
+bool has_lost_mark(const cluster::Shard& shard, cluster::BackendSerial backend,
+                   const ServerState& seen) {
+  if (!seen.has_known_data || seen.keys == 0 || seen.view >= shard.since) return false;
+  return seen.view == 0 ? has_diverged(shard, backend) || shares_history(shard, seen)
+                        : has_diverged(shard, backend) && shares_history(shard, seen);
+}
+
 /// Returns true if the server has keys of the present primary term, but has skipped commands.
 bool is_diverged_copy(const ShardServers& servers, cluster::BackendSerial backend) {
+  const cluster::Shard& shard = servers.shard();
   const ServerState* seen = servers.seen(backend);
-  return seen != nullptr && has_diverged(servers.shard(), backend) && seen->keys != 0 &&
-         (seen->view == 0 ? seen->has_known_data : seen->view >= servers.shard().since) &&
+  return seen != nullptr && has_diverged(shard, backend) && seen->keys != 0 &&
+         (seen->view >= shard.since || has_lost_mark(shard, backend, *seen)) &&
          !mutated(cluster::ShardMutation::kPreferEmptyToDiverged);
+}
+
+/// Returns the offset at which the server's keys end in the stream of the present primary term, or
+/// 0 if that is unknown. No script can change it.
+uint64_t offset_in_term(const cluster::Shard& shard, const ServerState& seen) {
+  if (!shard.mark_key || seen.keys == 0 || !shares_history(shard, seen)) return 0;
+  if (seen.replid == shard.replid) return seen.offset > 1 ? seen.offset : 0;
+  // The server has left the stream. Expired keys move the offset of one that has loaded a snapshot.
+  const bool has_taken_no_writes = seen.is_replica || seen.offset == seen.former_end ||
+                                   (!seen.has_known_data && seen.settings.claim.view == 0);
+  return has_taken_no_writes ? seen.former_end : 0;
+}
+
+/// Returns the view of the server's mark, or 0 if a script may have invented that mark.
+uint32_t authentic_view(const cluster::Shard& shard, const ServerState& seen) {
+  const bool is_before_macs = seen.mark.layout == 0 && seen.view <= shard.view;
+  return is_before_macs || is_authentic(seen.mark, shard.mark_key) ? seen.view : 0;
 }
 
 /// Returns true if two servers have diverged in the same way: the same software has failed equally
@@ -106,6 +133,97 @@ bool has_diverged_copy(const ShardServers& servers) {
   return std::ranges::any_of(servers.backends(), [&](cluster::BackendSerial backend) {
     return is_diverged_copy(servers, backend);
   });
+}
+
+/// Orders the servers of a shard by their data, when no replica is in sync.
+class DataOrder {
+ public:
+  /// `is_demoted` is true if the primary's server has been a replica, or has had other data.
+  DataOrder(const ShardServers& servers, bool is_demoted)
+      : shard_(servers.shard()), is_demoted_(is_demoted), has_copy_(has_diverged_copy(servers)) {}
+
+  struct Data {
+    cluster::BackendSerial backend;
+    const ServerState& seen;
+  };
+
+  /// The primary's append-only file has all that a replica has, but gives no offset.
+  bool has_log(Data data) const {
+    return data.backend == shard_.primary.backend && data.seen.appends && !is_demoted_;
+  }
+
+  /// A script can change a mark, so marks decide only if offsets cannot, and if they look true.
+  bool is_newer(Data one, Data other) const {
+    if (mutated(cluster::ShardMutation::kRankByMarkAlone))
+      return rank_by_mark(one) > rank_by_mark(other);
+    if (offset_in_term(shard_, one.seen) != 0 && offset_in_term(shard_, other.seen) != 0)
+      return rank_by_offset(one) > rank_by_offset(other);
+    if (are_marks_in_doubt(one, other) || are_marks_in_doubt(other, one))
+      return rank_without_marks(one) > rank_without_marks(other);
+    return rank_by_mark(one) > rank_by_mark(other);
+  }
+
+ private:
+  bool are_marks_in_doubt(Data copy, Data other) const {
+    if (!copy.seen.has_known_data || copy.seen.keys == 0 || other.seen.keys == 0) return false;
+    return has_lost_mark(shard_, copy.backend, copy.seen) ||
+           (shares_history(shard_, copy.seen) &&
+            authentic_view(shard_, other.seen) != other.seen.view);
+  }
+
+  /// A server remembers one former stream. A replica that has begun a full resync would forget the
+  /// shard's when it is promoted, and could then no longer be compared with the others.
+  bool keeps_history(Data data) const {
+    return !shard_.mark_key || !data.seen.is_replica || data.seen.replid == shard_.replid;
+  }
+
+  std::tuple<uint64_t, bool, bool> rank_by_offset(Data data) const {
+    return {offset_in_term(shard_, data.seen), !has_diverged(shard_, data.backend),
+            keeps_history(data)};
+  }
+
+  /// A diverged replica has followed the primary until lately, but a snapshot can have any age.
+  std::tuple<bool, bool, bool, bool, bool, uint64_t> rank_without_marks(Data data) const {
+    const uint32_t view =
+        has_lost_mark(shard_, data.backend, data.seen) ? 0 : authentic_view(shard_, data.seen);
+    const bool is_being_promoted = view > shard_.view;
+    const bool may_be_of_term = view == 0 || view >= shard_.since;
+    const bool is_primary = data.seen.has_known_data && data.seen.run_id == shard_.primary.run_id;
+    return {is_being_promoted,
+            is_primary,
+            may_be_of_term,
+            has_log(data),
+            has_diverged(shard_, data.backend) && shares_history(shard_, data.seen),
+            data.seen.keys};
+  }
+
+  /// The view rises when a replica is dropped, so data of a higher view is newer. Within one view,
+  /// any append-only file is taken to be newer than a snapshot.
+  std::tuple<bool, uint32_t, bool, bool, bool, uint64_t, bool> rank_by_mark(Data data) const {
+    const ServerState& seen = data.seen;
+    // A copy that lacks a few commands is better than no keys, unless the log shows that these
+    // were deleted.
+    const bool is_empty =
+        has_copy_ && seen.keys == 0 && !(has_log(data) && seen.view >= shard_.since);
+    return {!is_empty,
+            view_of_data(shard_, seen),
+            seen.has_data(),
+            has_log(data),
+            seen.appends,
+            seen.has_data() ? seen.offset : 0,
+            !has_diverged(shard_, data.backend)};
+  }
+
+  const cluster::Shard& shard_;
+  bool is_demoted_;
+  bool has_copy_;
+};
+
+/// Returns true if `one` has got no more of the primary's stream than `best`, and gets no more.
+bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const ServerState& best) {
+  const uint64_t offset = one != nullptr ? offset_in_term(shard, *one) : 0;
+  return offset != 0 && offset <= offset_in_term(shard, best) && !one->is_linked &&
+         !one->is_syncing;
 }
 
 /// Returns true if only diverged replicas have keys, because the primary's process is gone and has
@@ -308,9 +426,13 @@ bool is_promotable(const ServerState& seen) {
 }
 
 void promote(ShardServers& servers, cluster::BackendSerial backend, const ServerState& seen) {
-  const uint32_t view = servers.shard().view;
-  if (!seen.is_replica && seen.view > view)
-    return propose_primary_term(servers, backend, seen, seen.view);
+  uint32_t view = servers.shard().view;
+  if (!seen.is_replica && seen.view > view) {
+    // An adopted server must lose the claim of its former cluster before the map names it.
+    if (!seen.first_error.empty() || !is_of_others(servers.map(), seen.settings.claim))
+      return propose_primary_term(servers, backend, seen, seen.view);
+    view = seen.view;
+  }
   // A view that cannot be read would be written again without end.
   if ((!seen.is_replica && seen.hides_view) || !servers.clear(backend)) return;
   // A replica refuses to queue a write, so these are two commands.
@@ -332,10 +454,14 @@ bool Promotion::step(ShardServers& servers) {
   if (!is_lost && servers.state_of(primary) != cluster::BackendState::kEjected &&
       !has_forgotten_primary_term(servers) && !is_waiting_in_vain(servers)) {
     began_ = 0;
+    was_lost_ = false;
     verify_servers(servers);
     return false;
   }
-  if (began_ == 0) {
+  // A replica may have got further writes between its last poll and the primary's restart.
+  const bool needs_new_polls = !std::exchange(was_lost_, is_lost) && is_lost && shard.mark_key &&
+                               std::ranges::none_of(shard.replicas, is_candidate);
+  if (began_ == 0 || needs_new_polls) {
     began_ = servers.tick();
     began_at_ = servers.now();
   }
@@ -621,22 +747,7 @@ void Promotion::begin_again(ShardServers& servers) {
   const ServerState nothing;
   const ServerState* best = is_waiting_in_vain(servers) ? &nothing : servers.seen(backend, began_);
   if (!has_seen_all(servers) || best == nullptr) return;
-  // The view rises when a replica is dropped, so data of a higher view is newer. Within one view
-  // the primary's append-only file has all that a replica has, but gives no offset; and any such
-  // file is taken to be newer than a snapshot.
-  const auto has_log = [&](cluster::BackendSerial serial, const ServerState& seen) {
-    return serial == shard.primary.backend && seen.appends && !is_demoted_;
-  };
-  const bool has_copy = has_diverged_copy(servers);
-  const auto rank = [&](cluster::BackendSerial serial, const ServerState& seen) {
-    // A copy that lacks a few commands is better than no keys, unless the log shows that these
-    // were deleted.
-    const bool is_empty =
-        has_copy && seen.keys == 0 && !(has_log(serial, seen) && seen.view >= shard.since);
-    return std::tuple(!is_empty, view_of_data(shard, seen), seen.has_data(), has_log(serial, seen),
-                      seen.appends, seen.has_data() ? seen.offset : 0,
-                      !has_diverged(shard, serial));
-  };
+  const DataOrder order(servers, is_demoted_);
   // Without a process in the map, an operator has chosen the server.
   const bool is_given =
       shard.primary.run_id.empty() || mutated(cluster::ShardMutation::kRestartedPrimaryStays);
@@ -660,7 +771,7 @@ void Promotion::begin_again(ShardServers& servers) {
         (known->released.is_set || seen->run_id == known->server.run_id || seen->is_replica)) {
       continue;
     }
-    if (rank(other, *seen) <= rank(backend, *best)) continue;
+    if (!order.is_newer({other, *seen}, {backend, *best})) continue;
     if (is_promotable(*seen)) {
       std::tie(backend, best) = std::pair(other, seen);
     } else {
@@ -668,7 +779,7 @@ void Promotion::begin_again(ShardServers& servers) {
     }
   }
   if (forbidden != cluster::BackendSerial{} &&
-      rank(forbidden, *servers.seen(forbidden)) > rank(backend, *best)) {
+      order.is_newer({forbidden, *servers.seen(forbidden)}, {backend, *best})) {
     return set_blocker(forbidden, kNotPromotable);
   }
   if (best == &nothing || (is_waiting_in_vain(servers) && !is_diverged_copy(servers, backend)))
@@ -681,19 +792,27 @@ void Promotion::begin_again(ShardServers& servers) {
   // This is recorded first, because the next command overwrites the view that the data has.
   cluster::Shard next = shard;
   const bool is_diverged = has_diverged(shard, backend);
-  const uint32_t view = is_diverged && mutated(cluster::ShardMutation::kPreferEmptyToDiverged)
-                            ? 0
-                            : view_of_data(shard, *best);
-  const std::pair data(view, has_log(backend, *best) ? cluster::ManagedServer::kHasAllOfView
-                                                     : offset_of_data(*best));
+  uint32_t view = view_of_data(shard, *best);
+  if (shard.mark_key && view == best->view) view = authentic_view(shard, *best);
+  // The data has passed the view of each server behind it, whatever its own mark says.
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const ServerState* seen = servers.seen(other, began_);
+    if (is_not_ahead(shard, seen, *best)) view = std::max(view, authentic_view(shard, *seen));
+  }
+  if (is_diverged && mutated(cluster::ShardMutation::kPreferEmptyToDiverged)) view = 0;
+  const std::pair data(view, order.has_log({backend, *best}) ? cluster::ManagedServer::kHasAllOfView
+                                                             : offset_of_data(*best));
   const bool has_all =
       !is_diverged && data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
+  const bool is_recorded = best->view > shard.view && best->settings.claim.view == best->view;
   for (cluster::ManagedServer& one : next.managed) {
     if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
-    if (has_all) continue;
+    if (has_all || is_recorded) continue;
     // Any other copy may have the writes that a diverged server has skipped.
     const bool may_have_skipped =
         is_diverged && !has_skipped_the_same(servers, one.server.backend, backend);
+    if (!may_have_skipped && is_not_ahead(shard, servers.seen(one.server.backend, began_), *best))
+      continue;
     std::tie(one.protected_above, one.protected_after) =
         std::min(std::pair(one.protected_above, one.protected_after),
                  std::pair(may_have_skipped ? 0 : view, data.second));

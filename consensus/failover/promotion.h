@@ -56,6 +56,7 @@ class Promotion {
 
   LogicalTime began_ = 0;  // 0 while the primary is in order
   base::Instant began_at_{};
+  bool was_lost_ = false;    // at the last step that looked for a primary
   bool is_demoted_ = false;  // the last poll of the primary showed a replica or foreign data
   LogicalTime full_seen_ =
       0;  // since when a server with keys is seen beside an empty first primary

@@ -24,7 +24,8 @@ struct ServerReport {
   cluster::DataMark foreign{};                ///< see JoinRefusal
   std::string warning{};
   bool is_mark_changed = false;
-  std::optional<Lag> lag{};  ///< only for a replica whose link is up
+  cluster::Origin ignored{};  ///< see JoinRefusal
+  std::optional<Lag> lag{};   ///< only for a replica whose link is up
 };
 
 }  // namespace quorate::failover

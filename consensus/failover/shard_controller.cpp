@@ -90,8 +90,7 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
   if (poll_status.seen) report.warning = warning_of(*poll_status.seen, report.join_refusal.empty());
   if (poll_status.seen && shard != nullptr) {
     ServerState seen = *poll_status.seen;  // no step may have judged this answer yet
-    judge_mark(map, map.pools.at(pool_), *shard, backend,
-               servers_.poll_status(shard->primary.backend).claim, seen);
+    judge_mark(map, map.pools.at(pool_), *shard, backend, servers_.claim_of_primary(*shard), seen);
     if (seen.is_foreign) {
       report.foreign =
           seen.mark.origin ? seen.mark : cluster::DataMark{.origin = origin_of(map, named->second)};

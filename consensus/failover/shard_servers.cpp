@@ -42,7 +42,7 @@ void ShardServers::open(const cluster::ClusterMap& map, const cluster::Pool& poo
   output_ = &output;
   now_ = now;
   if (std::exchange(matched_, map.index) != map.index) match_servers();
-  const cluster::Claim of_primary = poll_status(shard.primary.backend).claim;
+  const cluster::Claim of_primary = claim_of_primary(shard);
   for (auto& [backend, entry] : entries_) {
     if (now - entry.poll_status.refused_at >= kRefusalIsNews) entry.poll_status.refusal.clear();
     if (entry.poll_status.seen)
@@ -265,6 +265,11 @@ const PollStatus& ShardServers::poll_status(cluster::BackendSerial backend) cons
   return found == entries_.end() ? nothing : found->second.poll_status;
 }
 
+cluster::Claim ShardServers::claim_of_primary(const cluster::Shard& shard) const {
+  const PollStatus& known = poll_status(shard.primary.backend);
+  return known.run_id == shard.primary.run_id ? known.claim : cluster::Claim();
+}
+
 const ServerState* ShardServers::seen(cluster::BackendSerial backend, LogicalTime after) const {
   const PollStatus& known = poll_status(backend);
   return known.seen && known.asked > after ? &*known.seen : nullptr;
@@ -363,7 +368,9 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
     if (std::holds_alternative<WriteView>(action)) {
       command.min_replicas = server_state->settings.limits.min_replicas;
     }
-    if (shard_->mark_key) command.claim = claim_after(*map_, action);
+    // Before cluster version 4, this removes the claim of a lost cluster.
+    if (shard_->mark_key || server_state->settings.claim)
+      command.claim = claim_after(*map_, action);
   }
   known.seen.reset();
   entry.request = tick();

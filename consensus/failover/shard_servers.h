@@ -94,6 +94,9 @@ class ShardServers {
   /// Returns kRemoved also for a backend that the map has forgotten.
   cluster::BackendState state_of(cluster::BackendSerial backend) const;
   const PollStatus& poll_status(cluster::BackendSerial backend) const;
+  /// Returns the last claim of the process that `shard` names. Another one may have an old claim
+  /// from its file.
+  cluster::Claim claim_of_primary(const cluster::Shard& shard) const;
   /// See Failover::set_answering_others().
   bool answers_others(cluster::BackendSerial backend) const {
     return answering_others_.contains(backend);

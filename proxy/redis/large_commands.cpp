@@ -46,6 +46,18 @@ bool may_stream_by_rules(const Core& relay, const Command& command) {
          pool.limits.max_value >= listener_pool.limits.max_value && session.tracking == nullptr;
 }
 
+/// Returns true if no key of the command can be among the arguments that are still to come.
+bool shows_all_keys(const Command& command) {
+  const size_t shown = command.arguments.size();
+  if (wire::route_of(command.spec.id).to == RouteClass::kSplitSet) {
+    const std::string_view count = command.raw.substr(1, command.raw.find('\r') - 1);
+    return base::parse_integer<size_t>(count) == shown + 1 && shown % 2 == 0;
+  }
+  if (command.spec.id == RedisCommand::kSmove) return shown > 2;
+  if (!runs_script(command.spec) || shown < 3) return false;
+  return base::parse_integer<size_t>(command.arguments[2]).value_or(shown) <= shown - 3;
+}
+
 /// Returns true if a filter may replace a command of the session.
 bool may_have_listed_keys(const Core& relay, const Session& session) {
   return relay.values.of_any_key(session, "") ||
@@ -163,9 +175,11 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const auto to = wire::route_of(spec, arguments).to;
   const bool by_one_key =
       to == RouteClass::kByKey && spec.single_key != 0 && spec.single_key < arguments.size();
-  // In a pool with reserved keys, every key must be seen.
-  const bool any_key_will_do = pool.plan->nodes.size() == 1 &&
-                               !relay::has_reserved_keys(*pool.plan) &&
+  // In a pool with reserved keys, every key must be seen. must_collect() has checked those that
+  // have come, and that is enough in a pool that uses no key of its own.
+  const bool needs_whole_command = relay::uses_reserved_keys(*pool.plan) ||
+                                   (pool.plan->is_clustered && !shows_all_keys(command));
+  const bool any_key_will_do = pool.plan->nodes.size() == 1 && !needs_whole_command &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (by_one_key)

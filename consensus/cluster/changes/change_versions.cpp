@@ -113,7 +113,7 @@ ClusterVersion version_needed(const SetShard& change) {
 }
 
 ClusterVersion version_needed(const NoteJoinRefusal& change) {
-  return change.join_refusal.is_mark_changed ? 4 : 3;
+  return change.join_refusal.is_mark_changed || change.join_refusal.ignored ? 4 : 3;
 }
 
 /// A raise must be possible under every version. The leader waits for the members

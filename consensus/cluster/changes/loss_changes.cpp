@@ -165,7 +165,8 @@ Verdict check(const ClusterMap& map, const NoteJoinRefusal& change) {
   const JoinRefusal& join_refusal = change.join_refusal;
   if (std::max(join_refusal.text.size(), join_refusal.warning.size()) > kMaxTextBytes ||
       join_refusal.next_attempt > base::kMaxFieldNumber ||
-      !fits(join_refusal.foreign.origin.pool) || !fits(join_refusal.foreign.origin.part)) {
+      !fits(join_refusal.foreign.origin.pool) || !fits(join_refusal.foreign.origin.part) ||
+      !fits(join_refusal.ignored.pool) || !fits(join_refusal.ignored.part)) {
     return refuse(RefusalKind::kInvalid, "the refusal is too long");
   }
   return std::nullopt;

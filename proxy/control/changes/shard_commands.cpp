@@ -291,7 +291,7 @@ class ShardPlanner {
       return name_of(primary) + " is the primary of its shard, and no replica is in sync. " +
              (failover_target == servers.end()
                   ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
-                  : "Wait for a replica, or give up the shard's data with --force") +
+                  : "Wait for a replica, or give up the primary's data with --force") +
              "; --whole-shard removes the shard";
     }
     command_.text =

@@ -130,6 +130,16 @@ bool waits_for_migration(const Situation& situation, const BackendCondition& bac
   return pool.migration && (pool.shards.empty() || is_off_ring(situation.map, agreed->second));
 }
 
+/// A replica gets in sync only when it shows the true mark.
+bool waits_for_mark(const Situation& situation, const BackendCondition& backend) {
+  const auto agreed = situation.map.backends.find(backend.serial);
+  if (agreed == situation.map.backends.end()) return false;
+  const cluster::Shard* shard = shard_of(situation.map, agreed->second);
+  if (shard == nullptr) return false;
+  const auto primary = situation.map.backends.find(shard->primary.backend);
+  return primary != situation.map.backends.end() && primary->second.join_refusal.is_mark_changed;
+}
+
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                        const BackendCondition& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
@@ -273,17 +283,26 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  if (first([](const Cause& one) { return one.backend->refusal.starts_with("has skipped"); }) !=
-      nullptr) {
+  if (const auto* diverged =
+          first([](const Cause& one) { return one.backend->refusal.starts_with("has skipped"); })) {
+    // Only a leader of release 0.3.0 waits for that command.
     incident.advice =
-        "wait for the full resync, and do not restart or empty the server, which may have the only "
-        "other copy; if this repeats, stop the commands that its log names. To watch it";
+        diverged->refusal.find("CONFIG RESETSTAT") != std::string::npos
+            ? "send CONFIG RESETSTAT to the server, or finish the upgrade: the present leader "
+              "begins no full resync by itself. "
+              "Do not restart or empty the server, which may have the only other copy. To watch it"
+            : "wait for the full resync, and do not restart or empty the server, which may have "
+              "the only "
+              "other copy; if this repeats, stop the commands that its log names. To watch it";
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
   const bool needs_help = first([](const Cause& one) {
                             return one.backend->in_use || !one.backend->refusal.empty();
                           }) != nullptr;
+  if (!needs_help &&
+      first([&](const Cause& one) { return waits_for_mark(situation, *one.backend); }) != nullptr)
+    return advise_of_forger(situation, pool, incident);
   incident.advice = needs_help ? "remove the reason at the server; to see all reasons"
                                : "wait, because this ends by itself; to watch it";
   incident.command = "quorate backend list" + situation.admin_option;
@@ -292,6 +311,14 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice = "an observer does not learn whether copies fail; at a voter, watch";
     incident.command = "quorate backend list";
   }
+}
+
+void advise_of_forger(const Situation& situation, const relay::PoolPlan& pool, Incident& incident) {
+  incident.advice = fmt::format(
+      "find the client whose scripts change or delete the keys ~q:, and stop it or restrict it "
+      "with `users`{}; to see the busiest clients",
+      pool.has_shard_replicas() ? ", because it can keep replicas from getting in sync" : "");
+  incident.command = fmt::format("quorate top -p {}{}", pool.name, situation.admin_option);
 }
 
 bool fails_only_here(const Situation& situation, const BackendCondition& backend) {

@@ -8,6 +8,7 @@
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/control/incidents/phrases.h"
+#include "proxy/control/shards/forgery.h"
 
 namespace quorate::control {
 
@@ -230,7 +231,9 @@ void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lack
         "start the server again, or end the voters' incidents, which delay the failover";
     incident.command.clear();
   } else if (lacks_primary) {
-    incident.advice = "start a server of the shard again; or give up the shard's data";
+    incident.advice =
+        "start a server of the shard again; or give up the primary's data, and go on with the keys "
+        "that a replica has, if any";
     incident.command += " --force";
   }
 }
@@ -341,6 +344,7 @@ void PoolAssessment::assess_setup() {
     const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
     if (!backend->in_use) continue;
     const cluster::Shard& shard = *shard_of(situation_.map, agreed);
+    if (agreed.join_refusal.warning.starts_with(kUnrepaired)) continue;  // see assess_marks()
     if (!agreed.join_refusal.warning.empty()) {
       causes.push_back({backend, agreed.join_refusal.warning});
     } else if (shard.find_replica(agreed.serial) != nullptr &&
@@ -358,22 +362,28 @@ void PoolAssessment::assess_setup() {
 }
 
 void PoolAssessment::assess_marks() {
-  Causes causes;
+  Causes changed;
+  Causes unrepaired;
   for (const auto& [id, backend] : backends_) {
     const auto agreed = situation_.map.backends.find(backend->serial);
-    if (agreed != situation_.map.backends.end() && agreed->second.join_refusal.is_mark_changed)
-      causes.push_back({backend, "somebody keeps changing the cluster's keys (~q:) there"});
+    if (agreed == situation_.map.backends.end()) continue;
+    const cluster::JoinRefusal& noted = agreed->second.join_refusal;
+    if (noted.warning.starts_with(kUnrepaired)) unrepaired.push_back({backend, noted.warning});
+    if (noted.is_mark_changed)
+      changed.push_back({backend, "somebody keeps changing the cluster's keys (~q:) there"});
   }
-  if (causes.empty()) return;
-  Finding& finding = add(IncidentKind::kMarkChanged, Severity::kDegraded,
-                         "may hold commands back until each forged mark is repaired", causes);
+  if (changed.empty() && unrepaired.empty()) return;
+  Finding& finding =
+      unrepaired.empty()
+          ? add(IncidentKind::kMarkChanged, Severity::kDegraded,
+                "may hold commands back until each forged mark is repaired", changed)
+          : add(IncidentKind::kMarkChanged, Severity::kDegraded,
+                "has a changed mark or fence that the cluster cannot repair", unrepaired);
   finding.certainty = Certainty::kAgreed;
   finding.incident.hits_all_proxies = true;
-  finding.incident.advice =
-      "stop the client whose scripts write these keys or flush the server, or restrict it with "
-      "`users`; no other cluster may use the server. To see the busiest clients";
-  finding.incident.command =
-      fmt::format("quorate top -p {}{}", pool_.name, situation_.admin_option);
+  if (unrepaired.empty()) return advise_of_forger(situation_, pool_, finding.incident);
+  finding.incident.advice = "do at the server what its reason says; to see all reasons";
+  finding.incident.command = "quorate backend list" + situation_.admin_option;
 }
 
 /// Reports the unhealthy backends that cost no key its service, and no copy.

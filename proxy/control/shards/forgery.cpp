@@ -1,19 +1,36 @@
 #include "proxy/control/shards/forgery.h"
 
-#include <algorithm>
-
 #include "backends/redis/connection_names.h"
-#include "backends/redis/handshake.h"
+#include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/resp_tree.h"
+#include "consensus/base/text.h"
 #include "consensus/cluster/mark_check.h"
 
 namespace quorate::control {
 namespace {
 
-/// The replies in front of those of a plain look: MULTI, EXEC, WATCH and CONFIG GET.
-constexpr size_t kRepliesOfCondition = 4;
+/// The position of each reply of a look. Whoever writes a true mark has written the claim by then,
+/// so the claim is read last.
+enum Reply : uint8_t { kMark, kFence, kServer, kReplication, kPersistence, kClaim };
+
+/// A process of this age has started at its address, and has not come there with others' data.
+constexpr uint64_t kJustStartedSeconds = 30;
+
+/// A full server queues nothing in MULTI. But it lets a script delete keys, and write after that.
+/// ARGV: the forged mark, the name of the fence, its forged score, and its true one.
+constexpr std::string_view kRepairScript =
+    "local n = 0 "
+    "if ARGV[1] ~= '' and redis.pcall('GETRANGE',KEYS[1],0,511) == ARGV[1] then "
+    "n = redis.call('DEL',KEYS[1]) end "
+    "local score = redis.pcall('ZSCORE',KEYS[2],ARGV[2]) "
+    "if score == ARGV[3] then redis.call('ZREM',KEYS[2],ARGV[2]) "
+    "elseif type(score) == 'table' and redis.call('TYPE',KEYS[2]).ok ~= 'zset' then "
+    "redis.call('DEL',KEYS[2]) else return n end "
+    "if ARGV[4] ~= '0' then redis.call('ZADD',KEYS[2],ARGV[4],ARGV[2]) end "
+    "return n + 1";
+static_assert(cluster::kMaxMarkBytes == 512);
 
 bool writes_no_marks(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   const cluster::Pool& pool = map.pools.at(backend.pool);
@@ -22,85 +39,133 @@ bool writes_no_marks(const cluster::ClusterMap& map, const cluster::Backend& bac
          (!shard->is_open() && !has_shard_replicas(pool.spec.consistency));
 }
 
-bool is_refused_by_workers(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                           const OwnKeys& seen) {
-  uint32_t known_fence = 0;
-  return seen.mark && !mark_check_of(map, backend).judge(seen.mark, known_fence).refusal.empty();
+bool has_foreign_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                      const OwnKeys& seen) {
+  return seen.mark && !mark_check_of(map, backend).refusal_for_deleting(seen.mark).empty();
+}
+
+bool has_suspicious_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                         const OwnKeys& seen) {
+  return !seen.data.empty() && seen.data == backend.unmarked_data &&
+         writes_no_marks(map, backend) && has_foreign_mark(map, backend, seen);
+}
+
+/// No cluster writes such a fence. It would stop a migration, or keep its fence from rising.
+bool has_malformed_fence(const cluster::Backend& backend, const OwnKeys& seen) {
+  return !backend.join_refusal.foreign.origin &&
+         (seen.has_wrong_type ||
+          (!seen.fence.empty() && !base::parse_integer<uint64_t>(seen.fence)));
+}
+
+bool has_higher_fence(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                      const OwnKeys& seen) {
+  return !backend.join_refusal.foreign.origin &&
+         base::parse_integer<uint64_t>(seen.fence).value_or(0) >
+             map.pools.at(backend.pool).migration_fence;
 }
 
 }  // namespace
 
-redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool is_conditional) {
+redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool asks_for_claim,
+                                 const redis::CommandNames& names) {
   redis::Pipeline commands;
-  if (is_conditional) {
-    commands.add({"mULTI"});  // an empty transaction ends the last WATCH
-    commands.add({"eXEC"});
-    commands.add({"wATCH", cluster::kViewKey, redis::kMigrationFenceKey});
-    commands.add({"CONFIG", "GET", cluster::kClaimSetting});
-  }
   redis::ask_for_mark(commands);
   commands.add({"zSCORE", redis::kMigrationFenceKey, fence_name});
   commands.add({"iNFO", "server"});
   commands.add({"iNFO", "replication"});
+  commands.add({"iNFO", "persistence"});
+  if (asks_for_claim) commands.add({names("CONFIG"), "GET", cluster::kClaimSetting});
   return commands;
 }
 
-OwnKeys read_own_keys(std::span<const std::string> replies, bool is_conditional) {
-  const auto is_error = [](const std::string& reply) { return reply.starts_with('-'); };
+OwnKeys read_own_keys(std::span<const std::string> replies) {
+  const auto has_wrong_type = [&](Reply reply) { return replies[reply].starts_with("-WRONGTYPE"); };
+  const std::string text = replies[kServer] + replies[kReplication] + replies[kPersistence];
+  const redis::ServerProgress server = redis::read_progress(text);
+  const bool hides_mark = replies[kMark].starts_with('-') && !has_wrong_type(kMark);
   OwnKeys seen;
-  if (is_conditional) {
-    const std::string& claim = replies[kRepliesOfCondition - 1];
-    seen.is_watched = std::ranges::none_of(replies.first(kRepliesOfCondition - 1), is_error) &&
-                      !redis::is_transient_error(claim);
-    const auto setting = wire::parse_resp_tree(claim);
+  if (hides_mark || server.run_id.empty() || !server.is_primary) return seen;
+  if (replies.size() > kClaim) {
+    if (redis::is_transient_error(replies[kClaim])) return seen;
+    const auto setting = wire::parse_resp_tree(replies[kClaim]);
     if (setting.ok() && setting.value().elements.size() == 2)
       seen.claim = cluster::parse_claim(setting.value().elements[1].text);
-    replies = replies.subspan(kRepliesOfCondition);
   }
-  const redis::ServerProgress server = redis::read_progress(replies[2] + replies[3]);
-  const bool hides_mark = is_error(replies[0]) && !replies[0].starts_with("-WRONGTYPE");
-  if (hides_mark || server.run_id.empty() || !server.is_primary) return seen;
   // A server that has copied other data shows that stream as its former one.
   seen.data = redis::sanitized(server.run_id + ' ' + server.former_stream);
-  seen.mark = redis::mark_in(replies[0]);
-  seen.fence = redis::migration_fence_in(replies[1]);
+  seen.mark = redis::mark_in(replies[kMark]);
+  const auto score = wire::parse_resp_tree(replies[kFence]);
+  if (score.ok() && score.value().kind == wire::RespTree::Kind::kText)
+    seen.fence = redis::sanitized(score.value().text);
+  seen.has_wrong_type = has_wrong_type(kFence);
+  const redis::Info info(text);
+  seen.has_just_started_empty = info["rdb_last_load_keys_loaded"] == "0" &&
+                                info["aof_enabled"] == "0" && server.former_stream.empty() &&
+                                info.number("uptime_in_seconds") < kJustStartedSeconds;
   return seen;
 }
 
 bool is_newly_unmarked(const cluster::ClusterMap& map, const cluster::Backend& backend,
                        const OwnKeys& seen) {
+  // A script may be quicker than the first look at a server that has restarted.
+  const bool has_restarted_empty = seen.has_just_started_empty && !backend.unmarked_data.empty();
   return !seen.data.empty() && seen.data != backend.unmarked_data &&
-         writes_no_marks(map, backend) && !is_refused_by_workers(map, backend, seen);
+         writes_no_marks(map, backend) &&
+         (has_restarted_empty || !has_foreign_mark(map, backend, seen));
 }
 
 bool needs_claim(const cluster::ClusterMap& map, const cluster::Backend& backend,
                  const OwnKeys& seen) {
+  const cluster::Claim claim = seen.claim.value_or(cluster::Claim());
   return map.generation > 1 && map.pools.at(backend.pool).migration_fence != 0 &&
-         writes_no_marks(map, backend) && !seen.data.empty() && !is_of_others(map, seen.claim) &&
-         seen.claim.generation != map.generation;
+         writes_no_marks(map, backend) && !seen.data.empty() && !is_of_others(map, claim) &&
+         claim.generation != map.generation;
+}
+
+bool is_suspicious(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                   const OwnKeys& seen) {
+  return has_suspicious_mark(map, backend, seen) || has_malformed_fence(backend, seen) ||
+         has_higher_fence(map, backend, seen);
 }
 
 redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                           const OwnKeys& seen) {
   redis::Pipeline commands;
-  if (seen.data.empty() || is_of_newer_generation(map, seen.claim)) return commands;
-  const cluster::Pool& pool = map.pools.at(backend.pool);
-  const bool is_mark_forged = writes_no_marks(map, backend) && seen.data == backend.unmarked_data &&
-                              is_refused_by_workers(map, backend, seen) &&
-                              !(seen.claim && seen.claim.cluster == seen.mark->origin.cluster.high);
+  if (seen.claim && is_of_newer_generation(map, *seen.claim)) return commands;
+  const bool is_mark_forged =
+      seen.claim && has_suspicious_mark(map, backend, seen) &&
+      !(*seen.claim && seen.claim->cluster == seen.mark->origin.cluster.high);
   const bool is_fence_forged =
-      seen.fence > pool.migration_fence && !backend.join_refusal.foreign.origin;
+      has_malformed_fence(backend, seen) || (seen.claim && has_higher_fence(map, backend, seen));
   if (!is_mark_forged && !is_fence_forged) return commands;
-  commands.add({"mULTI"});
-  if (is_mark_forged) commands.add({"dEL", cluster::kViewKey});
-  const std::string name = cluster::fence_name_of(map, pool);
-  if (is_fence_forged && pool.migration_fence == 0) {
-    commands.add({"zREM", redis::kMigrationFenceKey, name});
-  } else if (is_fence_forged) {
-    commands.add({"zADD", redis::kMigrationFenceKey, std::to_string(pool.migration_fence), name});
-  }
-  commands.add({"eXEC"});
+  const cluster::Pool& pool = map.pools.at(backend.pool);
+  commands.add({"eVAL", kRepairScript, "2", cluster::kViewKey, redis::kMigrationFenceKey,
+                is_mark_forged ? to_text(*seen.mark) : std::string(),
+                cluster::fence_name_of(map, pool), is_fence_forged ? seen.fence : std::string(),
+                std::to_string(pool.migration_fence)});
   return commands;
+}
+
+Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                         const OwnKeys& seen, std::string_view error) {
+  const bool is_mark = has_suspicious_mark(map, backend, seen);
+  if (!is_suspicious(map, backend, seen)) return {};
+  std::string words(kUnrepaired);
+  if (!error.empty()) {
+    words += " is forged, and refuses the repair (" + redis::describe_error("EVAL", error) + "): ";
+  } else {
+    words += " may be forged, and does not show its claim (CONFIG GET " +
+             std::string(cluster::kClaimSetting) + "): if ";
+    words += is_mark ? "no other cluster uses the server, "
+                     : "quorate member recover has not left this member out, ";
+  }
+  const std::string key(is_mark ? cluster::kViewKey : redis::kMigrationFenceKey);
+  const cluster::Pool& pool = map.pools.at(backend.pool);
+  words += is_mark || seen.has_wrong_type
+               ? "send it DEL " + key
+               : "send it ZADD " + key + ' ' + std::to_string(pool.migration_fence) + ' ' +
+                     cluster::fence_name_of(map, pool);
+  return {words, is_mark ? seen.mark->origin : cluster::Origin()};
 }
 
 }  // namespace quorate::control

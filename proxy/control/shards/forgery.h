@@ -6,14 +6,16 @@
 //                                                   server
 //   a fence above Pool::migration_fence             is set back, unless a newer generation of the
 //                                                   cluster has claimed the server
+//   a fence that is no whole number in a sorted set is replaced
 //
-// A client's script can write both keys. Pure; ForgeryWatch does the I/O.
+// A client's script can write both keys. If the claim cannot be read, a key that may be true stays,
+// and the operator is told. Pure; ForgeryWatch does the I/O.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "backends/redis/pipeline.h"
 #include "consensus/cluster/cluster_map.h"
@@ -24,16 +26,17 @@ namespace quorate::control {
 struct OwnKeys {
   std::string data;  ///< as Backend::unmarked_data; empty for a replica, or after an error
   std::optional<cluster::DataMark> mark{};
-  uint64_t fence = 0;
-  /// Only after a conditional look, at a server that has accepted WATCH and MULTI.
-  bool is_watched = false;
-  cluster::Claim claim{};
+  std::string fence{};          ///< the score as the server prints it; empty if there is none
+  bool has_wrong_type = false;  ///< the key of the fences is no sorted set
+  bool has_just_started_empty = false;
+  std::optional<cluster::Claim> claim{};  ///< nullopt if it was not asked for, or is not shown
 };
 
-/// Returns the commands of a look. A repair may follow a conditional one, which needs more rights.
-redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool is_conditional);
+/// Returns the commands of a look. Reading the claim needs more rights.
+redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool asks_for_claim,
+                                 const redis::CommandNames& names);
 /// The replies may be hostile. REQUIRES: there is one for each command.
-OwnKeys read_own_keys(std::span<const std::string> replies, bool is_conditional);
+OwnKeys read_own_keys(std::span<const std::string> replies);
 
 /// Returns true if the map should note that this data has no foreign mark.
 bool is_newly_unmarked(const cluster::ClusterMap& map, const cluster::Backend& backend,
@@ -42,9 +45,23 @@ bool is_newly_unmarked(const cluster::ClusterMap& map, const cluster::Backend& b
 /// setting the fence back.
 bool needs_claim(const cluster::ClusterMap& map, const cluster::Backend& backend,
                  const OwnKeys& seen);
-/// Returns the transaction that undoes what is forged, or no commands. It may be sent only after a
-/// conditional look, and if `map` has a change that this leader has committed since.
+/// Returns true if a key is forged, unless the claim shows otherwise.
+bool is_suspicious(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                   const OwnKeys& seen);
+/// Returns the script that undoes what is forged, or no commands. It answers with the number of
+/// keys that it has repaired, and leaves a key that has changed since the look. It may be sent only
+/// if `map` has a change that this leader has committed since the look.
 redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                           const OwnKeys& seen);
+
+/// A suspicious key that the leader leaves to the operator.
+struct Unrepaired {
+  std::string warning{};  ///< continues the server's name, and begins with kUnrepaired; or empty
+  cluster::Origin ignored{};  ///< see JoinRefusal
+};
+inline constexpr std::string_view kUnrepaired = "has a key of the cluster that";
+/// `error` is the server's reply to the repair, or empty if the claim could not be read.
+Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                         const OwnKeys& seen, std::string_view error);
 
 }  // namespace quorate::control

@@ -78,10 +78,13 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .is_counted = true},
 });
 
+inline bool uses_reserved_keys(const PoolPlan& pool) {
+  return std::ranges::any_of(kReservedKeys,
+                             [&](const ReservedKey& row) { return row.is_used_in(pool); });
+}
+
 inline bool has_reserved_keys(const PoolPlan& pool) {
-  return pool.is_clustered || std::ranges::any_of(kReservedKeys, [&](const ReservedKey& row) {
-           return row.is_used_in(pool);
-         });
+  return pool.is_clustered || uses_reserved_keys(pool);
 }
 
 /// Returns true if a client of the pool cannot name the key.

@@ -105,8 +105,7 @@ std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions
   }
   if (!connection.ok()) return connection.problem();
   if (mark && !server.mark_check) return "the server has the data of a pool with replicas";
-  uint32_t known_fence = 0;
-  return server.mark_check.judge(mark, known_fence).refusal;
+  return server.mark_check.refusal_for_deleting(mark);
 }
 
 class ServerSweep {

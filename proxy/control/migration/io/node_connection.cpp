@@ -57,7 +57,9 @@ keys::Endpoint endpoint_of_node(const relay::BackendPlan& server, base::Duration
 
 void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint64_t fence) {
   // After its first write, a script may also write to a full server. Redis 6.0 has no ZADD GT.
+  // A client's script may have given the key another type.
   constexpr const char* kScript =
+      "if redis.call('TYPE',KEYS[1]).ok ~= 'zset' then redis.call('DEL',KEYS[1]) end "
       "redis.call('ZREM',KEYS[1],'') "
       "if tonumber(redis.call('ZSCORE',KEYS[1],ARGV[2]) or 0) < tonumber(ARGV[1]) then "
       "redis.call('ZADD',KEYS[1],ARGV[1],ARGV[2]) end";
@@ -81,9 +83,7 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
 void NodeConnection::require_own_data() {
   const keys::Reply text = keyspace_.ask(
       0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
-  uint32_t known_fence = 0;
-  std::string refusal =
-      server().mark_check.judge(cluster::parse_mark(text.text), known_fence).refusal;
+  std::string refusal = server().mark_check.refusal_for_deleting(cluster::parse_mark(text.text));
   if (refusal.empty() && keys::info_field(keyspace_.info("replication"), "role") != "master")
     refusal = "the server is a replica";
   if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);

@@ -115,11 +115,13 @@ class ShardRelease {
       if (goes_on()) delete_keys(server, end_of_scans);
     }
     for (ServerInRelease& server : servers_) {
-      if (!goes_on() || !plan_.has_shards) continue;
+      if (!goes_on()) continue;
+      const bool is_claimed = static_cast<bool>(server.seen.settings.claim);
+      if (is_claimed) server.set(cluster::kClaimSetting, "");
+      if (!plan_.has_shards) continue;
       if (server.plan.own) server.set_limits(*server.plan.own);
-      if (server.seen.settings.claim) server.set(cluster::kClaimSetting, "");
       delete_user(server);
-      if (server.plan.own) rewrite_file(server);
+      if (server.plan.own || is_claimed) rewrite_file(server);
     }
   }
 

@@ -1,5 +1,6 @@
 #include "proxy/control/shards/io/forgery_watch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
@@ -37,9 +38,21 @@ void ForgeryWatch::close() {
   servers_.clear();
 }
 
-bool ForgeryWatch::is_mark_changed(cluster::BackendSerial backend) const {
+void ForgeryWatch::add_to(failover::ServerReport& report, cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
-  return found != servers_.end() && found->second.changes.are_repeated(common::monotonic_now());
+  if (found == servers_.end()) return;
+  const Server& server = found->second;
+  if (server.changes.are_repeated(common::monotonic_now())) report.is_mark_changed = true;
+  if (!server.unrepaired.warning.empty()) report.warning = server.unrepaired.warning;
+  report.ignored = server.unrepaired.ignored;
+}
+
+redis::CommandNames ForgeryWatch::names_for(const cluster::Backend& backend) const {
+  const auto own =
+      std::ranges::find(settings_.pools, topology_.map().pools.at(backend.pool).spec.name,
+                        &config::PoolSettings::name);
+  return own != settings_.pools.end() ? redis::CommandNames{own->rename_commands}
+                                      : redis::CommandNames();
 }
 
 void ForgeryWatch::step() {
@@ -81,38 +94,43 @@ void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend&
   look(backend, server, false);
 }
 
-void ForgeryWatch::look(const cluster::Backend& backend, Server& server, bool is_conditional) {
+void ForgeryWatch::look(const cluster::Backend& backend, Server& server, bool asks_for_claim) {
   const cluster::ClusterMap& map = topology_.map();
-  const redis::Pipeline commands =
-      ask_for_own_keys(cluster::fence_name_of(map, map.pools.at(backend.pool)), is_conditional);
+  const redis::Pipeline commands = ask_for_own_keys(
+      cluster::fence_name_of(map, map.pools.at(backend.pool)), asks_for_claim, names_for(backend));
   server.next_look = base::kNever;
   async_client_.set_timeout(server.connection, kLookTimeout);
   async_client_.ask(server.connection, commands.bytes, commands.count(),
-                    [this, &server, serial = backend.serial, is_conditional](const auto& replies) {
+                    [this, &server, serial = backend.serial, asks_for_claim](const auto& replies) {
                       const auto found = topology_.map().backends.find(serial);
                       if (found == topology_.map().backends.end()) return rest(server);
-                      on_look(found->second, server, read_own_keys(replies, is_conditional),
-                              is_conditional);
+                      on_look(found->second, server, read_own_keys(replies), asks_for_claim);
                     });
 }
 
 void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
-                           bool is_conditional) {
+                           bool asks_for_claim) {
   const cluster::ClusterMap& map = topology_.map();
   if (is_newly_unmarked(map, backend, seen)) {
     unmarked_[backend.serial] = {backend.serial, seen.data};
     note_unmarked();
   }
-  const bool is_suspicious = repair_of(map, backend, seen).count() != 0;
+  if (seen.data.empty()) return rest(server);
+  const bool has_suspect = is_suspicious(map, backend, seen);
+  if (!has_suspect) server.unrepaired = {};
   const bool claims = !server.has_read_claim && needs_claim(map, backend, seen);
-  if (!is_conditional) return is_suspicious || claims ? look(backend, server, true) : rest(server);
+  if (!asks_for_claim) return has_suspect || claims ? look(backend, server, true) : rest(server);
   server.has_read_claim = true;
-  if (claims) {
-    redis::Pipeline claim;
+  if (claims && seen.claim) {
+    const redis::CommandNames names = names_for(backend);
+    redis::Pipeline claim{.renamed = &names};
     claim.add({"CONFIG", "SET", cluster::kClaimSetting, to_text(claim_of(map, 0))});
     async_client_.ask(server.connection, claim.bytes, 1, [](const auto&) {});
   }
-  if (!is_suspicious || !seen.is_watched) return rest(server);
+  if (repair_of(map, backend, seen).count() == 0) {
+    server.unrepaired = seen.claim ? Unrepaired() : unrepaired_of(map, backend, seen, {});
+    return rest(server);
+  }
   server.suspicious = seen;
   server.committed = 0;
   membership_.request(cluster::Change(cluster::NoteUnmarked{}),
@@ -129,9 +147,26 @@ void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, cons
 }
 
 void ForgeryWatch::repair(const cluster::Backend& backend, Server& server) {
-  const redis::Pipeline commands = repair_of(topology_.map(), backend, *server.suspicious);
+  const OwnKeys seen = *server.suspicious;
+  const redis::Pipeline commands = repair_of(topology_.map(), backend, seen);
   rest(server);
   if (commands.count() == 0) return;
+  async_client_.ask(server.connection, commands.bytes, 1,
+                    [this, &server, serial = backend.serial, seen](const auto& replies) {
+                      const auto found = topology_.map().backends.find(serial);
+                      if (found != topology_.map().backends.end())
+                        on_repair(found->second, server, seen, replies.front());
+                    });
+}
+
+void ForgeryWatch::on_repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
+                             std::string_view reply) {
+  if (reply.starts_with('-')) {
+    const std::string_view error = reply.substr(1, reply.find('\r') - 1);
+    server.unrepaired = unrepaired_of(topology_.map(), backend, seen, error);
+    return;
+  }
+  // If the script has found nothing to repair, somebody has changed the key once more.
   const base::Instant now = common::monotonic_now();
   if (!server.changes.are_repeated(now)) {
     common::log_warn("forged key of the cluster",
@@ -140,11 +175,8 @@ void ForgeryWatch::repair(const cluster::Backend& backend, Server& server) {
   }
   server.changes.note(now);
   // This note makes the workers forget the fence of a forged mark.
-  const cluster::NoteUnmarked::Server note{backend.serial, backend.unmarked_data, true};
-  async_client_.ask(server.connection, commands.bytes, commands.count(), [this, note](const auto&) {
-    unmarked_[note.backend] = note;
-    note_unmarked();
-  });
+  unmarked_[backend.serial] = {backend.serial, backend.unmarked_data, true};
+  note_unmarked();
 }
 
 void ForgeryWatch::note_unmarked() {

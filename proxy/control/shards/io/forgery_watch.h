@@ -2,7 +2,7 @@
 // once a second, and repairs what forgery.h finds. Only the leader does so, from cluster version 4
 // on.
 //
-//   look ─► suspicious: look again, with WATCH ─► commit ─► MULTI … EXEC
+//   look ─► suspicious: look again, and read the claim ─► commit ─► repair
 //
 // The commit shows that the leader's map is the newest. Runs on the control loop. Called by
 // ShardService.
@@ -15,8 +15,10 @@
 #include <string>
 
 #include "consensus/failover/mark_changes.h"
+#include "consensus/failover/report.h"
 #include "proxy/client/async_client.h"
 #include "proxy/common/timer.h"
+#include "proxy/config/settings.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/shards/forgery.h"
 #include "proxy/member/membership.h"
@@ -26,16 +28,20 @@ namespace quorate::control {
 class ForgeryWatch {
  public:
   /// All arguments must outlive this object.
-  ForgeryWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const Topology& topology,
-               member::Membership& membership)
-      : topology_(topology), membership_(membership), async_client_(loop, buffer), timer_(loop) {}
+  ForgeryWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+               const Topology& topology, member::Membership& membership)
+      : settings_(settings),
+        topology_(topology),
+        membership_(membership),
+        async_client_(loop, buffer),
+        timer_(loop) {}
 
   /// Takes a step in the next turn of the loop.
   void wake();
   void close();
 
-  /// Returns true if somebody keeps forging keys at the server.
-  bool is_mark_changed(cluster::BackendSerial backend) const;
+  /// Adds what the operator must know about forged keys at the server.
+  void add_to(failover::ServerReport& report, cluster::BackendSerial backend) const;
 
  private:
   struct Server {
@@ -47,17 +53,22 @@ class ForgeryWatch {
     std::optional<OwnKeys> suspicious{};  // the look that waits for a commit
     raft::Index committed = 0;            // the index of that commit
     failover::MarkChanges changes{};
+    Unrepaired unrepaired{};
   };
 
   void step();
   void visit(const relay::BackendPlan& plan, const cluster::Backend& backend, Server& server);
-  void look(const cluster::Backend& backend, Server& server, bool is_conditional);
+  void look(const cluster::Backend& backend, Server& server, bool asks_for_claim);
   void on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
-               bool is_conditional);
+               bool asks_for_claim);
   void repair(const cluster::Backend& backend, Server& server);
+  void on_repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
+                 std::string_view reply);
+  redis::CommandNames names_for(const cluster::Backend& backend) const;
   void note_unmarked();
   void rest(Server& server);
 
+  const config::Settings& settings_;
   const Topology& topology_;
   member::Membership& membership_;
   client::AsyncClient async_client_;

@@ -18,7 +18,7 @@ ShardService::ShardService(uv_loop_t* loop, io::ReadBuffer& buffer,
 
 void ShardService::set_membership(member::Membership& membership) {
   redis_.emplace(loop_, buffer_, settings_, membership);
-  forgeries_.emplace(loop_, buffer_, topology_, membership);
+  forgeries_.emplace(loop_, buffer_, settings_, topology_, membership);
 }
 
 void ShardService::wake() {
@@ -50,7 +50,7 @@ failover::ServerReport ShardService::report_of(cluster::BackendSerial server) co
   if (pool.spec.protocol != cluster::Protocol::kRedis)
     return pool.shards.empty() ? failover::ServerReport() : memcached_.report_of(server);
   failover::ServerReport report = redis_->report_of(server);
-  report.is_mark_changed = report.is_mark_changed || forgeries_->is_mark_changed(server);
+  forgeries_->add_to(report, server);
   return report;
 }
 

@@ -85,7 +85,8 @@ void ShardWatch::note_join_refusals(member::Membership& membership, base::Instan
                                       0,
                                       report.foreign,
                                       base::printable(report.warning, kJoinRefusalBytes),
-                                      report.is_mark_changed};
+                                      report.is_mark_changed,
+                                      report.ignored};
     // The numbers in a live shard's mark keep changing, and an adoption does not need them.
     if (join_refusal.foreign.view != 0)
       join_refusal.foreign = {.view = 1, .origin = report.foreign.origin};
