@@ -409,7 +409,7 @@ class Copies(HintsTest):
         self.assert_repaired(member.proxy)
 
     def give_up_shard(self, member):
-        incident = self.hint(member.proxy, "unavailable:p", "give up the shard's data")
+        incident = self.hint(member.proxy, "unavailable:p", "give up the primary's data")
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
 

@@ -139,6 +139,18 @@ class Release(FaultsTest):
             ask(primary, "CLIENT", "KILL", "TYPE", "replica")
             self.assert_replicates(primary, replica)
 
+    def test_the_claim_leaves_the_file_of_a_pool_that_has_had_copies(self):
+        server = self.server_with_file()
+        member, = self.found_with_shards([[server]])
+        wait_until(lambda: int(setting(server, "repl-backlog-size")) >= 64 << 20, "the cluster's settings")
+        self.ok(member.cli("pool", "set", "--consistency", "none", "--yes"))
+        wait_until(lambda: int(setting(server, "repl-backlog-size")) < 64 << 20, "the server's own settings")
+        self.assertRegex(setting(server, "cluster-announce-ip"), "^q-")
+        ask(server, "CONFIG", "REWRITE")
+        self.ok(member.cli("pool", "release", "--yes"))
+        with open(server.command[1]) as file:
+            self.assertNotIn('"q-', file.read())
+
     def test_a_pool_without_copies_loses_only_quorates_keys_and_a_quorum_pool_is_refused(self):
         self.other_pools = {"q": {"consistency": "quorum", "backends": [self.redis().address for _ in range(3)]}}
         server = self.redis("--rename-command", "CONFIG", "")

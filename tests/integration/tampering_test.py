@@ -134,6 +134,29 @@ class Replicas(TamperingTest):
         self.assert_goes_on_with_the_keys(member, replicas)
 
     @slow
+    def test_an_old_snapshot_is_not_preferred_to_broken_replicas_whatever_the_marks_say(self):
+        for name, forgery in (("a", lambda first: ["DEL", VIEW]), ("b", lambda first: ["SET", VIEW, first])):
+            (primary, *replicas), = shards = self.shard_servers(copies=3)
+            member, = self.found_with_shards(shards, names=name)
+            first = ask(primary, "GET", VIEW)
+            self.through(member, "SET", "k0", 0)
+            member.proxy.freeze()
+            ask(primary, "SET", VIEW, changed(first, 0, lambda _: 1000))
+            ask(primary, "SAVE")
+            ask(primary, "SET", VIEW, first)
+            member.proxy.thaw()
+            self.fill(member)
+            member.proxy.freeze()
+            ask(primary, *forgery(changed(first, 0, lambda _: 1)))
+            self.break_replicas(primary.address)
+            wait_until(lambda: all(info(one)["unexpected_error_replies"] == "1" for one in replicas), "the errors")
+            primary.kill()
+            primary.start()
+            member.proxy.thaw()
+            self.assertEqual(self.through(member, "GET", "k7"), b"7")
+            wait_until(lambda: len(self.counting(member)) == 2, "the other replica to join without an operator")
+
+    @slow
     def test_a_replica_keeps_its_keys_if_the_primary_dies_in_the_resync(self):
         for program, load in ((newer_redis("8.8"), "flushdb"), (valkey(), "flush-before-load")):
             with self.subTest(load):
@@ -180,6 +203,18 @@ class ReservedKeys(TamperingTest):
                 self.assertRegex(client.ask_all([["MULTI"], words, ["EXEC"]])[2], b"^EXECABORT")
             self.assertEqual(client.ask("MSET", "~other", VIEW, "a", large), b"OK")
         self.assertEqual(ask(server, "KEYS", "~q*"), [])
+
+    def test_a_command_above_max_split_passes_if_its_keys_come_first(self):
+        member, = self.found("a", {"backends": [self.redis().address], "max_split": "1MiB"})
+        self.through(member, "SADD", "s", 1)
+        large = "x" * 2_000_000
+        with Resp(member.proxy.address()) as client:
+            for words, reply in ((["MSET", "a", large], b"OK"), (["SMOVE", "s", "t", large], 0),
+                                 (["EVAL", "return #ARGV[1]", 0, large], len(large)),
+                                 (["EVAL", "return #ARGV[1]", 2, "a", "b", large], len(large))):
+                self.assertEqual(client.ask(*words), reply)
+            for words in (["MSET", "a", large, VIEW, 1], ["MSET", VIEW, large], ["EVAL", "return 1", 2, large, VIEW]):
+                self.assertIsInstance(client.ask(*words), Error)
 
     def test_nor_does_a_command_of_memcached(self):
         member, = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address]})
@@ -246,6 +281,64 @@ class Marks(TamperingTest):
         self.assertEqual(self.through(member, "GET", "k"), b"v")
 
     @slow
+    def test_a_full_server_loses_a_forged_mark_and_a_fence_of_the_wrong_type(self):
+        server = self.redis("--maxmemory", "3mb")
+        member, = self.found("a", {"backends": [server.address]})
+        self.through(member, "SET", "k", "v")
+        self.script(member, f"redis.call('MSET', '{VIEW}', ARGV[1], '~q:fence', 'x') redis.call('SETRANGE', 'k', 4e6, 'x')", FOREIGN)
+        wait_until(lambda: ask(server, "KEYS", "*") == [b"k"], "the repair")
+
+    @slow
+    def test_a_fence_of_the_wrong_type_stops_no_migration(self):
+        old, new = self.redis(), self.redis()
+        member, = self.found("a", {"backends": [old.address]})
+        self.fill(member)
+        self.script(member, "redis.call('SET', '~q:fence', 'x')")
+        self.ok(member.cli("backend", "replace", old.address, new.address, "--yes", "--no-wait"))
+        wait_until(lambda: self.through(member, "INCR", "n") and int(ask(new, "GET", "n") or 0) > int(ask(old, "GET", "n") or 0),
+                   "the cutover")
+        self.assert_filled(new)
+
+    @slow
+    def test_a_mark_is_forged_if_it_comes_before_the_first_look_at_an_empty_server(self):
+        server = self.shard_server()
+        member, = self.found("a", {"backends": [server.address]})
+        self.through(member, "SET", "k", "v")
+        self.forge(member, FOREIGN)
+        wait_until(lambda: ask(server, "GET", VIEW) is None, "the first repair")
+        member.kill()
+        restart_empty(server)
+        ask(server, "SET", VIEW, FOREIGN)
+        self.through(member.start(), "SET", "k", "v")
+        self.assertIsNone(ask(server, "GET", VIEW))
+
+    @slow
+    def test_a_mark_stays_and_the_pool_serves_if_the_claim_cannot_be_read(self):
+        server = self.redis("--rename-command", "CONFIG", "")
+        member, = self.found("a", {"backends": [server.address]})
+        self.through(member, "SET", "k", "v")
+        self.forge(member, FOREIGN)
+        wait_until(lambda: f"send it DEL {VIEW}" in self.incidents(member).get("mark_changed", {}).get("why", ""), "the hint")
+        member.kill()
+        self.assertEqual(self.through(member.start(), "GET", "k"), b"v")
+        self.assertEqual(ask(server, "GET", VIEW), FOREIGN.encode())
+        ask(server, "DEL", VIEW)
+        wait_until(lambda: not self.incidents(member), "the incident to end")
+
+    @slow
+    def test_the_hint_names_the_client_that_keeps_a_replica_from_getting_in_sync(self):
+        (primary, replica), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards, "async")
+        replica.kill()
+
+        def is_named():
+            ask(primary, "SET", VIEW, FOREIGN)
+            if not replica.child.runs() and "mark_changed" in self.incidents(member):
+                replica.start()
+            return "find the client" in self.incidents(member).get("one_copy", {}).get("next", "")
+        wait_until(is_named, "the hint")
+
+    @slow
     def test_the_advice_for_a_forged_mark_that_has_outlived_its_server_helps(self):
         server = self.shard_server()
         member, = self.found_with_shards([[server]])
@@ -291,6 +384,7 @@ class Marks(TamperingTest):
         servers, = shards = self.shard_servers()
         old, = self.found_with_shards(shards)
         self.fill(old)
+        old_mark = ask(servers[0], "GET", VIEW)
         peer = f"{HOST}:{free_port()}"
         new = self.member("z", {"consistency": "all", "backends": [[one.address for one in servers]]},
                           listen=peer, bootstrap=[f"z={peer}"]).start()
@@ -298,6 +392,17 @@ class Marks(TamperingTest):
         wait_until(lambda: self.shards(new) and (self.shards(new)[0]["view"] or new.cli("pool", "adopt", "--yes") is None),
                    "the adoption")
         self.assert_yields(old, new, servers, "of another cluster")
+        new.proxy.freeze()
+        claim = setting(servers[0], CLAIM)
+        for words in (["DEL", VIEW], ["SET", VIEW, old_mark]):
+            ask(servers[0], *words)
+            before = int(info(servers[0])["total_commands_processed"])
+            wait_until(lambda: int(info(servers[0])["total_commands_processed"]) > before + 200, "further polls")
+            for server in servers:
+                self.wait_for_refusal(old, server, "is claimed by another cluster")
+            self.assertEqual((setting(servers[0], CLAIM), info(servers[1])["role"]), (claim, "slave"))
+        new.proxy.thaw()
+        self.through(new, "SET", "k", "v")
 
     @slow
     def test_a_generation_leaves_its_servers_to_a_newer_one(self):

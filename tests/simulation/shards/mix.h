@@ -52,9 +52,10 @@ enum class Fault : uint8_t {
   kCutOffProxy,      ///< it keeps its map for many seconds, and reaches all servers
   kLongDrain,        ///< the server is released; somebody may write to it, or empty it
   kStrengthen,       ///< `async`, then `all`; the primary dies around the end of the fencing
-  kBreakReplicas,    ///< this one and the next two: see tampering_client.h
+  kBreakReplicas,    ///< this one and the next three: see tampering_client.h
   kKeepBreakingReplicas,
   kForgeMark,
+  kOutliveSnapshot,
   kRecover,  ///< after a failover the group goes back to the map before it
 };
 
@@ -103,6 +104,7 @@ inline const char* to_string(Fault fault) {
                                         "break replicas",
                                         "keep breaking replicas",
                                         "forge mark",
+                                        "outlive snapshot",
                                         "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
   return kNames.at(static_cast<size_t>(fault));
@@ -216,11 +218,11 @@ inline const Mix& mix_of_tampering() {
   using enum Fault;
   static const Mix mix = {
       "tampering",
-      {kBreakReplicas, kBreakReplicas, kBreakReplicas, kBreakReplicas, kKeepBreakingReplicas,
-       kForgeMark,     kForgeMark,     kForgeMark,     kForgeMark,     kForgeMark,
-       kKillPrimary,   kKillPrimary,   kKillPrimary,   kKill,          kEjectPrimary,
-       kKillLeader,    kDeposeLeader,  kDrain,         kSave,          kBreakLink,
-       kChangeMode}};
+      {kBreakReplicas, kBreakReplicas,   kBreakReplicas,  kBreakReplicas, kKeepBreakingReplicas,
+       kForgeMark,     kForgeMark,       kForgeMark,      kForgeMark,     kForgeMark,
+       kKillPrimary,   kKillPrimary,     kKillPrimary,    kKill,          kEjectPrimary,
+       kKillLeader,    kDeposeLeader,    kDrain,          kSave,          kBreakLink,
+       kChangeMode,    kOutliveSnapshot, kOutliveSnapshot}};
   return mix;
 }
 

@@ -73,6 +73,7 @@ void World::strike(Fault fault) {
     case Fault::kBreakReplicas: return tampering_client_->break_replicas();
     case Fault::kKeepBreakingReplicas: return tampering_client_->keep_breaking_replicas();
     case Fault::kForgeMark: return tampering_client_->forge_mark();
+    case Fault::kOutliveSnapshot: return tampering_client_->outlive_snapshot();
     default: return strike_server(fault, server, until);
   }
 }

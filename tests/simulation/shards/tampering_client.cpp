@@ -80,9 +80,27 @@ void TamperingClient::forge_mark() {
   primary->run_script({.kind = kind, .value = 0, .mark = forged});
 }
 
+void TamperingClient::outlive_snapshot() {
+  Server* primary = open_primary();
+  if (primary == nullptr) return;
+  if (scheduler_.one_in(4)) forge_mark();
+  primary->save();
+  scheduler_.run_for(scheduler_.between(50ms, 400ms));
+  if (primary != open_primary()) return;
+  forge_mark();
+  break_replicas();
+  scheduler_.run_for(scheduler_.between(1ms, 150ms));
+  if (primary != open_primary()) return;
+  scheduler_.say("server %zu restarts with its file", primary->number());
+  primary->kill();
+  primary->start(true);
+  scheduler_.run_for(500ms);
+}
+
 Mark TamperingClient::take_over(bool is_newer_generation) {
   Server& primary = site_.primary();
   const cluster::Shard& shard = shard_in(site_.map);
+  const Mark former = primary.stored_mark();
   const uint32_t generation = is_newer_generation ? site_.map->generation + 1 : 1;
   Mark mark{shard.view + 1'000, shard.fence,
             is_newer_generation ? Whose::kOwn : Whose::kOtherCluster};
@@ -92,7 +110,10 @@ Mark TamperingClient::take_over(bool is_newer_generation) {
                  is_newer_generation ? "a newer generation" : "another cluster");
   primary.set_mark(mark);
   primary.set_claim({primary.mark()->origin.cluster.high, generation, mark.view});
-  return mark;
+  if (is_newer_generation || scheduler_.one_in(2)) return mark;
+  // A client of the others deletes their mark, or puts this cluster's back.
+  primary.set_mark(scheduler_.one_in(2) ? Mark() : former);
+  return primary.stored_mark();
 }
 
 bool TamperingClient::is_known_as_diverged(const cluster::Shard& shard,
@@ -125,11 +146,18 @@ void TamperingClient::check_promotion(const cluster::Shard& before) {
        losses.back().findings.stage == cluster::LossStage::kHarmless)) {
     scheduler_.violate("a replica that has skipped a command was promoted without a loss");
   }
-  if (primary.elements().any() || primary.process() == 0 ||
-      primary.run_id() != shard_in(site_.map).primary.run_id) {
-    return;
-  }
+  if (primary.process() == 0 || primary.run_id() != shard_in(site_.map).primary.run_id) return;
+  const failover::ServerState chosen = primary.poll();
+  const bool is_from_snapshot = before.primary.backend == shard_in(site_.map).primary.backend &&
+                                before.primary.run_id != primary.run_id() &&
+                                chosen.former_replid == before.replid;
   for (const Server* server : servers_in_shard(site_)) {
+    const failover::ServerState other = server->poll();
+    if (is_from_snapshot && is_known_as_diverged(before, *server) && other.keys != 0 &&
+        other.replid == before.replid && other.offset > chosen.former_end) {
+      scheduler_.violate("an older snapshot was preferred to a replica that has skipped a command");
+    }
+    if (primary.elements().any()) continue;
     const bool is_of_this_term = server->view() >= before.since && !server->stored_mark().is_forged;
     if (is_known_as_diverged(before, *server) && server->elements().any() && is_of_this_term &&
         !site_.backend_of(*server)->by_operator) {

@@ -4,7 +4,8 @@
 //   - The shard repairs itself. An operator acts only on a forged mark that a restart has outlived.
 //   - A forged view never reaches the map.
 //   - A replica that has skipped a command keeps its keys until a snapshot has arrived. Its resyncs
-//     are paced, no empty server is preferred to it, and its promotion records a possible loss.
+//     are paced, no empty server or older snapshot is preferred to it, and its promotion records a
+//     possible loss.
 #pragma once
 
 #include <vector>
@@ -22,8 +23,10 @@ class TamperingClient {
   /// Does so for some seconds, and returns at their end.
   void keep_breaking_replicas();
   void forge_mark();
+  /// The primary saves a snapshot, and restarts from it after both kinds of tampering.
+  void outlive_snapshot();
   /// Another cluster, or a newer generation of this one, marks and claims the primary. Returns the
-  /// mark.
+  /// mark that must stay.
   Mark take_over(bool is_newer_generation);
 
   void on_commit();
