@@ -370,10 +370,10 @@ FAULTS = {
     "a fill leaves the record busy": ("r.wait, r.short = 0,", "r.short =", QUICK, "busy"),
     "a miss beside a value makes the record busy": (" and not has_value", "", QUICK, "busy"),
     "no reader waits": ("left > 0 and left or grant()", "grant()", HERDS, "herd"),
-    "a miss without room is forgotten": ("call('HSET', sum, 'full', now + timeout)", "", TIGHT, "old value"),
-    "DEL marks no bucket": ("if is_full then call('HSET', sum, bucket(), now) end", "", TIGHT, "old value"),
-    "a marked bucket gives no short TTL": ("max(r.doubt, deleted + timeout)", "r.doubt", SLOW_AND_TIGHT, "lives too long"),
-    "a fill leaves its record in the sum": ("call('DEL', record) return pay()", "return call('DEL', record)", QUICK, "sum"),
+    "a miss without room is forgotten": ("'full', max(full, ends), ", "", TIGHT, "old value"),
+    "DEL marks no bucket": ("call('HSET', sum, bucket(), uncounted .. ' ' .. now)", "", TIGHT, "old value"),
+    "a marked bucket gives no short TTL": ("max(r.doubt, last_delete + timeout)", "r.doubt", SLOW_AND_TIGHT, "lives too long"),
+    "a fill leaves its record in the sum": ("(by_end[r.paid] or 0) - r.size", "by_end[r.paid]", QUICK, "sum"),
 }
 
 
@@ -392,6 +392,10 @@ class LeaseScript(harness.Test):
         self.assertNotIsInstance(sha, Error)
         worlds = (World(server, sha, mix, seed) for mix in mixes for seed in seeds)
         return sum((world.run_herds() if world.mix is HERDS else world.run_mix() for world in worlds), Counter())
+
+    def tight_world(self):
+        server = self.connect()
+        return World(server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % SCRIPT.replace(ROOM, TIGHT_ROOM)), TIGHT, 0)
 
     def test_with_fills_below_lease_wait_no_get_returns_the_old_value(self):
         self.assertGreater(self.simulate(self.connect(), QUICK, QUICK_OR_LOST)[DROPPED], 0)
@@ -418,6 +422,38 @@ class LeaseScript(harness.Test):
     def test_without_room_for_their_records_the_keys_keep_the_promise_and_are_still_cached(self):
         counts = self.simulate(self.connect(), TIGHT, SLOW_AND_TIGHT, TIGHT_WITH_LOCKS)
         self.assertGreater(min(counts["uncounted"], counts[STORED]), 0)
+
+    def test_without_room_a_late_stale_fill_expires(self):
+        world = self.tight_world()
+        world.call(["b"], "get", "b")
+        world.call(["b"], "del", "b")
+        world.now += TIMEOUT + 1
+        world.call(["a", "b"], "mget", "a", "b")
+        self.assertEqual(world.call(["b"], "set", "b", "stale"), [4 * PREFIX_NUMBERS["b"] + STORED])
+        self.assertEqual(world.rows["b"].state.expires, world.now + TIMEOUT)
+
+    def test_an_uncounted_miss_changes_nothing_for_other_keys(self):
+        world = self.tight_world()
+        world.call(["a", "b"], "mget", "a", "b")
+        self.assertEqual([world.call(["a"], "set", "a", 1)[0] % 4 for _ in range(2)], [STORED, UNLEASED])
+
+    def test_a_record_takes_room_for_as_long_as_it_exists(self):
+        world = self.tight_world()
+        for words in ("mget", "b", "a"), ("mset", "b", 1), ("mget", "a"), ("mset", "a", 1), ("del", "b"), ("mget", "b"):
+            world.call([word for word in words if word in PREFIX_NUMBERS], *words)
+        self.assertEqual([world.rows[key].state.record_expires for key in "ab"], [world.now + TIMEOUT, -2])
+
+    def test_each_lock_takes_room_until_its_record_ends(self):
+        world = self.tight_world()
+        world.call(["a"], "prepare", "a", "long", 300_000)
+        with self.assertRaisesRegex(AssertionError, "too many locks"):
+            for token in range(100):
+                world.call(["a"], "prepare", "a", token, 1)
+        world.now += 299_000
+        with self.assertRaisesRegex(AssertionError, "too many locks"):
+            world.call(["b"], "prepare", "b", "token", 1)
+        self.assertEqual(world.call(["a"], "release", "a", "long"), 1)
+        self.assertEqual(world.call(["b"], "prepare", "b", "token", 1), b"token")
 
     def test_every_planted_fault_is_found(self):
         server = self.connect()

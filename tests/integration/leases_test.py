@@ -175,7 +175,8 @@ class Bounds(LeasesTest):
         good, stale, moved = (f"u:{name}".ljust(1000) for name in ("good", "stale", "moved"))
         self.assertEqual(client.ask_all([("GET", good), ("GET", moved), ("GET", "v:1")]), [None] * 3)
         self.assertEqual([self.client(first.address).ask("EXISTS", "~q:lease:" + key) for key in (good, "v:1")], [0, 1])
-        self.assertEqual(client.ask_all([("SET", good, "row"), ("GET", good), ("TTL", good)]), [OK, b"row", -1])
+        self.assertEqual(client.ask_all([("SET", good, "row"), ("GET", good)]), [OK, b"row"])
+        self.assertGreater(client.ask("TTL", good), 0)
         self.assertEqual([client.ask(*words) for words in (("GET", stale), ("DEL", stale), ("SET", stale, "old"), ("GET", stale))],
                          [None, 0, OK, None])
         self.ok(a.cli("backend", "replace", first.address, second.address, "--yes", "--no-wait", *self.LONG_PAUSE))

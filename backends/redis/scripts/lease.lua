@@ -17,17 +17,20 @@
 --   ends   the newest lease expires      wait   readers wait until then; 0 after a fill
 --   drop   fills are dropped until then  doubt  fills get a short TTL until then
 --   short  the value must expire then    TOKEN  the lock of one writer expires
---   paid   the period in which the sum counts the record; 0 if it does not
+--   paid   the sum counts the record until then, with `size` bytes; 0 if it does not
 --
 -- The sum of a prefix is a hash, too:
---   sizes  the beginnings of this period and the last one, and the bytes of the records of each
+--   sizes  pairs of a time and the bytes of the records that are counted until then
 --   full   a miss that was not counted, for lack of room, may be open until then
---   XXXX   meanwhile: the last delete of a key whose SHA-1 begins so; `all` stands for every key
+--   XXXX   a bucket: the same time for the keys whose SHA-1 begins so, and their last delete
+--   all    at that time, every bucket had such a miss and a delete
 local call, max = redis.call, math.max
 local timeout, wait, name = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[4]
 local clock = call('TIME')
 local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
-local key, record, r, locks, locked, is_new, sum, is_full
+local key, record, r, locks, locked, is_new, sum, full, uncounted, last_delete
+
+local function bucket() return redis.sha1hex(key):sub(1, 4) end
 
 -- Returns false if key i has no leases. Otherwise reads its record. A key that is never cached
 -- has none.
@@ -35,11 +38,16 @@ local function open(i)
   key = KEYS[i]
   if ARGV[3]:byte(i) == 0 then return false end
   record, locks, locked = '~q:lease:' .. key, 0, 0
-  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0, paid = 0}
+  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0, paid = 0, size = 0}
   local length = ARGV[3]:byte(#KEYS + i)
   sum = length and '~q:lease:' .. key:sub(1, length) .. '~q:sum'
   if sum and (#key > 1024 or key:sub(-6) == '~q:sum') then record, sum = nil end
-  is_full = sum and now < (tonumber(call('HGET', sum, 'full')) or 0)
+  full, uncounted, last_delete = sum and tonumber(call('HGET', sum, 'full')) or 0, 0, 0
+  if now < full then
+    local all = call('HGET', sum, 'all') or 0
+    local ends, deleted = (call('HGET', sum, bucket()) or '0 0'):match('(.*) (.*)')
+    uncounted, last_delete = math.min(full, max(ends, all + timeout)), max(deleted, all)
+  end
   local fields = record and call('HGETALL', record) or {}
   is_new = #fields == 0
   for f = 1, #fields, 2 do
@@ -52,38 +60,49 @@ local function open(i)
   return true
 end
 
--- Returns false if a new record would bring the sum above `mib`. Otherwise counts the record in this
--- period, or without `mib` in none. A period has the length of a lease, so the records of older
--- periods have expired. A database with few keys cannot have many records, and needs no sum.
-local function pay(mib)
-  if not sum or r.paid == 0 and (not mib or (tonumber(redis.pcall('DBSIZE')) or 8192) < 8192) then
-    return true
-  end
-  local since, before, new, old = (call('HGET', sum, 'sizes') or '0 0 0 0'):match('(.*) (.*) (.*) (.*)')
-  local size, paid = #key + 256, r.paid
-  since, before, new, old = since + 0, before + 0, new + 0, old + 0
-  if now >= since + timeout then
-    since, before, new, old = now, since, 0, now < since + 2 * timeout and new or 0
-  end
-  if paid == since then new = max(new - size, 0) elseif paid == before then old = max(old - size, 0) end
-  if mib and is_new and new + old + size > mib * 2 ^ 20 then return false end
-  r.paid, new = mib and since or 0, mib and new + size or new
-  if new + old == 0 and not is_full then return call('UNLINK', sum) end
-  call('HSET', sum, 'sizes', table.concat({since, before, new, old}, ' '))
-  return call('PEXPIREAT', sum, now + 2 * timeout)
+-- A database with few keys cannot have many records, and needs no sum.
+local function is_counted()
+  return sum and (r.paid > 0 or locks > 1 or (tonumber(redis.pcall('DBSIZE')) or 8192) >= 8192)
 end
 
-local function bucket() return redis.sha1hex(key):sub(1, 4) end
+local function sizes()
+  local by_end, total = {}, 0
+  for ends, bytes in (call('HGET', sum, 'sizes') or ''):gmatch('(%d+) (%d+)') do
+    if ends + 0 > now then by_end[ends + 0], total = bytes + 0, total + bytes end
+  end
+  return by_end, total
+end
+
+local function has_room(mib)
+  return not is_counted() or select(2, sizes()) + #key + 256 <= mib * 2 ^ 20
+end
+
+-- Counts the record until it expires, at `last`. That time is rounded up, so the sum has few pairs.
+local function pay(last)
+  if last <= now and r.paid == 0 or not is_counted() then return end
+  local by_end, text, keep = sizes(), '', full
+  by_end[r.paid] = (by_end[r.paid] or 0) - r.size
+  local step = last > now + 2 * timeout and 30000 or timeout
+  r.paid, r.size = math.ceil(last / step) * step, last > now and #key + 256 + 96 * locks or 0
+  by_end[r.paid] = max(by_end[r.paid] or 0, 0) + r.size
+  for ends, bytes in pairs(by_end) do
+    if bytes > 0 then text, keep = text .. ends .. ' ' .. bytes .. ' ', max(keep, ends) end
+  end
+  if keep <= now then return call('UNLINK', sum) end
+  call('HSET', sum, 'sizes', text)
+  call('PEXPIREAT', sum, keep)
+end
 
 local function save()
   if not record then return end
   if r.count == 0 then r.ends = 0 end
   local last = max(r.ends, locked, r.short + wait)
-  if last <= now then call('DEL', record) return pay() end
+  pay(last)
+  if last <= now then return call('DEL', record) end
   local busy = r.count > 0 and max(r.wait, r.drop) > now and 1 or 0
   call('HSET', record, 'count', r.count, 'busy', busy, 'ends', r.ends, 'wait', r.wait,
     'drop', r.drop, 'doubt', r.doubt, 'short', r.short)
-  if sum then call('HSET', record, 'paid', r.paid) end
+  if sum then call('HSET', record, 'paid', r.paid, 'size', r.size) end
   call('PEXPIREAT', record, last)
 end
 
@@ -93,7 +112,7 @@ local function revoke() r.wait, r.drop, r.doubt = 0, now + wait, r.ends end
 local function invalidate()
   local deleted = call('UNLINK', key)
   r.short = 0
-  if is_full then call('HSET', sum, bucket(), now) end
+  if now < uncounted then call('HSET', sum, bucket(), uncounted .. ' ' .. now) end
   if r.count > 0 then revoke() end
   save()
   return deleted
@@ -101,9 +120,10 @@ end
 
 -- No reader must wait for a fill while the key has a value.
 local function grant(has_value)
-  if not pay(8) then
-    call('HSET', sum, 'full', now + timeout)
-    call('PEXPIREAT', sum, now + 2 * timeout)
+  if is_new and not has_room(8) then
+    local ends = max(uncounted, now + timeout)
+    call('HSET', sum, 'full', max(full, ends), bucket(), ends .. ' ' .. last_delete)
+    call('PEXPIREAT', sum, max(ends, now + call('PTTL', sum)))
     return false
   end
   r.count, r.ends = r.count + 1, max(r.ends, now + timeout)
@@ -113,24 +133,24 @@ local function grant(has_value)
   return false
 end
 
+-- Beside an uncounted miss, a fill that is too late cannot be told from a good one.
 local function shorten()
-  if r.short == 0 then return end
+  local last = r.short > 0 and r.short or now < uncounted and now + timeout
+  if not last then return end
   local left = call('PTTL', key)
-  if left == -1 or now + left > r.short then call('PEXPIREAT', key, r.short) end
+  if left == -1 or now + left > last then call('PEXPIREAT', key, last) end
 end
 
--- While a miss may be uncounted, no fill uses up a lease: that may be the lease of another reader.
--- The last delete in the key's bucket then has the effect of a revocation.
+-- While a miss of its bucket may be uncounted, a fill uses up no lease: that may be the lease of
+-- another reader. The last delete in the bucket then has the effect of a revocation.
 local function fill(...)
-  if is_full then
-    local deleted = max(call('HGET', sum, bucket()) or 0, call('HGET', sum, 'all') or 0)
-    if r.count == 0 and now < deleted + timeout then return 1 end
-    r.drop, r.doubt = max(r.drop, deleted + wait), max(r.doubt, deleted + timeout)
+  if now < uncounted then
+    if r.count == 0 and now < last_delete + timeout then return 1 end
+    r.drop, r.doubt = max(r.drop, last_delete + wait), max(r.doubt, last_delete + timeout)
   elseif r.count == 0 then invalidate() return 3
   else r.count = r.count - 1 end
   if now < r.drop or locked > 0 then save() return 1 end
   call(...)
-  if is_full then pay() end
   r.wait, r.short = 0, now < r.doubt and now + wait or 0
   save()
   shorten()
@@ -168,7 +188,8 @@ local function run()
   elseif name == 'prepare' then
     if locks >= 1000 then error('ERR the key has 1000 locks', 0) end
     call('UNLINK', key)
-    if not pay(16) then error('ERR the prefix has too many locks', 0) end
+    locks = locks + 1
+    if not has_room(16) then error('ERR the prefix has too many locks', 0) end
     locked = max(locked, now + ARGV[7])
     invalidate()
     call('HSET', record, ARGV[6], now + ARGV[7])
