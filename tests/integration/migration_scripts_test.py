@@ -15,6 +15,11 @@ LIBRARY = f"#!lua name=jobs\nredis.register_function('take', function(KEYS) {TAK
 USERS = "user default on nopass ~* &* +@all\nuser app on >secret ~q* +@all -@dangerous"
 
 
+def has_guard(server):
+    with Resp(server.address) as client:
+        return "quorate's guard" in str(client.ask("FUNCTION", "LIST", "WITHCODE")).replace("\\", "")
+
+
 class OneOwner(MigrationTest, ApplyTest):
     def client(self, member):
         return self.enterContext(Resp(member.proxy.address()))
@@ -102,7 +107,20 @@ class OneOwner(MigrationTest, ApplyTest):
         self.assertIsInstance(client.ask("FCALL", "take", 1, "q"), Error)
         self.begin(a, "remove", nodes[0][0].address, *self.LONG_PAUSE)
         self.wait_for_state(a, "cleaning")
+        wait_until(lambda: not has_guard(nodes[1][0]), "the guard to go")
         self.assertEqual(client.ask("FCALL", "take", 1, "q"), 1)
+
+    def test_the_guards_go_only_after_the_cutover_is_committed(self):
+        (leaving,), (staying,) = self.nodes(2)
+        a, = self.found_with_nodes([[leaving], [staying]], **self.PATIENT)
+        self.client(a).ask("FUNCTION", "LOAD", LIBRARY)
+        with Resp(staying.address) as server:
+            server.ask("ACL", "SETUSER", "default", "-function|load")
+            self.begin(a, "remove", leaving.address, *self.LONG_PAUSE)
+            self.wait_for_state(a, "cleaning")
+            self.assertTrue(has_guard(staying))
+            server.ask("ACL", "SETUSER", "default", "+function|load")
+        wait_until(lambda: not has_guard(staying), "the next attempt to remove the guard")
 
     @slow
     def test_apply_replaces_the_only_server(self):

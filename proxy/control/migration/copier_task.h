@@ -28,6 +28,7 @@ enum class CopierStep : uint8_t {
   kKillProxies,     ///< ends those connections
   kAwaitReplicas,   ///< until each of `replicas` has all that its primary had before the task
   kKillAtReplicas,  ///< like kKillProxies, at those replicas
+  kRemoveGuards,    ///< from the libraries of functions, at the node that has all keys
   kCleanUp,         ///< like kDeleteCopies, but fails as soon as an owner does not answer
 };
 

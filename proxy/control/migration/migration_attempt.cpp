@@ -89,6 +89,9 @@ void MigrationAttempt::plan_copy(const cluster::Migration& migration) {
 }
 
 void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
+  // Until the cutover is committed, the pool may keep several nodes, and need the guards.
+  if (state_ == MigrationState::kCleaning && routes_->uses_one_node())
+    steps_.emplace_back(CopierStep::kRemoveGuards);
   if (state_ == MigrationState::kCleaning && progress_.keys_copied != 0) {
     // Meanwhile the sources still have the keys, in case a target fails under its new load.
     const std::chrono::milliseconds probes{uint64_t{pool.spec.detection.interval_ms} *

@@ -33,8 +33,8 @@ class MigrationRoutes {
   MigrationRoutes(const cluster::ClusterMap& map, const cluster::Pool& pool);
 
   const std::vector<Node>& nodes() const { return nodes_; }
-  /// Returns true if the other ring has one node.
-  bool leads_to_one_node() const { return other_.nodes.size() == 1; }
+  /// Returns true if the ring in use has one node.
+  bool uses_one_node() const { return used_.nodes.size() == 1; }
   /// Returns nullopt if the key stays where it is.
   std::optional<Route> route_of(std::string_view key) const;
 

@@ -52,6 +52,7 @@ void Copier::start(control::CopierTask task,
         requests_.push_back({Command::kPrimaryOffset, servers_.at(node)});
       }
       break;
+    case CopierStep::kRemoveGuards: break;
     default: plan_keys();
   }
   send_next();

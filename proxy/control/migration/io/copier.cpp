@@ -148,6 +148,7 @@ CopierResult Copier::carry_out(const Order& order) {
     case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;
     case CopierStep::kAwaitReplicas: return fence_->await_replicas(task, endpoint_of_replica);
     case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
+    case CopierStep::kRemoveGuards: keys_->remove_guards(); break;
     case CopierStep::kCleanUp: keys_->delete_copies(true); break;
     case CopierStep::kConnect: ASSERT(false);
   }

@@ -48,6 +48,14 @@ int64_t clock_of(keys::Keyspace& server) {
   return ahead_ms;
 }
 
+/// Returns the codes in a reply of FUNCTION LIST, by the names of their libraries.
+std::map<std::string, std::string> libraries_in(keys::Reply& list) {
+  std::map<std::string, std::string> codes;
+  for (keys::Reply& library : list.elements)
+    codes[library.field("library_name").text] = library.field("library_code").text;
+  return codes;
+}
+
 }  // namespace
 
 KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
@@ -386,28 +394,33 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
   }
 }
 
-keys::Words KeyCopier::libraries_at(size_t node) {
+std::map<std::string, std::string> KeyCopier::libraries_at(size_t node) {
   keys::Keyspace& server = nodes_.at(node).keyspace();
   const std::string memory = server.info("memory");
   if (redis::Info(memory).number("number_of_libraries") == 0) return {};
-  keys::Reply libraries =
-      server.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front();
-  keys::Words codes;
-  for (keys::Reply& library : libraries.elements)
-    codes.push_back(library.field("library_code").text);
-  return codes;
+  return libraries_in(
+      server.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front());
 }
 
-void KeyCopier::load_library(size_t node, const std::string& code) {
-  nodes_.at(node).keyspace().ask_all(
-      0, client::redis_command({"FUNCTION", "LOAD", "REPLACE", code}), 1);
+std::string KeyCopier::exchange_library(size_t node, const std::string& name,
+                                        const std::string& code) {
+  const std::string requests =
+      client::redis_command({"MULTI"}) +
+      client::redis_command({"FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE"}) +
+      (code.empty() ? client::redis_command({"FUNCTION", "DELETE", name})
+                    : client::redis_command({"FUNCTION", "LOAD", "REPLACE", code})) +
+      client::redis_command({"EXEC"});
+  keys::Reply replies = nodes_.at(node).keyspace().ask_all(0, requests, 4).back();
+  // The change fails only if a client has deleted the library, or moved its functions to another.
+  return replies.at(1).is_error() ? code : libraries_in(replies.at(0))[name];
 }
 
 void KeyCopier::copy_functions() {
   if (sources_.empty()) return;
-  for (const std::string& code : libraries_at(sources_.begin()->first)) {
+  for (const auto& [name, code] : libraries_at(sources_.begin()->first)) {
     for (auto& [index, node] : nodes_) {
-      if (node.node().is_off_ring) load_library(index, code);
+      if (!node.node().is_off_ring) continue;
+      node.keyspace().ask_all(0, client::redis_command({"FUNCTION", "LOAD", "REPLACE", code}), 1);
     }
   }
 }
@@ -415,12 +428,20 @@ void KeyCopier::copy_functions() {
 void KeyCopier::prepare_cutover() {
   for (auto& [index, node] : nodes_) {
     if (node.node().is_owner && site_.pool->has_leases()) copy_uncounted_misses(index);
-    if (!node.node().gets_copies || !site_.routes->leads_to_one_node()) continue;
-    // On a server that has all keys, a guard would fail a function for nothing. No client can
-    // replace a library now.
-    for (const std::string& code : libraries_at(index)) {
-      if (const std::string plain = redis::unguarded_library(code); plain != code)
-        load_library(index, plain);
+  }
+}
+
+void KeyCopier::remove_guards() {
+  for (auto& [index, node] : nodes_) {
+    if (node.node().is_off_ring) continue;
+    for (auto& [name, expected] : libraries_at(index)) {
+      // A server cannot compare and set a library. So a client's newer version is put back.
+      for (std::string wanted = redis::unguarded_library(expected); wanted != expected;) {
+        listen();
+        const std::string found = exchange_library(index, name, wanted);
+        if (found == expected) break;
+        expected = std::exchange(wanted, redis::unguarded_library(found));
+      }
     }
   }
 }

@@ -47,6 +47,8 @@ class KeyCopier {
   base::Problem copy_changes();
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
+  /// On a server that has all keys, a guard would fail a function for nothing.
+  void remove_guards();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.
@@ -94,9 +96,10 @@ class KeyCopier {
   void write(size_t node, uint32_t database, std::vector<keys::Record>& records);
   void copy_changed_keys(size_t node);
   void copy_functions();
-  /// Returns the code of each library of functions.
-  keys::Words libraries_at(size_t node);
-  void load_library(size_t node, const std::string& code);
+  /// Returns the code of each library of functions, by its name.
+  std::map<std::string, std::string> libraries_at(size_t node);
+  /// Returns the code that was replaced, in one transaction. An empty code stands for no library.
+  std::string exchange_library(size_t node, const std::string& name, const std::string& code);
   /// Tells the targets of the misses that a source has not counted (docs/internals/leases.md).
   void copy_uncounted_misses(size_t source);
   /// Returns how much an expiry must grow on its way between two nodes.
