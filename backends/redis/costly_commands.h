@@ -16,6 +16,17 @@ bool is_costly(wire::RedisCommand command, std::span<const std::string_view> arg
 
 /// The bound of glob_factor() for a pattern that several copies match at once.
 inline constexpr size_t kMaxGlobFactor = 64;
+/// Each copy matches the channel of a PUBLISH with all patterns. So these two bound that work: the
+/// sum of glob_factor() over one worker's patterns in a pool, and the size of the channel.
+inline constexpr size_t kMaxGlobFactorSum = 16'384;
+inline constexpr size_t kMaxPublishedChannelBytes = 1024;
+/// Without its "-". scripts/run.lua has the same rule.
+inline constexpr std::string_view kChannelTooLong =
+    "ERR in a pool with copies, the channel of PUBLISH may have 1024 bytes";
+
+inline bool has_long_channel(wire::RedisCommand command, std::span<const std::string_view> args) {
+  return command == wire::RedisCommand::kPublish && args[1].size() > kMaxPublishedChannelBytes;
+}
 
 /// Returns how many bytes of the pattern a server may compare with each byte of a name: those from
 /// the first `*` or `[` on, without a last `*`.

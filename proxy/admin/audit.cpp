@@ -55,8 +55,14 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     append(action, "--");
   }
   if (route == "change") record.what.clear();
-  for (const char* key : {"do", "name", "address", "prefix", "title"})
-    append(loose::text(body, key));
+  for (const char* key : {"do", "name", "address", "prefix", "title"}) {
+    const std::string word = loose::text(body, key);
+    // The name of a function is client data. The log has it in the record's detail.
+    const bool is_function =
+        !word.empty() && record.what == "script allow" &&
+        (word.size() != 40 || word.find_first_not_of("0123456789abcdef") != std::string::npos);
+    append(is_function ? "(a function)" : word);
+  }
   append(loose::text(body, "pool"), "-p ");
   return record;
 }

@@ -67,8 +67,8 @@ struct Core {
                     output, fences,   requests, joins, links,    primaries};
 
   // The end of a request.
-  Losses losses{chunks, random, dialects, receivers, turn,  pools, backends, clients,
-                output, fences, requests, joins,     links, held,  primaries};
+  Losses losses{facts,   chunks, random, dialects, receivers, turn,  pools, backends,
+                clients, output, fences, requests, joins,     links, held,  primaries};
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
   Delivery delivery{dialects, receivers, turn,   pools, meter,     backends, clients, output,
                     requests, links,     losses, lent,  primaries, held,     joins};

@@ -142,7 +142,7 @@ class BusyScripts(ShardsTest, QuorumTest):
             self.assertEqual(self.login(member, "bank").ask_all([("EVAL", SHARED, 1, "k", "end"), ("EVAL", INNOCENT, 1, member.name)]), [1, 1])
         self.login(members[0], "app").send("EVAL", SHARED, 1, "k", "loop")
         for member in members:
-            wait_until(lambda: "the new scripts of user app are refused" in self.status(member), "status to tell")
+            wait_until(lambda: "new scripts are refused for the user of" in self.status(member), "status to tell")
         for member in members:
             app, bank = self.login(member, "app"), self.login(member, "bank")
             self.assertIn(b"is refused, because it has kept", app.ask("EVAL", SHARED, 1, "k", "end"))
@@ -166,6 +166,37 @@ class BusyScripts(ShardsTest, QuorumTest):
         members, servers = self.quorum(options=SERVER, users=USERS)
         self.wait_for_transactions(members)
         self.check_one_user_is_refused(members, servers)
+
+    @slow
+    def test_quorum_a_user_whose_calls_were_sent_with_the_loop_is_not_blamed(self):
+        self.workers = 1
+        (member,), servers = self.quorum(proxies="a", options=SERVER, users=USERS)
+        app, banks = self.login(member, "app"), [self.login(member, "bank") for _ in range(12)]
+        self.assertEqual([app.ask("EVAL", SHARED, 1, "k", "end"), banks[0].ask("EVAL", INNOCENT, 1, "k2")], [1, 1])
+        app.send("EVAL", SHARED, 1, "k", "loop")
+        for key, bank in enumerate(banks):
+            bank.send("EVAL", INNOCENT, 1, key)
+        wait_until(lambda: name_of(SHARED) in self.status(member), "status to tell")
+        bank = self.login(member, "bank")
+        self.assertEqual(bank.ask("EVAL", "return 7", 1, "other"), 7)
+        self.assertEqual(bank.ask("SCRIPT", "KILL"), b"OK")
+        wait_until(lambda: name_of(INNOCENT) not in self.status(member), "the calls of bank to be allowed")
+
+    @slow
+    def test_the_names_of_functions_and_users_need_the_token_and_the_printed_command_works(self):
+        (servers,) = self.shard_servers(options=SERVER)
+        (member,) = self.found_with_shards([servers], "async", users=USERS, **POOL)
+        app = self.login(member, "app")
+        app.ask("FUNCTION", "LOAD", LIBRARY)
+        app.send("FCALL", "spin", 1, "k")
+        wait_until(lambda: "is function spin of user app" in self.status(member), "status to tell")
+        self.assertIn(f"quorate script allow {name_of('spin')} -p p", self.status(member))
+        self.assertIn(b"quorate script allow spin -p p", self.login(member, "app").ask("EVAL", "return 1", 0))
+        pages = [member.get(path) for path in ("/api/v1/status", "/readyz?verbose")]
+        self.ok(member.cli("script", "allow", name_of("spin"), "-p", "p"))
+        wait_until(lambda: name_of("spin") not in self.status(member), "the refusal to end")
+        member.cli("script", "allow", "spin")
+        self.assertNotRegex(str([pages, member.get("/api/v1/timeline")]), r"\bspin\b|user app")
 
     @slow
     def test_a_variant_that_is_sent_before_the_verdict_waits_for_it(self):

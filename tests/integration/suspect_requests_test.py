@@ -1,5 +1,7 @@
 """A request that stalls or crashes its server does not reach a second copy of the keys."""
 
+import time
+
 import harness
 from harness import slow, wait_until
 from quorum_test import QuorumTest
@@ -7,6 +9,8 @@ from resp import Error, Resp, encode
 from shard_faults import FaultsTest, ask
 
 INCREMENT = "return redis.call('INCR', KEYS[1])"
+SLOW_SCRIPT = ("local function now() local time = redis.call('TIME') return time[1] * 1000 + time[2] / 1000 end "
+               "local ends = now() + ARGV[1] while now() < ends do end")
 MEMBER, PATTERN = "a" * 200_000, "*" + "a" * 40_000 + "b"
 
 
@@ -48,6 +52,61 @@ class SuspectRequests(FaultsTest, QuorumTest):
         self.assertIsInstance(reply, Error)
         self.assertEqual(client.ask("GET", "warm"), b"1")
         self.assertTrue(self.replica.child.runs())
+
+    def test_all_a_new_script_that_was_sent_late_gets_an_error_if_the_server_dies(self):
+        self.workers = 1
+        self.start("all")
+        early, late = self.client(), self.client()
+        self.primary.freeze()
+        early.send("GET", "warm")
+        time.sleep(0.1)  # longer than the oldest turn
+        sent = self.node.proxy.metric("quorate_backend_requests_total")
+        late.send("EVAL", INCREMENT, 1, "n")
+        wait_until(lambda: self.node.proxy.metric("quorate_backend_requests_total") > sent, "the script to be sent")
+        self.primary.kill()
+        self.assertIn(b"the script was not executed", late.read())
+        self.assertEqual(early.read(), b"1")
+
+    @slow
+    def test_all_a_costly_pattern_behind_the_slow_script_of_another_worker_stalls_one_server(self):
+        self.workers = 4
+        self.start("all", busy_timeout="1s")
+        first, *others = [self.client() for _ in range(6)]
+        first.ask_all([("SADD", "s", MEMBER * 5), ("EVAL", SLOW_SCRIPT, 0, 0)])
+        first.send("EVAL", SLOW_SCRIPT, 0, 400)
+        time.sleep(0.03)
+        for client in others:
+            client.send("GET", "warm")
+        time.sleep(0.15)
+        for client in others:
+            client.send("SSCAN", "s", 0, "MATCH", "*" + "a" * 8000 + "b")
+        for client in others:
+            self.assertIsInstance([client.read(), client.read()][-1], Error)
+        self.primary.kill()
+        self.assertEqual(others[0].ask("SCARD", "s"), 1)
+        self.assertFalse(runs_of(self.replica, "sscan"))
+
+    def check_bounds_of_publish(self, member):
+        subscriber, other, client = (self.enterContext(Resp(member.proxy.address())) for _ in range(3))
+        patterns = ["*" + "a" * 59 + "%04d" % n for n in range(257)]
+        self.assertIn(b"too many patterns", subscriber.ask("PSUBSCRIBE", *patterns))
+        self.assertEqual(subscriber.ask_all([("PSUBSCRIBE", one) for one in patterns[:-1]])[-1][-1], 256)
+        self.assertIn(b"too many patterns", subscriber.ask("PSUBSCRIBE", patterns[-1]))
+        self.assertEqual(subscriber.ask("PSUBSCRIBE", "prefix:*")[-1], 257)
+        self.assertEqual(other.ask("PSUBSCRIBE", patterns[0])[-1], 1)
+        self.assertEqual(client.ask("PUBLISH", "a" * 1024, "x"), 0)
+        self.assertIn(b"1024 bytes", client.ask("PUBLISH", "a" * 1025, "x"))
+        self.assertIn(b"EXECABORT", client.ask_all([("MULTI",), ("PUBLISH", "a" * 1025, "x"), ("EXEC",)])[-1])
+        return client
+
+    def test_all_bounds_the_work_of_a_publish(self):
+        self.start("all")
+        self.check_bounds_of_publish(self.node)
+
+    def test_quorum_bounds_the_work_of_a_publish(self):
+        (member,), _ = self.quorum(proxies="a")
+        client = self.check_bounds_of_publish(member)
+        self.assertIn(b"1024 bytes", client.ask("EVAL", "return redis.call('PUBLISH', ARGV[1], 'x')", 0, "a" * 1025))
 
     def test_all_a_costly_pattern_gets_no_subscription(self):
         self.start("all")

@@ -362,6 +362,7 @@ std::optional<std::string> QuorumCommand::add_to_transaction(const wire::Command
                                                              std::span<const std::string_view> args,
                                                              std::string_view pool) {
   if (spec.id == RedisCommand::kPublish || spec.id == RedisCommand::kSpublish) {
+    if (has_long_channel(spec.id, args)) return std::string(kChannelTooLong);
     if (parts_.size() + args.size() >= acceptor::kMaxArguments) return std::string(kTooMany);
     add_part("P3");
     for (const std::string_view arg : args) add_part(arg);

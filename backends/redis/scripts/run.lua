@@ -91,6 +91,9 @@ local must_undo, has_existed = false, false
 local bulks, room = {}, 8 * 2 ^ 20
 local function keep_message(...)
   if select('#', ...) ~= 3 then return 'ERR Wrong number of args calling Redis command from script' end
+  if string.lower((...)) == 'publish' and #tostring((select(2, ...))) > 1024 then
+    return 'ERR in a pool with copies, the channel of PUBLISH may have 1024 bytes'
+  end
   local text = ''
   for i = 1, 3 do
     local word = select(i, ...)

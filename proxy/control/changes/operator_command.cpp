@@ -24,6 +24,7 @@
 #include "proxy/control/changes/settings_commands.h"
 #include "proxy/control/changes/shard_commands.h"
 #include "proxy/control/migration/migration_control.h"
+#include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {
 
@@ -236,7 +237,7 @@ class Planner {
 
   /// Without a pool, allows the script in every pool.
   std::string allow_script() {
-    const std::string name = base::lower(request_.name);
+    const std::string name = relay::recorded_script_name(map_.busy_scripts, request_.name);
     std::set<std::string> pools;
     for (const cluster::BusyScripts& record : map_.busy_scripts) {
       if (record.names(request_.pool.empty() ? record.pool : request_.pool, name))

@@ -16,6 +16,7 @@
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/incidents/ring_assessment.h"
 #include "proxy/control/incidents/situation.h"
+#include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {
 
@@ -100,15 +101,15 @@ void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
         .client_data = locked->second.client_data}});
 }
 
-/// Returns a SHA-1 as it is. The name of a function is client data, and so goes into that field.
-std::string shown_script_name(const std::string& name, Incident& incident) {
-  constexpr size_t kSha1Digits = 40;
-  constexpr size_t kShownBytes = 200;
-  if (name.size() == kSha1Digits && name.find_first_not_of("0123456789abcdef") == std::string::npos)
-    return name;
-  incident.client_data += incident.client_data.empty() ? "FUNCTION is " : ", then ";
-  incident.client_data += base::printable(name, kShownBytes);
-  return "FUNCTION";
+/// The names of functions and users are client data, and so go into that field.
+void add_names(const std::string& shown, const cluster::ScriptPattern& pattern, std::string& data) {
+  constexpr size_t kShownBytes = 64;
+  constexpr size_t kShownDigits = 8;
+  if (shown == pattern.name && pattern.user.empty()) return;
+  data += (data.empty() ? "" : "; ") + shown.substr(0, kShownDigits) + " is " +
+          (shown == pattern.name ? "a script"
+                                 : "function " + base::printable(pattern.name, kShownBytes));
+  if (!pattern.user.empty()) data += " of user " + base::printable(pattern.user, kShownBytes);
 }
 
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
@@ -121,21 +122,23 @@ void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
   for (const cluster::BusyScripts& record : situation.busy_scripts) {
     if (record.pool != pool.name || !record.refuses()) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
-      if (record.is_running && blocked.emplace(pattern.user, record.backend).second &&
-          blocked.size() <= kMaxLines) {
-        incident.details.push_back(
-            fmt::format("the new scripts of user {} are refused while {} is busy", pattern.user,
-                        record.backend));
+      const std::string shown = relay::public_script_name(pattern.name);
+      if (record.is_running && relay::are_of_one_user(record.patterns) &&
+          blocked.emplace(pattern.user, record.backend).second && blocked.size() <= kMaxLines) {
+        incident.details.push_back(fmt::format(
+            "new scripts are refused for the user of {} while {} is busy", shown, record.backend));
       }
       names.insert(pattern.name);
       if (!listed.emplace(pattern.name, pattern.user).second || listed.size() > kMaxLines) continue;
-      const std::string shown = shown_script_name(pattern.name, incident);
+      add_names(shown, pattern, incident.client_data);
       incident.details.push_back(
           fmt::format("{}  {}  {}{}", shown, record.backend,
                       pattern.arguments == 0 ? "every call" : "only some arguments",
-                      pattern.user.empty() ? "" : " of user " + pattern.user));
+                      pattern.user.empty() ? "" : " of one user"));
       if (listed.size() > 1) continue;
-      incident.why = fmt::format("script {} has kept {} busy", shown, record.backend);
+      incident.why =
+          fmt::format("script {}{} has kept {} busy", shown,
+                      pattern.arguments == 0 ? "" : ", or one sent with it,", record.backend);
       incident.command =
           fmt::format("quorate script allow {} -p {}{}", shown, pool.name, situation.admin_option);
     }

@@ -188,8 +188,11 @@ ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments wo
     // All spellings of a script share one record, so that none of them counts as a new script.
     const std::string_view word = name;
     auto& named = scripts_[hash_words(static_cast<uint64_t>(Given::kName), {&word, 1})];
-    if (named == nullptr)
-      named = std::make_shared<KnownScript>(KnownScript{name, hash_of_name(name), now});
+    if (named == nullptr) {
+      const uint64_t of_name = hash_of_name(name);
+      named =
+          std::make_shared<KnownScript>(KnownScript{name, of_name, now, ended_.contains(of_name)});
+    }
     script = named;
   }
   // EVAL and EVALSHA of one script are the same call.

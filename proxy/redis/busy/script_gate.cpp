@@ -32,9 +32,11 @@ std::string refusal_of(const cluster::BusyScripts& record, const cluster::Script
 
 std::string refusal_of_new(const cluster::BusyScripts& record,
                            const cluster::ScriptPattern& pattern, const ScriptCall& call) {
-  return "ERR script " + call.script->name + " is refused, because it is new, and script " +
-         pattern.name + " of the same user keeps backend " + record.backend +
-         " busy; end that one with SCRIPT KILL or FUNCTION KILL";
+  return "ERR script " + call.script->name +
+         " is refused, because it is new, and a script of the same user keeps backend " +
+         record.backend +
+         " busy; this lasts until that script ends, or until: quorate script allow " +
+         pattern.name + " -p " + record.pool;
 }
 
 }  // namespace
@@ -54,11 +56,12 @@ relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::span<const Scri
   relay::SendDecision decision;
   for (const cluster::BusyScripts& record : records_) {
     if (record.pool != pool.name) continue;
+    const bool stops_new = record.is_running && relay::are_of_one_user(record.patterns);
     for (const cluster::ScriptPattern& pattern : record.patterns) {
       for (const ScriptCall& call : calls) {
         if (!pattern.user.empty() && pattern.user != *call.user) continue;
         const bool is_named = matches(pattern, call);
-        if (!is_named && !(record.is_running && is_new(call))) continue;
+        if (!is_named && !(stops_new && is_new(call))) continue;
         if (record.refuses()) {
           if (record.is_running) watch_.follow(pool, record);
           return {.refusal = is_named ? refusal_of(record, pattern)

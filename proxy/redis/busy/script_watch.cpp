@@ -67,7 +67,7 @@ void ScriptWatch::drop_answered(LinkScripts& scripts) {
     return static_cast<int32_t>(one.position - scripts.link->popped()) >= 0;
   });
   for (const SentScript& one : std::span(scripts.sent.begin(), open)) {
-    if (one.awaits_first_end) relay_.facts.ended_scripts.add(one.call.script->hash);
+    if (one.awaits_first_end) relay_.facts.ended_scripts.add(one.call.script->hash, *one.call.user);
   }
   scripts.sent.erase(scripts.sent.begin(), open);
 }
@@ -157,6 +157,11 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
     if (stays_silent) {
       follow(*relay_.pools[relay_.backends[watch.backend].pool()].plan,
              publish(new_id(), watch.backend, 0, watch.suspects.to_refuse, true));
+    }
+    // Older proxies learn only this record.
+    if (!relay::are_of_one_user(watch.suspects.to_refuse) &&
+        relay_.pools.plan().cluster_version >= 4) {
+      watch.suspects.to_refuse.clear();
     }
     publish(id, watch.backend, 0, watch.suspects.to_refuse);
     return false;

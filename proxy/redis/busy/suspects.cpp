@@ -8,8 +8,11 @@ namespace {
 
 void add_pattern(std::vector<cluster::ScriptPattern>& patterns,
                  const cluster::ScriptPattern& pattern) {
-  if (patterns.size() < cluster::kMaxScriptPatterns && std::ranges::count(patterns, pattern) == 0) {
+  if (std::ranges::count(patterns, pattern) != 0) return;
+  if (patterns.size() < cluster::kMaxScriptPatterns) {
     patterns.push_back(pattern);
+  } else if (pattern.user != patterns.front().user) {
+    patterns.back() = pattern;  // the record must show that there are several users
   }
 }
 
@@ -39,7 +42,12 @@ Suspects suspects_among(std::span<const SentScript> unanswered, base::Instant he
     prefer(candidates, &SentScript::is_new_script);
   }
   const bool is_by_name = is_one_script(candidates);
-  prefer(candidates, &SentScript::is_rare_call);
+  // A user can make its own call frequent, to shift the blame.
+  if (std::ranges::all_of(candidates, [&](const SentScript& one) {
+        return *one.call.user == *candidates.front().call.user;
+      })) {
+    prefer(candidates, &SentScript::is_rare_call);
+  }
 
   Suspects suspects;
   for (const SentScript& one : candidates) {

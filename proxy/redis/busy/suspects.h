@@ -7,7 +7,8 @@
 //
 //   one script of one user              that script
 //   one of them was never sent before   that script; it has waited to be the only new one
-//   otherwise                           only the very calls; if some are rare, only these
+//   several scripts of one user         only the very calls; if some are rare, only these
+//   several users                       only the very calls, and only while the server is busy
 //
 // Each pattern applies only to the user who has made the call.
 #pragma once

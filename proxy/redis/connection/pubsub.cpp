@@ -207,8 +207,11 @@ DispatchResult PubSub::remove_topics(Session& session, TopicKind kind, Arguments
 
 DispatchResult PubSub::publish(const Command& command) {
   Session& session = command.session;
-  if (copies_messages(relay_, *relay_.pools[session.pool].plan))
-    return quorum_publish_.publish(command);
+  if (copies_messages(relay_, *relay_.pools[session.pool].plan)) {
+    return has_long_channel(command.spec.id, command.arguments)
+               ? replies_.refuse(session, kChannelTooLong)
+               : quorum_publish_.publish(command);
+  }
   const std::string_view channel = command.arguments[1];
   link::Backend& backend = backend_for_channel(relay_, relay_.pools[session.pool], channel);
   if (!relay_.facts.subscriber_counts.any_unseen()) return forwarder_.send(command, backend);

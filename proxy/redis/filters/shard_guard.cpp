@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/redis/costly_commands.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/prefix_rule.h"
 
@@ -47,6 +48,8 @@ std::optional<std::string_view> harm_to_shard(const PoolPlan& pool, const Comman
   const bool is_operator = command.session.user != nullptr;  // other clients get -NOPERM
   switch (command.spec.id) {
     case RedisCommand::kPublish:
+      if (pool.has_shard_replicas() && has_long_channel(command.spec.id, command.arguments))
+        return kChannelTooLong;
       if (!pool.is_ack_channel(command.arguments[1])) break;
       return "ERR channels that begin with ~q:e: belong to quorate";
     case RedisCommand::kSwapdb: return "ERR SWAPDB is not possible in a pool with shards";

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 
+#include "backends/redis/costly_commands.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/common/hidden_keys.h"
@@ -59,6 +60,7 @@ const Subscriptions::Topic* Subscriptions::find(uint32_t pool, Kind kind,
 const Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind,
                                                        std::string_view name) {
   if (const Topic* topic = find(pool, kind, name)) return *topic;
+  if (kind == Kind::kPattern) glob_factors_[pool] += glob_factor(name);
   auto number = static_cast<uint32_t>(by_number_.size());
   if (free_numbers_.empty()) {
     by_number_.emplace_back();
@@ -144,6 +146,7 @@ void Subscriptions::drop_if_unused(const Topic& topic, Subscriber& last) {
     std::erase_if(last.unconfirmed, [id](const auto& request) { return request.first == id; });
     last.unconfirmed.emplace_back(id, feeds_[id]->asked);
   }
+  if (topic.kind == Kind::kPattern) glob_factors_[topic.pool] -= glob_factor(topic.name);
   by_number_[topic.number] = nullptr;
   free_numbers_.push_back(topic.number);
   std::ranges::push_heap(free_numbers_, std::greater());
@@ -156,11 +159,17 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
   Subscriber& subscriber = session.own_subscriber();
   PoolRuntime& pool = relay_.pools[session.listener_pool];
+  const auto refuse = [&](std::string_view error) {
+    refusal_ = error;
+    release_wanted(subscriber);
+    return Verdict::kRefused;
+  };
   if (subscriber.wanted.empty()) {
     if (await_room(session)) return Verdict::kFull;
     size_t work = 0;
     for (const std::string_view name : names) work += work_of(name);
     remove_orphans(2 * work);
+    const size_t most_factors = std::max(kMaxGlobFactorSum, glob_factors_[session.listener_pool]);
     for (const std::string_view name : names) {
       const Topic& topic = find_or_add(session.listener_pool, kind, name);
       // The command may repeat a name.
@@ -169,16 +178,15 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       subscriber.topic_bytes += subscription_bytes(name);
       subscriber.wanted.push_back(topic.number);
     }
+    if (glob_factors_[session.listener_pool] > most_factors &&
+        (pool.plan->is_quorum() || pool.plan->has_shard_replicas())) {
+      return refuse("ERR the pool has too many patterns that are more than a prefix");
+    }
   }
   if (moves_.any_in(session.listener_pool)) {
     relay_.primaries.resume_soon();
     return Verdict::kNoPrimary;
   }
-  const auto refuse = [&](std::string_view error) {
-    refusal_ = error;
-    release_wanted(subscriber);
-    return Verdict::kRefused;
-  };
   // In a quorum pool, a majority of the feeds is enough.
   const auto opens = [this](auto node) { return open_feed(relay_.backends[node]); };
   const bool has_enough = pool.plan->is_quorum() &&

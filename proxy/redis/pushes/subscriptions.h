@@ -27,6 +27,7 @@
 // Every backend gets a copy of each name, so all larger work waits for room in the feeds' queues.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -231,9 +232,10 @@ class Subscriptions final : public Receiver {
   Core& relay_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::set<Topic, ByKey> topics_;
-  std::vector<const Topic*> by_number_;       // nullptr if the number is free
-  std::vector<uint32_t> free_numbers_;        // a heap with the lowest number on top
-  std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
+  std::array<size_t, limits::kPools> glob_factors_{};  // the sum for the patterns of each pool
+  std::vector<const Topic*> by_number_;                // nullptr if the number is free
+  std::vector<uint32_t> free_numbers_;                 // a heap with the lowest number on top
+  std::vector<std::unique_ptr<Feed>> feeds_;           // by backend
   std::deque<Orphan> orphans_;
   FanOut fan_out_{relay_};
   FeedMoves moves_{relay_, *this};

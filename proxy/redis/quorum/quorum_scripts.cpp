@@ -77,7 +77,8 @@ DispatchResult QuorumScripts::eval(const Command& command) {
     return submit(command, commented ? *commented : source, static_cast<size_t>(*count));
   };
   if (!call || call->has_ended) return send();
-  return send_with_hook(session, *this, std::to_string(call->script->hash), send);
+  return send_with_hook(session, *this, std::to_string(call->script->hash) + ' ' + *call->user,
+                        send);
 }
 
 DispatchResult QuorumScripts::submit(const Command& command, std::string_view source, size_t keys) {
@@ -99,8 +100,10 @@ DispatchResult QuorumScripts::submit(const Command& command, std::string_view so
 }
 
 std::string_view QuorumScripts::on_reply(Session&, std::string_view note, std::string_view reply) {
-  if (!reply.empty() && !reply.starts_with('-'))
-    relay_.facts.ended_scripts.add(*base::parse_integer<uint64_t>(note));
+  if (reply.empty() || reply.starts_with('-')) return reply;
+  const size_t blank = note.find(' ');
+  relay_.facts.ended_scripts.add(*base::parse_integer<uint64_t>(note.substr(0, blank)),
+                                 note.substr(blank + 1));
   return reply;
 }
 

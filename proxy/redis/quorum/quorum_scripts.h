@@ -36,7 +36,7 @@ class QuorumScripts final : private session::ReplyHandler {
   /// REQUIRES: the call has `keys` keys, and has passed the gate.
   DispatchResult submit(const Command& command, std::string_view source, size_t keys);
 
-  // The hook for the reply to a new script. The note is KnownScript::hash.
+  // The hook for the reply to a new script. The note is KnownScript::hash, a blank, and the user.
   std::string_view on_reply(Session&, std::string_view note, std::string_view reply) override;
   bool needs_reply(std::string_view, std::string_view) override { return false; }
   std::string_view on_too_large(Session&, std::string_view, link::ClientLimit) override {

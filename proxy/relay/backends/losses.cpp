@@ -37,7 +37,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
                          backend.available() && turn_.now() >= link.times.not_before;
   std::vector<Pending> again;
   base::ByteChain bytes;
-  end_requests(link, may_retry, again, bytes);
+  end_requests(link, loss, may_retry, again, bytes);
 
   // A dead session must forget the link too: the link may be lent again before the session is
   // freed.
@@ -125,6 +125,23 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   output_.answer(*session, pending.slot, scratch_, is_silent);
 }
 
+base::Instant Losses::share_heard(Backend& backend) {
+  base::Instant own{};
+  backend.for_each_link([&own](const Link& link) {
+    if (!link.is_for_busy_server()) own = std::max(own, link.times.last_received);
+  });
+  auto& shared = facts_.heard_from[backend.number() % facts_.heard_from.size()];
+  base::Instant others = shared.load();
+  while (others < own && !shared.compare_exchange_weak(others, own)) continue;
+  return std::max(own, others);
+}
+
+OldestTurn Losses::oldest_turn_of(const Link& link, LinkLoss loss) {
+  if (link.pendings().empty()) return {};
+  return {link.pendings().front().arrival,
+          loss == LinkLoss::kClosed ? turn_.now() : share_heard(backends_.of(link))};
+}
+
 bool Losses::is_suspect(const Link& link, uint32_t index, const OldestTurn& turn) {
   return joins_.session_of(link.pendings()[index]) != nullptr &&
          relay::is_suspect(dialects_.of(link.flavor()), *backends_.pool_of(link).plan, link, index,
@@ -157,7 +174,7 @@ void Losses::cancel_partial_reply(Link& link) {
   if (!output_.take_back(*session, front.slot)) clients_.break_off(*session);
 }
 
-void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& again,
+void Losses::end_requests(Link& link, LinkLoss loss, bool may_retry, std::vector<Pending>& again,
                           base::ByteChain& bytes) {
   auto& pendings = link.pendings();
   const auto& requests = link.requests();
@@ -180,7 +197,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
   const bool moves = backends_.is_outdated(link) ||
                      (primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend)));
-  const OldestTurn oldest_turn = oldest_turn_of(backend, link);
+  const OldestTurn oldest_turn = oldest_turn_of(link, loss);
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];

@@ -34,17 +34,19 @@
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/shards/suspect_requests.h"
+#include "proxy/relay/shared/process_facts.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
 
 class Losses {
  public:
-  Losses(base::ChunkPool& chunks, base::Random& random, Dialects& dialects, Receivers& receivers,
-         Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
-         Fences& fences, Requests& requests, Joins& joins, Links& links, HeldRequests& held,
-         Primaries& primaries)
-      : chunks_(chunks),
+  Losses(ProcessFacts& facts, base::ChunkPool& chunks, base::Random& random, Dialects& dialects,
+         Receivers& receivers, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
+         Output& output, Fences& fences, Requests& requests, Joins& joins, Links& links,
+         HeldRequests& held, Primaries& primaries)
+      : facts_(facts),
+        chunks_(chunks),
         random_(random),
         dialects_(dialects),
         receivers_(receivers),
@@ -66,6 +68,9 @@ class Losses {
   void give_up(link::Link& lent) { drop(lent, LinkLoss::kUnwanted); }
   /// Ends a request without a reply: sends its client an error, or calls its receiver.
   void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
+  /// Tells the other workers when this one has last heard the server. Returns the latest such time.
+  base::Instant share_heard(link::Backend& backend);
+  OldestTurn oldest_turn_of(const link::Link& link, LinkLoss loss);
   /// Returns true if the link's request at `index` is a client's, and is suspect.
   bool is_suspect(const link::Link& link, uint32_t index, const OldestTurn& turn);
   /// Like end_request(), but closes no client in a pool that has other servers for the request.
@@ -86,14 +91,15 @@ class Losses {
   /// Counts and reports the loss, and starts a backoff. `served` means that the link was ready.
   void record(link::Link& link, LinkLoss loss, bool served);
   /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.
-  void end_requests(link::Link& link, bool may_retry, std::vector<link::Pending>& again,
-                    base::ByteChain& bytes);
+  void end_requests(link::Link& link, LinkLoss loss, bool may_retry,
+                    std::vector<link::Pending>& again, base::ByteChain& bytes);
   /// Opens the link again, and queues the requests from end_requests().
   void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
   void lose_lent(Session& session, link::Link& lent);
   /// Returns true if the requests of a shard's server wait for the shard's primary.
   bool waits_for_primary(const link::Backend& backend);
 
+  ProcessFacts& facts_;
   base::ChunkPool& chunks_;
   base::Random& random_;
   Dialects& dialects_;

@@ -14,6 +14,7 @@ using link::Pending;
 using link::PendingKind;
 
 void Timeouts::check(Backend& backend) {
+  losses_.share_heard(backend);
   open_links_.clear();
   backend.for_each_link([this](Link& link) {
     if (link.state() != LinkState::kClosed && !link.is_for_busy_server())
@@ -86,7 +87,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
     }
     if (!expired) {
       clients_.recover_traces(link);
-      oldest_turn = oldest_turn_of(backend, link);
+      oldest_turn = losses_.oldest_turn_of(link, LinkLoss::kStuck);
     }
     expired = true;
     const bool sent = pending.end <= link.requests().sent();

@@ -40,7 +40,7 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
   core_.clients.recover_traces(link);
   const link::PoolLimits& limits = core_.backends.of(link).limits();
   const base::Instant suspects_until = end_of_suspects(link, loss);
-  const OldestTurn oldest_turn = oldest_turn_of(core_.backends.of(link), link);
+  const OldestTurn oldest_turn = core_.losses.oldest_turn_of(link, loss);
   const link::RequestQueue& queue = link.requests();
   const auto& fences = link.fences.in_flight;
   RequestPlace place{link.opening(), link.front_position(), link.redis.last_marker};

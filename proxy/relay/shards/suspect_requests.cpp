@@ -2,18 +2,10 @@
 
 #include <string>
 
-#include "backends/link/backend.h"
+#include "backends/link/link.h"
 #include "proxy/relay/dialect.h"
 
 namespace quorate::relay {
-
-OldestTurn oldest_turn_of(link::Backend& backend, const link::Link& link) {
-  OldestTurn turn{link.pendings().empty() ? base::Instant() : link.pendings().front().arrival, {}};
-  backend.for_each_link([&turn](const link::Link& one) {
-    if (!one.is_for_busy_server()) turn.heard = std::max(turn.heard, one.times.last_received);
-  });
-  return turn;
-}
 
 bool is_suspect(Dialect& dialect, const PoolPlan& pool, const link::Link& link, uint32_t index,
                 const OldestTurn& turn) {

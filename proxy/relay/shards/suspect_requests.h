@@ -13,7 +13,6 @@
 #include "proxy/relay/shards/mutation.h"
 
 namespace quorate::link {
-class Backend;
 class Link;
 }  // namespace quorate::link
 
@@ -26,13 +25,14 @@ struct PoolPlan;
 ///
 /// A server reads all turns that have arrived, and runs them before it writes any reply. So the
 /// oldest turn counts together with those that were sent just after it, or while the server was
-/// still working for other connections.
+/// still working for other connections. The end of the connection is the server's last sign of
+/// work, so after a crash all requests count.
 struct OldestTurn {
   /// A server that works is assumed to read a connection within this time.
   static constexpr base::Duration kUntilRead = std::chrono::milliseconds(50);
 
   base::Instant oldest_sent_at;  ///< of the link's oldest unanswered request
-  base::Instant heard;           ///< the server's last bytes on any link
+  base::Instant heard;           ///< the server's last sign of work, at any worker
 
   bool includes(base::Instant sent_at) const {
     return sent_at - kUntilRead < std::max(oldest_sent_at, heard) &&
@@ -40,9 +40,7 @@ struct OldestTurn {
   }
 };
 
-OldestTurn oldest_turn_of(link::Backend& backend, const link::Link& link);
-
-/// Returns true if the link's request at `index` is suspect. `turn` is oldest_turn_of() the link.
+/// Returns true if the link's request at `index` is suspect. `turn` is that of the link.
 bool is_suspect(Dialect& dialect, const PoolPlan& pool, const link::Link& link, uint32_t index,
                 const OldestTurn& turn);
 

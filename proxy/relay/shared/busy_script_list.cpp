@@ -2,9 +2,33 @@
 
 #include <algorithm>
 
+#include "consensus/base/text.h"
+#include "proxy/relay/shared/script_cache.h"
+
 namespace quorate::relay {
 
 using cluster::BusyScripts;
+
+bool are_of_one_user(const std::vector<cluster::ScriptPattern>& patterns) {
+  return std::ranges::all_of(patterns,
+                             [&](const auto& one) { return one.user == patterns.front().user; });
+}
+
+std::string public_script_name(const std::string& name) {
+  const bool is_sha1 = name.size() == kScriptNameSize &&
+                       name.find_first_not_of("0123456789abcdef") == std::string::npos;
+  return is_sha1 ? name : script_name(name);
+}
+
+std::string recorded_script_name(const std::vector<BusyScripts>& records, std::string_view given) {
+  std::string name = base::lower(given);
+  for (const BusyScripts& record : records) {
+    for (const cluster::ScriptPattern& pattern : record.patterns) {
+      if (public_script_name(pattern.name) == name) return pattern.name;
+    }
+  }
+  return name;
+}
 
 void BusyScriptList::note(const BusyScripts& record) {
   const std::lock_guard lock(mutex_);

@@ -9,12 +9,22 @@
 #include <atomic>
 #include <cstdint>
 #include <mutex>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "consensus/cluster/busy_scripts.h"
 
 namespace quorate::relay {
+
+/// Returns false if the culprit may be one of several users. Then none of them is held to blame:
+/// their new scripts run, and their calls are refused only while the server is busy.
+bool are_of_one_user(const std::vector<cluster::ScriptPattern>& patterns);
+/// Returns the name that everybody may read: a script's own, or the SHA-1 of a function's name.
+std::string public_script_name(const std::string& name);
+/// Returns the name that the records have for `given`, which may be a public name.
+std::string recorded_script_name(const std::vector<cluster::BusyScripts>& records,
+                                 std::string_view given);
 
 class BusyScriptList {
  public:

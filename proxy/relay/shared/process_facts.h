@@ -90,6 +90,9 @@ struct ProcessFacts {
   ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   EndedScripts ended_scripts;
+  /// A server's last bytes at any worker, by BackendId modulo the size. A worker notes them when it
+  /// checks its timeouts, so at the latest link::kLateReply after a slow reply.
+  std::array<std::atomic<base::Instant>, 4096> heard_from{};
   LoginFailures login_failures;
   AuditedCommands audited_commands;
   PopOrder pop_order;

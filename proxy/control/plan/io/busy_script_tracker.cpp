@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "consensus/base/text.h"
 #include "consensus/group/observer_rights.h"
 #include "proxy/control/changes/operator_command.h"
 
@@ -62,7 +61,7 @@ void BusyScriptTracker::share(member::Membership& membership, base::Instant now)
 bool BusyScriptTracker::allows_locally(const std::string& request) {
   const auto parsed = parse_operator_request(request);
   if (!parsed || parsed->action != "script allow" || parsed->dry_run) return false;
-  const std::string name = base::lower(parsed->name);
+  const std::string name = relay::recorded_script_name(list_.local(), parsed->name);
   bool was_local = false;
   for (const cluster::BusyScripts& record : list_.local()) {
     if (!parsed->pool.empty() && parsed->pool != record.pool) continue;
