@@ -54,7 +54,13 @@ bool BusyScriptList::allow_locally(std::string_view pool, std::string_view name)
   if (std::ranges::none_of(local_, [&](const BusyScripts& one) { return one.names(pool, name); })) {
     return false;
   }
+  const Records before = local_;
   cluster::allow_script(local_, pool, name);
+  // The cluster may be about to get a record that is gone here, so it must get a withdrawal, too.
+  for (const BusyScripts& record : before) {
+    if (std::ranges::count(local_, record.id, &BusyScripts::id) == 0)
+      local_.push_back({record.id, record.pool, record.backend, 0, {}});
+  }
   ++version_;
   return true;
 }
