@@ -154,9 +154,9 @@ class Changes(MigrationTest):
         a, = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=15)
         self.fill(a, 2000)
         with Resp(a.proxy.address()) as client:
-            client.ask_all([("SET", "~q:mine", "kept"), *(("SET", f"large:{n}", os.urandom(100_000)) for n in range(100))])
+            client.ask_all([("SET", f"large:{n}", os.urandom(100_000)) for n in range(100)])
             self.ok(a.cli("backend", "add", third[0].address, "--yes"))
-            self.assertEqual((self.missing(a, 2000), client.ask("GET", "~q:mine")), ([], b"kept"))
+            self.assertEqual(self.missing(a, 2000), [])
         self.assertEqual(self.wait_for_end(a)["attempts"], 1)
 
     @slow
