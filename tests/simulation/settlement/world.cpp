@@ -168,8 +168,15 @@ void World::fail_over(Failure failure) {
     rest(100ms);
     work(100);
     send(clients_.front(), Call::Kind::kOther, {"SSCAN", "set", "0", "MATCH", "*a*b"});
+    const size_t read = calls_.size() - 1;
     work(100);
     rest(12ms);
+    // The read may wait for its user's turn. It must not be the next primary that runs it first.
+    for (int i = 0; servers_.loops == 0 && std::ranges::count(clients_.front().open_calls, read);
+         ++i) {
+      if (i == 100) throw kit::Violation{"command " + std::to_string(read) + " is never sent"};
+      rest(120ms);
+    }
   }
   is_replicating_ = false;
   server.is_frozen = failure == Failure::kFreeze;
