@@ -565,7 +565,7 @@ class Copies(HintsTest):
         self.fill(member.proxy)
         for _ in range(3):  # each reply waits for the repair
             self.answers(member.proxy, [("EVAL", "redis.call('SET', '~q:view', 'forged')", 0)])
-        self.obey(self.hint(member.proxy, "mark_changed:p", "stop the client"))
+        self.obey(self.hint(member.proxy, "mark_changed:p", "stop it or restrict it"))
         self.assert_repaired(member.proxy)
 
     @covers("backends_out")

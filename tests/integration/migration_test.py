@@ -242,8 +242,8 @@ class Plans(MigrationTest):
         self.assertIn("--keep-orphans", self.refusal(a, "remove", second.address))
         unchecked = a.change(do="backend remove", name=second.address, skip_check=True)
         self.assertIn("orphaned keys", self.wait_for_end(a)["problem"], unchecked)
-        self.assertNotIn(f"key:{hidden[0]}", a.get("/api/v1/status")[1] + a.get("/api/v1/timeline")[1])
-        self.assertIn(f"key:{hidden[0]}", a.proxy.events("migration has a problem")[0])
+        self.assertNotRegex(a.get("/api/v1/status")[1] + a.get("/api/v1/timeline")[1], r"key:\d")
+        self.assertRegex(a.proxy.events("migration has a problem")[0], r"client_data=.*key:\d")
         self.ok(a.cli("backend", "remove", second.address, "--keep-orphans", "--yes"))
         self.assertEqual(self.missing(a), hidden[:1])
 

@@ -321,6 +321,9 @@ class PageTest(ClusterTest):
         tab.wait_for("#drills-view a", MARKUP)
         tab.go(tab.run("document.querySelector('#drills-view a').href"))
         served = tab.text("main").replace("\xa0", " ")
+        client_data, = [line["client_data"] for line in pool["lines"] if "client_data" in line]
+        self.assertIn(MARKUP, client_data)
+        text = text.replace(f"; {client_data}", "")
         self.assertEqual(*([line for line in one.splitlines() if "127." not in line and "drill show" not in line and "hidden" not in line]
                            for one in (served, text)))
         self.check_sound(tab)
