@@ -62,15 +62,14 @@ void AuditLog::share(const std::string& json, cluster::ClusterVersion version) {
   if (!settings_.cluster.grouped() || topology_.map().cluster_version < version) return;
   // The members do not believe an observer that has only observer_secret.
   if (settings_.cluster.secret.empty() && !settings_.cluster.observer_secret.empty()) return;
-  Unsent unsent{audit_note_prefix() + json, {}};
+  Unsent unsent{audit_note_prefix() + json, {}, version == kVersionOfCommandNotes};
   for (const auto& [id, member] : topology_.map().members) {
     if (member.name != settings_.cluster.member) unsent.members.insert(id);
   }
-  if (unsent_.size() == kMaxUnsent) {
-    if (version == kVersionOfCommandNotes) return;  // no client pushes an operator's record out
-    unsent_.pop_front();
-  }
   unsent_.push_back(std::move(unsent));
+  if (unsent_.size() <= kMaxUnsent) return;
+  const auto of_client = std::ranges::find(unsent_, true, &Unsent::is_of_client);
+  unsent_.erase(of_client != unsent_.end() ? of_client : unsent_.begin());
 }
 
 void AuditLog::add_signal(const std::string& what, bool has_succeeded) {

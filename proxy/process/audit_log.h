@@ -35,12 +35,14 @@ class AuditLog final : public control::Component {
   void close() override { add_commands(base::kNever); }
 
  private:
-  /// So many records wait for members that have no connection. The oldest leave first.
+  /// So many records wait for members that have no connection. The oldest leave first, and those
+  /// of clients before any operator's.
   static constexpr size_t kMaxUnsent = 256;
 
   struct Unsent {
     std::string note;
     std::set<raft::MemberId> members;
+    bool is_of_client;
   };
 
   /// Writes the clients' commands that are due.
