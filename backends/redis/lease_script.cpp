@@ -50,7 +50,8 @@ void append_lease_call(std::string& out, const cluster::KeyPolicies& policies,
 
 std::optional<std::span<const std::string_view>> command_in_lease_call(
     std::span<const std::string_view> request) {
-  if (request.size() <= kWordsBeforeKeys || request[1] != kLeaseScript) return std::nullopt;
+  if (request.size() <= kWordsBeforeKeys || request[0] != "EVAL" || request[1] != kLeaseScript)
+    return std::nullopt;
   // A client can send the same script, with any arguments.
   const auto keys = base::parse_integer<uint32_t>(request[2]);
   const size_t begin = kWordsBeforeKeys + size_t{keys.value_or(0)} + kWordsBehindKeys;

@@ -1,5 +1,6 @@
 """A request that stalls or crashes its server does not reach a second copy of the keys."""
 
+import select
 import time
 
 import harness
@@ -74,7 +75,11 @@ class SuspectRequests(FaultsTest, QuorumTest):
         first, *others = [self.client() for _ in range(6)]
         first.ask_all([("SADD", "s", MEMBER * 5), ("EVAL", SLOW_SCRIPT, 0, 0)])
         first.send("EVAL", SLOW_SCRIPT, 0, 400)
-        time.sleep(0.03)
+        with Resp(self.primary.address) as probe:
+            def is_silent():
+                probe.send("PING")
+                return not select.select([probe.socket], [], [], 0.03)[0] or not probe.read()
+            wait_until(lambda: is_silent() or select.select([first.socket], [], [], 0)[0], "the script to run")
         for client in others:
             client.send("GET", "warm")
         time.sleep(0.15)

@@ -107,10 +107,15 @@ std::optional<std::string> with_caller(std::string_view body, const ScriptCall& 
   return with_name(std::move(text), call.script->name);
 }
 
+std::optional<Arguments> command_in_own_script(Arguments arguments) {
+  constexpr size_t kBeforeArgv = 3;
+  if (arguments.size() <= kBeforeArgv || arguments[0] != "EVAL") return std::nullopt;
+  if (arguments[2] == "0" && is_hiding_script(arguments[1])) return arguments.subspan(kBeforeArgv);
+  return command_in_lease_call(arguments);
+}
+
 bool is_own_script(Arguments arguments) {
-  return arguments.size() > 3 &&
-         (is_hiding_script(arguments[1]) || is_script_of_hidden_prefixes(arguments[1]) ||
-          command_in_lease_call(arguments));
+  return command_in_own_script(arguments) || is_call_to_hide_prefixes(arguments);
 }
 
 std::optional<ScriptCall> ScriptCalls::of(const wire::AclUser* user, const wire::CommandSpec& spec,

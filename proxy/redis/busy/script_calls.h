@@ -29,7 +29,10 @@ bool claims_name(const Command& command);
 /// knows of the call: its user, and ScriptCall::has_ended. Returns nullopt if the owner assumes the
 /// same without them.
 std::optional<std::string> with_caller(std::string_view body, const ScriptCall& call);
-/// Returns true if the arguments of this EVAL run one of the proxy's own scripts.
+/// Returns the client's command that a script of the proxy runs, or nullopt for any other request.
+std::optional<Arguments> command_in_own_script(Arguments arguments);
+/// Returns true if the arguments of this EVAL run one of the proxy's own scripts. A client can send
+/// their texts, too, so only the forms that the proxy sends count.
 bool is_own_script(Arguments arguments);
 
 class ScriptCalls {

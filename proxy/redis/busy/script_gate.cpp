@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "backends/redis/costly_commands.h"
-#include "proxy/redis/common/hidden_keys.h"
 
 namespace quorate::redis {
 
@@ -102,12 +101,9 @@ void ScriptGate::note_next(const Session& session, link::Link& link, std::string
 }
 
 bool ScriptGate::is_dangerous(const PoolPlan& pool, std::string_view request) {
-  constexpr size_t kBeforeArgv = 3;
   std::string_view rest = request;
   for (wire::Request framed; frame_again(rest, framed); rest.remove_prefix(framed.size)) {
-    Arguments arguments = framed.arguments;
-    if (arguments.size() > kBeforeArgv && is_hiding_script(arguments[1]))
-      arguments = arguments.subspan(kBeforeArgv);
+    const Arguments arguments = command_in_own_script(framed.arguments).value_or(framed.arguments);
     const auto lookup = wire::look_up_command(arguments);
     // A newer server may accept more arguments.
     if (lookup.spec != nullptr && is_costly(lookup.spec->id, arguments)) return true;

@@ -178,8 +178,14 @@ bool is_hiding_script(std::string_view script) {
   });
 }
 
-bool is_script_of_hidden_prefixes(std::string_view script) {
-  return script == kCountHidden || script == kDrawVisible;
+bool is_call_to_hide_prefixes(Arguments arguments) {
+  constexpr size_t kBeforePrefixes = 5;
+  return arguments.size() >= kBeforePrefixes &&
+         (arguments[1] == kCountHidden || arguments[1] == kDrawVisible) && arguments[2] == "0" &&
+         arguments[3] == kMaxKeysToWalk &&
+         std::ranges::all_of(arguments.subspan(kBeforePrefixes), [](std::string_view prefix) {
+           return std::ranges::count(kReservedKeys, prefix, &ReservedKey::name) != 0;
+         });
 }
 
 bool hides_prefixes(const Core& relay, const PoolPlan& pool) {

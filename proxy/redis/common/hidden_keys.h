@@ -29,8 +29,8 @@ namespace quorate::redis {
 bool append_hiding_script(Core& relay, const Command& command, Arguments arguments,
                           std::string& out);
 bool is_hiding_script(std::string_view script);
-/// Returns true for a script that follows a command, and counts or avoids the hidden prefixes.
-bool is_script_of_hidden_prefixes(std::string_view script);
+/// Returns true for an EVAL as script_to_hide_prefixes() writes it.
+bool is_call_to_hide_prefixes(Arguments arguments);
 
 // --- prefixes ---
 

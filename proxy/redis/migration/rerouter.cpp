@@ -34,7 +34,7 @@ bool is_about_all_keys(Arguments arguments) {
   constexpr size_t kBeforeArgv = 3;
   constexpr std::array kCommands{RedisCommand::kKeys, RedisCommand::kFlushall,
                                  RedisCommand::kFlushdb, RedisCommand::kSwapdb};
-  if (arguments.size() > kBeforeArgv && is_hiding_script(arguments[1]))
+  if (arguments.size() > kBeforeArgv && arguments[0] == "EVAL" && is_hiding_script(arguments[1]))
     arguments = arguments.subspan(kBeforeArgv);
   return std::ranges::count(kCommands, id_of_command(arguments)) != 0;
 }
