@@ -277,6 +277,8 @@ class Cluster(IncidentTest):
         wait_until(lambda: self.follow(incident).returncode == 0, "the advice to work")
         self.wait_until_well(a.proxy)
 
+        # Audit notes wait for a member that is down, so c would get them after its restart.
+        wait_until(lambda: 'outcome=succeeded what="backend ready' in c.proxy.log(), "the audit notes")
         c.kill()
         incident = self.incident(a.proxy, "member_down:c", "connection refused")
         wait_until(lambda: re.search(r"(?m)^c\t.*\tdown [\d.]+ m?s\t", a.cli("member", "list").stdout), "c")
