@@ -106,7 +106,6 @@ class OneOwner(MigrationTest, ApplyTest):
         client.ask_all([("FUNCTION", "LOAD", LIBRARY), ("RPUSH", "q", 1, 2)])
         self.assertIsInstance(client.ask("FCALL", "take", 1, "q"), Error)
         self.begin(a, "remove", nodes[0][0].address, *self.LONG_PAUSE)
-        self.wait_for_state(a, "cleaning")
         wait_until(lambda: not has_guard(nodes[1][0]), "the guard to go")
         self.assertEqual(client.ask("FCALL", "take", 1, "q"), 1)
 

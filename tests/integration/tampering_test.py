@@ -123,7 +123,9 @@ class Replicas(TamperingTest):
     @slow
     def test_a_broken_replica_takes_over_from_a_primary_that_is_given_up(self):
         member, primary, replicas = self.lose_primary("all")
-        self.wait_for_refusal(member, replicas[1], "has skipped replicated commands")
+        # While a replica still counts as in sync, --force gives nothing up.
+        for replica in replicas:
+            self.wait_for_refusal(member, replica, "has skipped replicated commands")
         empty = self.shard_server()
         self.ok(member.cli("backend", "replace", primary.address, empty.address, "--force", "--yes", "--no-wait"))
         self.assert_goes_on_with_the_keys(member, [*replicas, empty])
