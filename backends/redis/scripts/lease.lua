@@ -22,7 +22,7 @@
 -- The sum of a prefix is a hash, too:
 --   sizes  pairs of a time and the bytes of the records that are counted until then
 --   full   a miss that was not counted, for lack of room, may be open until then
---   XXXX   a bucket: the same time for the keys whose SHA-1 begins so, and their last delete
+--   BUCKET four hex digits: that time for the keys whose SHA-1 begins so, and their last delete
 --   all    at that time, every bucket had such a miss and a delete
 local call, max = redis.call, math.max
 local timeout, wait, name = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[4]

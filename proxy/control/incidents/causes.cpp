@@ -289,11 +289,11 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice =
         diverged->refusal.find("CONFIG RESETSTAT") != std::string::npos
             ? "send CONFIG RESETSTAT to the server, or finish the upgrade: the present leader "
-              "begins no full resync by itself. "
-              "Do not restart or empty the server, which may have the only other copy. To watch it"
+              "begins no full resync by itself. Do not restart or empty the server, which may have "
+              "the only other copy. To watch it"
             : "wait for the full resync, and do not restart or empty the server, which may have "
-              "the only "
-              "other copy; if this repeats, stop the commands that its log names. To watch it";
+              "the only other copy; if this repeats, stop the commands that its log names. To "
+              "watch it";
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
