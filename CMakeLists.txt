@@ -119,8 +119,11 @@ quorate_library(quorate_redis proxy/redis EXCEPT "messages|near_cache" HEADERS r
 target_link_libraries(quorate_redis PUBLIC quorate_messages quorate_near_cache)
 quorate_library(quorate_memcached proxy/memcached HEADERS relay)
 target_link_libraries(quorate_memcached PUBLIC quorate_relay)
+quorate_library(quorate_json proxy/common/json HEADERS json)
+target_link_libraries(quorate_json PUBLIC quorate_base)
 quorate_library(quorate_control proxy/control EXCEPT io HEADERS json)
-target_link_libraries(quorate_control PUBLIC quorate_redis quorate_memcached quorate_config)
+target_link_libraries(quorate_control PUBLIC quorate_redis quorate_memcached quorate_config
+  quorate_json)
 quorate_library(quorate_canary proxy/drill/canary HEADERS cluster)
 target_link_libraries(quorate_canary PUBLIC quorate_backends quorate_hiredis)
 quorate_library(quorate_drill proxy/drill EXCEPT "canary|io" HEADERS json)
@@ -139,10 +142,10 @@ quorate_library(quorate_config proxy/config HEADERS cluster)
 target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
 
 # The I/O layer.
-quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys
+quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT "keys|json"
   HEADERS json)
 target_link_libraries(quorate_io PUBLIC quorate_redis quorate_memcached quorate_config
-  PkgConfig::LIBUV spdlog::spdlog Threads::Threads)
+  quorate_json PkgConfig::LIBUV spdlog::spdlog Threads::Threads)
 quorate_library(quorate_keys proxy/client/keys HEADERS relay)
 target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
@@ -165,7 +168,7 @@ set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay quorate
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
     quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process
-    quorate_hiredis quorate_cli quorate)
+    quorate_hiredis quorate_json quorate_cli quorate)
 if(QUORATE_LTO)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
   foreach(part ${DATA_PATH})
