@@ -1,7 +1,8 @@
 // The steps of each change: checking that the change is allowed, carrying it out, and for some
 // changes, advising against it. Only cluster_change.cpp calls the steps, and always check() first.
 //
-// member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
+// member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and new
+// backends. backend_changes.cpp: the states of backends. admission_changes.cpp: their admission.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot replicas.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
 // migration_changes.cpp: migrations. release_changes.cpp: the release of a pool.
@@ -191,6 +192,17 @@ uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
   edit();
   return settle_ring(map, serial, before);
 }
+
+// ---- Backends (backend_changes.cpp, spares.cpp).
+
+/// Returns nullptr if the map has no such backend.
+const Backend* find_backend(const ClusterMap& map, BackendSerial serial);
+/// Returns the settings of the backend's pool.
+const PoolSpec& spec_of(const ClusterMap& map, const Backend& backend);
+/// Returns a refusal with the text "POOL/BACKEND why".
+Verdict conflict(const ClusterMap& map, const Backend& backend, const std::string& why);
+/// Releases stand-ins that are no longer needed or usable, then assigns spares to vacant places.
+void assign_spares(ClusterMap& map, PoolSerial pool);
 
 // ---- Settings (pool_validation.cpp).
 
