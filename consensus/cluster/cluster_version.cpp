@@ -9,8 +9,7 @@ std::string to_string(const Program& program) {
 
 std::string too_old(const Program& program, ClusterVersion used) {
   return to_string(program) + std::string(kTooOld) + ", which uses cluster version " +
-         std::to_string(used) + ": upgrade quorate" +
-         (program.is_first() ? "" : ", or remove max_cluster_version from its file");
+         std::to_string(used) + ": upgrade quorate, or remove max_cluster_version from its file";
 }
 
 }  // namespace quorate::cluster

@@ -35,6 +35,9 @@
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //
+// Every proxy knows kOldestSupportedVersion. A map may still have an older version: a new cluster
+// has version 1 until all its founders have answered, and a log is replayed from its beginning.
+//
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.
 //  - A new kind of change, or a new value in an old kind: name its version in change_versions.cpp.
@@ -56,22 +59,22 @@ using ClusterVersion = uint16_t;
 inline constexpr ClusterVersion kFirstClusterVersion = 1;
 inline constexpr ClusterVersion kNewestClusterVersion = 4;
 
+/// A peer or a data_dir of an older release than this one is refused.
+inline constexpr std::string_view kOldestSupportedRelease = "0.3.0";
+inline constexpr ClusterVersion kOldestSupportedVersion = 3;
+
 inline constexpr size_t kMaxReleaseBytes = 32;
 
 /// The program that a proxy runs, as the proxy describes it to its peers.
 struct Program {
   ClusterVersion cluster_version =
       kNewestClusterVersion;  ///< the proxy knows all versions up to this one
-  std::string release;        ///< such as "0.2.0"
+  std::string release;        ///< such as "0.3.0"
 
-  /// Returns release 0.1.0, which does not describe itself. It stops at a change that it does not
-  /// know, and closes the connection at a message that it does not know.
-  static Program first() { return {kFirstClusterVersion, "0.1.0"}; }
-  bool is_first() const { return *this == first(); }
   bool operator==(const Program&) const = default;
 };
 
-/// Returns "release 0.2.0 with cluster version 2".
+/// Returns "release 0.3.0 with cluster version 3".
 std::string to_string(const Program& program);
 
 /// Part of the peer protocol: a refusal with these words means that the refused proxy is too old.

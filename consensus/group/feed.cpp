@@ -53,9 +53,6 @@ void Feed::on_connected(ConnectionId connection, const cluster::Program& program
 }
 
 void Feed::close(ConnectionId connection, Goodbye::Reason reason) {
-  if (reason == Goodbye::Reason::kOutdated && observers_.at(connection).program.is_first()) {
-    reason = Goodbye::Reason::kProtocol;
-  }
   sent_.push_back({connection, shared(Goodbye{reason})});
   closed_.push_back(connection);
   observers_.erase(connection);
@@ -228,7 +225,7 @@ void Feed::on_health(ConnectionId connection, HealthSummary health) {
 void Feed::share(const std::shared_ptr<const Connectivity>& table) {
   Bytes bytes;
   for (auto& [id, observer] : observers_) {
-    if (!observer.subscribed || observer.program.cluster_version < 3) continue;
+    if (!observer.subscribed) continue;
     if (std::exchange(observer.table, table) == table) continue;
     if (bytes == nullptr) {
       Advertisements message;

@@ -34,11 +34,10 @@ void Group::State::flood() {
   const auto bytes = std::make_shared<const std::string>(encode(MemberMessage(std::move(message))));
   for (const MemberId id : raft_.configuration().members()) {
     if (id == self_) continue;
-    const cluster::Program* program = versions_.program_of(id);
-    if (!link_states_.is_connected(id, now_) || program == nullptr) {
+    if (!link_states_.is_connected(id, now_) || versions_.program_of(id) == nullptr) {
       // Every release ignores this message, and learns from it which program this member runs.
       send(id, HealthReport{});
-    } else if (program->cluster_version >= 3) {
+    } else {
       to_members_.push_back({id, bytes});
     }
   }
@@ -56,10 +55,8 @@ void Group::State::flood() {
 }
 
 void Group::State::tell_stored_indexes(MemberId to) {
-  const cluster::Program* program = versions_.program_of(to);
   Advertisements message{{}, stored_.all()};
-  if (!message.stored.empty() && program != nullptr && program->cluster_version >= 3)
-    send(to, std::move(message));
+  if (!message.stored.empty() && versions_.program_of(to) != nullptr) send(to, std::move(message));
 }
 
 std::string Group::State::stored_indexes() const {

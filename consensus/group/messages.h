@@ -78,8 +78,7 @@ struct ObserverGroup {
 /// A VersionReport has the observer groups with the oldest versions, and at most this many.
 inline constexpr size_t kMaxObserverGroups = 16;
 
-/// A member's second answer to a ReportRequest, for the VersionTracker. Release 0.1.0 does not know
-/// this message.
+/// A member's second answer to a ReportRequest, for the VersionTracker.
 struct VersionReport {
   raft::Term term = 0;
   int64_t stamp = 0;      ///< copied from the ReportRequest
@@ -189,7 +188,7 @@ struct Goodbye {
     kTooMany,   ///< the voter has too many observers
     kRemoved,   ///< the voter has been removed from the group
     kProtocol,  ///< a protocol violation, a timeout, or a different protocol version
-    kOutdated,  ///< the voter is too old for the cluster; release 0.1.0 does not know this reason
+    kOutdated,  ///< the voter is too old for the cluster
   };
   Reason reason{};
 };

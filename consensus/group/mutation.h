@@ -29,7 +29,6 @@ enum class Mutation : uint8_t {
   kMissDowngrade,
   kAdmitTooOld,
   kLeadThoughOutdated,
-  kVersionReportToFirstRelease,
   kSendUnreadableRequest,
   kEnd,
 };

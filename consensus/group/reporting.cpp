@@ -46,9 +46,7 @@ void Group::State::handle(MemberId from, const ReportRequest& message) {
                     now_ - last_report_request_->arrived < options_.report_interval;
   if (late) return;
   last_report_request_ = {from, message.term, message.stamp, now_};
-  if (!versions_.program_of(from)->is_first() || mutated(Mutation::kVersionReportToFirstRelease)) {
-    send(from, make_version_report(message.stamp));
-  }
+  send(from, make_version_report(message.stamp));
   report_wanted_ = true;
 }
 

@@ -252,7 +252,7 @@ void ObserverCore::State::set_health(HealthSummary health) {
 }
 
 void ObserverCore::State::send_health() {
-  if (link_ == Link::kOpen && voters_program_.cluster_version >= 3) send(health_);
+  if (link_ == Link::kOpen) send(health_);
 }
 
 void ObserverCore::State::confirm() {
@@ -260,14 +260,13 @@ void ObserverCore::State::confirm() {
   next_confirm_ = now_ + interval();
 }
 
-/// A voter without peers never lags, so its data_dir was set back. Older releases name themselves
-/// as the leader before they have applied their log, so they prove nothing.
+/// A voter without peers never lags, so its data_dir was set back.
 bool ObserverCore::State::is_ahead_of_only_voter() const {
   const auto is_voter = [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   };
   return leader_ == voters_id_ && voters_index_ < map_.index &&
-         voters_program_.cluster_version >= 3 && std::ranges::count_if(map_.members, is_voter) == 1;
+         std::ranges::count_if(map_.members, is_voter) == 1;
 }
 
 void ObserverCore::State::check_whether_behind() {

@@ -65,8 +65,8 @@ std::optional<std::string> Group::State::refusal_for(MemberId member,
                                                      const cluster::Program& program) const {
   if (program.cluster_version >= map_.cluster_version || mutated(Mutation::kAdmitTooOld))
     return std::nullopt;
-  // An outdated voter still counts for the majority. The first release would stop instead.
-  if (raft_.configuration().is_voter(member) && !program.is_first()) return std::nullopt;
+  // An outdated voter still counts for the majority.
+  if (raft_.configuration().is_voter(member)) return std::nullopt;
   return cluster::too_old(program, map_.cluster_version);
 }
 

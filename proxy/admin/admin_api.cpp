@@ -6,7 +6,6 @@
 
 #include "consensus/base/text.h"
 #include "proxy/admin/client_data.h"
-#include "proxy/admin/deprecated_names.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
 #include "proxy/admin/replies.h"
@@ -149,9 +148,8 @@ void drill_order(const Call& call) {
 }
 
 void orphans(const Call& call) {
-  constexpr std::string_view kPath = "/api/v1/orphans";
-  const auto [status, body] = call.commands.orphans(with_other_names(kPath, call.request.body));
-  call.respond(json(status, with_other_names(kPath, body)));
+  const auto [status, body] = call.commands.orphans(call.request.body);
+  call.respond(json(status, body));
 }
 
 void reload(const Call& call) {
@@ -250,7 +248,6 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order},
     {"POST", "/api/v1/orphans", orphans},
-    {"POST", kDeprecatedOrphansPath, orphans},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/reload/check", reload},
     {"POST", "/api/v1/upgrade", upgrade_route},

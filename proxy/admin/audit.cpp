@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "proxy/admin/admin_api.h"
-#include "proxy/admin/deprecated_names.h"
 #include "proxy/common/loose_json.h"
 
 namespace quorate::admin {
@@ -34,7 +33,7 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     record.what = "drill report";
     return record;
   }
-  const loose::Json body = loose::parse(with_other_names(request.path, request.body));
+  const loose::Json body = loose::parse(request.body);
   const auto append = [&record](const std::string& word, const char* flag = "") {
     if (!word.empty()) record.what.append(record.what.empty() ? "" : " ").append(flag).append(word);
   };
@@ -49,7 +48,7 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     return record;
   }
   if (route == "drill" && loose::text(body, "do") == "alive") return std::nullopt;
-  if (route == "orphans" || request.path == kDeprecatedOrphansPath) {
+  if (route == "orphans") {
     const char* action = body.contains("id") ? "cancel" : "delete";
     if (!loose::flag(body, action)) return std::nullopt;
     append(action, "--");

@@ -8,13 +8,11 @@
 #include "backends/tls/profile.h"
 #include "consensus/base/format.h"
 #include "proxy/admin/access_control.h"
-#include "proxy/admin/deprecated_names.h"
 #include "proxy/admin/http_server.h"
 #include "proxy/admin/replies.h"
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/old_names.h"
 #include "proxy/cli/operator_name.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/common/untrusted_json.h"
@@ -90,9 +88,7 @@ std::string problem_with_reply(std::string_view request, const AdminAnswer& answ
   if (request == "GET /api/v1/members") return problem_as<admin::MembersReply>(answer);
   if (request == "GET /api/v1/drills") return problem_as<admin::DrillsReply>(answer);
   if (request == "POST /api/v1/change") return problem_as<admin::ChangeReply>(answer);
-  if (request == "POST /api/v1/orphans" || request == "POST /api/v1/strays") {
-    return problem_as<admin::SweepReply>(answer);
-  }
+  if (request == "POST /api/v1/orphans") return problem_as<admin::SweepReply>(answer);
   if (request == "POST /api/v1/upgrade") return problem_as<admin::UpgradeReply>(answer);
   if (request.starts_with("POST /api/v1/reload")) return problem_as<admin::ReloadReply>(answer);
   const std::string& text = answer.text;
@@ -139,7 +135,6 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     return answer;
   }
   answer.body = common::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
-  admin::add_other_names(head.substr(head.find(' ') + 1), answer.body);
   if (answer.status == 200) problem = problem_with_reply(head, answer);
   if (!problem.empty()) {
     err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem
@@ -156,9 +151,6 @@ AdminAnswer ask(const std::string& list, const std::string& head, const std::str
   // A proxy that is frozen still accepts connections. The probe keeps a change away from it.
   const std::string admin = answering_admin(list, with_token);
   AdminAnswer answer = ask_one(admin, head, body, with_token, timeout, err);
-  if (const auto old = with_old_names({head, body}, answer.status, answer.text)) {
-    answer = ask_one(admin, old->head, old->body, with_token, timeout, err);
-  }
   if (answer.exit_code == kExitUnreachable && admin != list && list.ends_with(admin)) {
     err << "quorate: no address of " << list << " answers\n";
   }

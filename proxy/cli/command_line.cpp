@@ -25,7 +25,6 @@
 #include "proxy/cli/init/init_options.h"
 #include "proxy/cli/kubernetes/kubernetes_commands.h"
 #include "proxy/cli/manual/manual_commands.h"
-#include "proxy/cli/old_names.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/playground/playground_command.h"
 #include "proxy/cli/recover_command.h"
@@ -711,7 +710,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   }
   if (answer_completion(app, argc, argv)) return kExitOk;
   try {
-    app.parse(argc, with_current_names({argv, argv + argc}, std::cerr).data());
+    app.parse(argc, argv);
   } catch (const CLI::RequiredError& error) {
     const std::string text = unknown_command(app);
     if (text.empty()) return app.exit(error, std::cout, std::cerr), kExitUsage;

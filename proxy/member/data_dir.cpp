@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
 #include "consensus/storage/replace_file.h"
@@ -112,10 +113,33 @@ std::optional<std::string> check_identity(const config::ClusterSettings& setting
 }
 
 constexpr const char* kStoredIndexesFile = "stored-indexes";
+constexpr const char* kStartsFile = "starts";
+
+bool has_supported_version(const raft::Durable& durable) {
+  if (durable.snapshot != nullptr) {
+    // Group::problem_with() has accepted the snapshot, so an unreadable one is of a newer version.
+    const auto map = cluster::decode_map(durable.snapshot->state);
+    if (!map || map.value().cluster_version >= cluster::kOldestSupportedVersion) return true;
+  }
+  return std::ranges::any_of(durable.entries, [](const raft::EntryRef& entry) {
+    const auto* command = std::get_if<raft::Command>(&entry->data);
+    if (command == nullptr) return false;
+    const auto change = cluster::decode_change(command->bytes);
+    const auto* raise = change ? std::get_if<cluster::RaiseVersion>(&change.value()) : nullptr;
+    return raise != nullptr && raise->cluster_version >= cluster::kOldestSupportedVersion;
+  });
+}
+
+/// Returns true if no supported release has opened the log. The cluster version alone does not show
+/// this, because a new cluster has version 1. But the older releases did not count their starts.
+bool is_of_unsupported_release(const DataDir& found) {
+  return !is_blank(found.durable) && !found.directory->read(kStartsFile) &&
+         !has_supported_version(found.durable);
+}
 
 /// Returns the new count, once it is on the disk.
 storage::Result<uint64_t> count_start(storage::Directory& directory) {
-  const std::string name = "starts";
+  const std::string name = kStartsFile;
   const auto names = directory.list();
   if (!names) return base::Failure{names.error()};
   uint64_t starts = 1;
@@ -149,6 +173,12 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
   found.storage = std::move(opened.value().storage);
   found.durable = std::move(opened.value().durable);
   if (auto why = group::Group::problem_with(found.durable)) return base::Failure{*why};
+  if (is_of_unsupported_release(found)) {
+    return base::Failure{
+        settings.data_dir +
+        " is of a release that is too old: the cluster must pass through release " +
+        std::string(cluster::kOldestSupportedRelease)};
+  }
   if (auto why = check_identity(settings, found)) return base::Failure{*why};
   const auto starts = count_start(*found.directory);
   if (!starts) return base::Failure{storage::to_string(starts.error())};

@@ -114,8 +114,6 @@ std::string encode_founder(const FounderState& state) {
 }
 
 base::Result<FounderState, std::string> decode_founder(const std::string& text) {
-  if (text == encode_error(std::string(kInvalidQuestion)))
-    return base::Failure{std::string("it runs an older release; upgrade it")};
   return decode<FounderState>(text, [](const Json& json) {
     return FounderState{json.at("name"),
                         json.at("has_log"),
@@ -127,25 +125,28 @@ base::Result<FounderState, std::string> decode_founder(const std::string& text) 
   });
 }
 
-std::string encode_table(const MemberTable& table) {
+std::string encode_table(const MemberTable& table, TableReader reader) {
+  // Three fields have their first names between proxies, because release 0.3.0 reads only those.
+  const bool is_peer = reader == TableReader::kPeer;
   Json rows = Json::array();
   for (const MemberRow& row : table.rows) {
-    rows.push_back({{"name", row.name},
-                    {"id", row.id},
-                    {"address", row.address},
-                    {"state", row.state},
-                    {"applied", json_of(row.applied)},
-                    {"behind", json_of(row.behind)},
-                    {"last_contact", json_of(row.last_contact_seconds)},
-                    {"release", json_of(row.release)},
-                    {"known_rules", json_of(row.known_cluster_version)},
-                    {"zone", row.zone}});
+    rows.push_back(
+        {{"name", row.name},
+         {"id", row.id},
+         {"address", row.address},
+         {"state", row.state},
+         {"applied", json_of(row.applied)},
+         {"behind", json_of(row.behind)},
+         {"last_contact", json_of(row.last_contact_seconds)},
+         {"release", json_of(row.release)},
+         {is_peer ? "known_rules" : "known_cluster_version", json_of(row.known_cluster_version)},
+         {"zone", row.zone}});
     if (row.down_seconds) rows.back()["down_seconds"] = *row.down_seconds;
     if (row.epoch) rows.back()["epoch"] = *row.epoch;
   }
   return text_of({{"term", table.term},
-                  {"rules", table.cluster_version},
-                  {"rules_wait_for", table.version_waits_for},
+                  {is_peer ? "rules" : "cluster_version", table.cluster_version},
+                  {is_peer ? "rules_wait_for" : "version_waits_for", table.version_waits_for},
                   {"members", rows}});
 }
 
@@ -169,9 +170,8 @@ base::Result<MemberTable, std::string> decode_table(const std::string& text) {
   return decode<MemberTable>(text, [](const Json& json) -> base::Result<MemberTable, std::string> {
     MemberTable table;
     table.term = json.at("term");
-    // A leader of release 0.1.0 says nothing about cluster versions and releases.
-    table.cluster_version = json.value("rules", cluster::kFirstClusterVersion);
-    table.version_waits_for = json.value("rules_wait_for", std::vector<std::string>());
+    table.cluster_version = json.at("rules");
+    table.version_waits_for = json.at("rules_wait_for").get<std::vector<std::string>>();
     for (const Json& row : json.at("members")) {
       table.rows.push_back(
           {row.at("name"), row.at("id"), row.at("address"), row.at("state"),

@@ -46,15 +46,14 @@ std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
 std::string encode_refusal(const std::string& refusal);
 std::string encode_founder(const FounderState& state);
-std::string encode_table(const MemberTable& table);
+enum class TableReader : uint8_t { kPeer, kAdminClient };
+std::string encode_table(const MemberTable& table, TableReader reader = TableReader::kPeer);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
 /// Returns the reason for a refusal, or nullopt if the member was admitted.
 std::optional<std::string> decode_admitted(const std::string& text);
-/// Returns an empty text also for an error: an older release does not know the request.
+/// Returns an empty text also for an error.
 std::string decode_refusal(const std::string& text);
-/// Fails for release 0.2.0. Nobody joins through it, because it may give a removed member's id
-/// away.
 base::Result<FounderState, std::string> decode_founder(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 

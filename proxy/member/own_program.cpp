@@ -1,16 +1,18 @@
 #include "proxy/member/own_program.h"
 
+#include <algorithm>
+
 #include "proxy/peer/connection.h"
 #include "proxy/version.h"
 
 namespace quorate::member {
 
 cluster::Program own_program(const config::ClusterSettings& settings) {
-  const bool limited = settings.max_cluster_version != 0 &&
-                       settings.max_cluster_version < cluster::kNewestClusterVersion;
-  return {limited ? static_cast<cluster::ClusterVersion>(settings.max_cluster_version)
-                  : cluster::kNewestClusterVersion,
-          kVersion};
+  if (settings.max_cluster_version == 0) return {cluster::kNewestClusterVersion, kVersion};
+  const auto limit =
+      std::clamp<uint32_t>(settings.max_cluster_version, cluster::kOldestSupportedVersion,
+                           cluster::kNewestClusterVersion);
+  return {static_cast<cluster::ClusterVersion>(limit), kVersion};
 }
 
 std::string refused_as_too_old(std::string_view problem) {

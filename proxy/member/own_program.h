@@ -10,7 +10,8 @@
 
 namespace quorate::member {
 
-/// Returns this release, with its cluster version limited by max_cluster_version.
+/// Returns this release, with its cluster version limited by max_cluster_version. A limit
+/// below the oldest supported version counts as that version.
 cluster::Program own_program(const config::ClusterSettings& settings);
 
 /// Returns the reason if `problem`, the end of a connection, is a peer's refusal of this proxy as

@@ -132,7 +132,6 @@ class Voter final : public Membership {
   // Status (voter_status.cpp).
   std::string member_name(raft::MemberId id) const;
   MemberTable table() const;
-  MemberTable with_programs(MemberTable table) const;
 
   common::Mailbox& mailbox_;
   const config::ClusterSettings settings_;

@@ -261,8 +261,8 @@ std::string Voter::refusal_for(const peer::Hello& remote) const {
          "remove it from the cluster (quorate member remove), then let it join";
 }
 
-/// Notes why a member has refused this proxy. Stops a founder that has taken an old id, as
-/// release 0.2.0 does after the loss of its disk.
+/// Notes why a member has refused this proxy. Stops a founder that has taken an old id after
+/// the loss of its disk.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
@@ -282,16 +282,7 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (sender != nullptr && !is_about_sender(question.value(), *sender)) {
     return answer(encode_error(sender->name + " may not join in the name of another member"));
   }
-  if (std::holds_alternative<AskFounder>(question.value())) {
-    // A leader of release 0.2.0 would send a newcomer the messages for the old id at its address.
-    const peer::Hello* leader =
-        group_ && group_->leader() ? port_->hello_of(*group_->leader()) : nullptr;
-    if (leader == nullptr || leader->program.cluster_version >= 3)
-      return answer(encode_founder(founder_));
-    return answer(
-        encode_error("its leader runs an older release; run quorate member transfer-leader " +
-                     settings_.member));
-  }
+  if (std::holds_alternative<AskFounder>(question.value())) return answer(encode_founder(founder_));
   if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
   if (const auto* one = std::get_if<Register>(&question.value())) {
     return answer_register(*one, std::move(answer));

@@ -122,19 +122,6 @@ MemberTable Voter::table() const {
   return table;
 }
 
-/// Adds the programs that this member knows, because a leader of release 0.1.0 names none.
-MemberTable Voter::with_programs(MemberTable table) const {
-  for (MemberRow& row : table.rows) {
-    if (row.id == 0 || row.known_cluster_version) continue;
-    const raft::MemberId id{row.id};
-    const peer::Hello* hello = id == identity_.id ? &port_->local().hello : port_->hello_of(id);
-    if (hello == nullptr) continue;
-    row.release = hello->program.release;
-    row.known_cluster_version = hello->program.cluster_version;
-  }
-  return table;
-}
-
 void Voter::check_login(const std::string& address, const NewServer& server, OnRefusal answer) {
   port_->ask(
       address, encode(Question(server)),
@@ -146,12 +133,11 @@ void Voter::list_members(std::function<void(MemberTable)> answer) {
   if (group_->status().leads) return answer(table());
   const auto leader = dialed_.find(*group_->leader());
   if (leader == dialed_.end()) return answer({});
-  port_->ask(
-      leader->second, encode(Question(ListMembers{})),
-      [this, answer = std::move(answer)](const std::string& text, const std::string& problem) {
-        const auto table = decode_table(problem.empty() ? text : encode_error(problem));
-        answer(table ? with_programs(table.value()) : MemberTable{});
-      });
+  port_->ask(leader->second, encode(Question(ListMembers{})),
+             [answer = std::move(answer)](const std::string& text, const std::string& problem) {
+               const auto table = decode_table(problem.empty() ? text : encode_error(problem));
+               answer(table ? table.value() : MemberTable{});
+             });
 }
 
 std::optional<raft::MemberId> Voter::transfer_target() const {

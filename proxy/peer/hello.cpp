@@ -15,6 +15,12 @@ bool is_plain(std::string_view text, size_t max) {
          std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
 }
 
+std::string unsupported(const std::string& program) {
+  return "runs " + program + ", which" + std::string(cluster::kTooOld) +
+         ": it must pass through release " + std::string(cluster::kOldestSupportedRelease) +
+         ", without max_cluster_version in its file";
+}
+
 }  // namespace
 
 std::string encode(const Hello& hello) {
@@ -54,11 +60,10 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   hello.cluster = reader.get_bytes();
   hello.name = reader.get_bytes();
   hello.address = reader.get_bytes();
-  hello.program = cluster::Program::first();
-  if (reader.left() > 0) {
-    hello.program.cluster_version = reader.get<cluster::ClusterVersion>();
-    hello.program.release = reader.get_bytes();
-  }
+  // The hello of release 0.1.0 ends here.
+  if (!reader.failed() && reader.left() == 0) return base::Failure{unsupported("release 0.1.0")};
+  hello.program.cluster_version = reader.get<cluster::ClusterVersion>();
+  hello.program.release = reader.get_bytes();
   // Names must be safe for logs. Extra bytes are allowed, because a later version may add fields.
   if (reader.failed() || !is_plain(hello.cluster, kMaxNameBytes) ||
       !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes) ||
@@ -66,6 +71,8 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
       hello.program.cluster_version < cluster::kFirstClusterVersion) {
     return base::Failure{std::string("sent an invalid hello")};
   }
+  if (hello.program.cluster_version < cluster::kOldestSupportedVersion)
+    return base::Failure{unsupported(to_string(hello.program))};
   return hello;
 }
 

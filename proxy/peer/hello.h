@@ -3,8 +3,7 @@
 //   hello := "QUORATE\n" min_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
 //            cluster name address (each length:4 bytes) cluster_version:2 release (length:4 bytes)
 //
-// The hello of release 0.1.0 ends after the address. Every release ignores bytes that follow the
-// fields it knows.
+// Every release ignores bytes that follow the fields it knows.
 //
 // `flags` lets later versions announce features that start after the handshake.
 // Unknown bits are ignored. Both sides use the highest version that they have in common.
@@ -50,7 +49,8 @@ struct Hello {
 
 std::string encode(const Hello& hello);
 
-/// Returns the hello, or an error text for the logs of both sides.
+/// Returns the hello, or an error text for the logs of both sides. A peer that does not know
+/// cluster::kOldestSupportedVersion is an error.
 base::Result<Hello, std::string> decode_hello(std::string_view bytes);
 
 }  // namespace quorate::peer

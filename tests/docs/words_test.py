@@ -54,22 +54,14 @@ RETIRED = {
     "whole (?:within|again)|until whole": "healthy",
 }
 
-# These files keep the names of the last release working, or test or list them.
-ALIASES = re.compile(r"deprecated_names|old_names|docs/reference/metrics\.md|tests/docs/words_test\.py")
+# This file lists the retired words.
+ALIASES = re.compile(r"tests/docs/words_test\.py")
 
 # Other files that may have a retired word: {file: pattern}.
 ALLOWED = {
-    # Aliases for the names of release 0.2.0, and their tests.
+    # A key that release 0.3.0 accepts, and its test.
     "conf/quorate.toml": "max rules",
-    "proxy/cli/admin_client.cpp": "strays",
     "proxy/config/schema.cpp": "max rules",
-    "proxy/control/changes/operator_command.cpp": "raise rules",
-    "proxy/redis/connection/quorate_command.cpp": "in touch",
-    "tests/conversation/relay/quorate.txt": "in touch",
-    "tests/integration/cluster.py": "in touch",
-    "tests/integration/manual_test.py": "strays|raise rules",
-    "tests/integration/monitoring_test.py": "in touch|first touches|depositions",
-    "tests/integration/orphans_test.py": "strays",
     "tests/unit/proxy/config/load_test.cpp": "max rules",
     # Bytes between proxies, which must not change.
     "proxy/drill/api/io/drill_agent.cpp": "bulletin",

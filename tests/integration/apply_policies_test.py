@@ -102,10 +102,10 @@ class Policies(ApplyTest):
         for text in texts:
             self.assertEqual((NEW_ID in text, OLD[:20] in text, NEW[:20] in text), (True, False, False), text)
 
-    def test_a_cluster_of_version_two_refuses_the_lists(self):
+    def test_a_cluster_that_waits_for_a_founder_refuses_the_lists(self):
         policies = {"encrypt_prefixes": [""], "encrypt_keys": [OLD]}
         server = self.redis()
-        member, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=2)
+        member, _, _ = self.found_at_version_1({"backends": [self.redis().address]})
         self.edit([member], **policies)
         self.assertIn("needs cluster version 3", self.refused(member))
         member.pools["q"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [server.address], **policies}

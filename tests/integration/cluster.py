@@ -9,6 +9,7 @@ import urllib.error
 import urllib.request
 
 from harness import HOST, TIME_FACTOR, QUORATE, Quorate, Test, free_port, run, toml, wait_until
+from links import Links
 
 SECRET = "a secret that all members have"
 
@@ -85,15 +86,11 @@ class Member:
         return self.proxy.get(path)
 
     def member_status(self):
-        status = json.loads(self.get("/api/v1/status")[1])["cluster"]
-        # The program may be an old release.
-        old_names = {"in_touch": "has_leader", "leads": "is_leader", "rules": "cluster_version",
-                     "known_rules": "known_cluster_version", "rules_wait_for": "version_waits_for"}
-        return {old_names[name]: status[name] for name in old_names.keys() & status.keys()} | status
+        return json.loads(self.get("/api/v1/status")[1])["cluster"]
 
     def has_newest_version(self):
         member_status = self.member_status()
-        return member_status.get("cluster_version") == member_status.get("known_cluster_version")  # release 0.1.0 tells neither
+        return member_status["cluster_version"] == member_status["known_cluster_version"]
 
     def epoch(self, pool="p"):
         for one in json.loads(self.get("/api/v1/status")[1])["pools"]:
@@ -160,9 +157,7 @@ class ClusterTest(Test):
                         **settings}
         return Member(self, member_name, settings, self.other_pools if pool is None else {"p": pool, **self.other_pools})
 
-    def found(self, names, pool, links=None, **cluster):
-        """Returns the founders of a new cluster, running and ready. If `links` is given, all
-        traffic between members goes through `links`."""
+    def founders(self, names, pool, links, **cluster):
         listen = {name: f"{HOST}:{free_port()}" for name in names}
         known = {name: links.front(name, address) if links else address
                  for name, address in listen.items()}
@@ -170,12 +165,29 @@ class ClusterTest(Test):
                                bootstrap=[f"{one}={address}" for one, address in known.items()],
                                **cluster)
                    for name in names]
-        for member in members:
-            member.start()
+        return [member.start() for member in members]
+
+    def found(self, names, pool, links=None, **cluster):
+        """Returns the founders of a new cluster, running and ready. If `links` is given, all
+        traffic between members goes through `links`."""
+        members = self.founders(names, pool, links, **cluster)
         for member in members:
             member.proxy.wait_until_ready()
             wait_until(member.has_newest_version, "the version to rise")
         return members
+
+    def found_at_version_1(self, pool, **cluster):
+        """Returns the founders a, b and c. The last one has ended before it had a log, so the
+        cluster has version 1 until the test starts c again."""
+        links = Links()
+        self.addCleanup(links.close)
+        links.cut_dialer("c")
+        a, b, c = self.founders("abc", pool, links, **cluster)
+        a.proxy.wait_until_ready()
+        b.proxy.wait_until_ready()
+        c.end()
+        links.heal()
+        return a, b, c
 
     def join(self, member_name, to, pool, **cluster):
         member = self.member(member_name, pool, join=[one.peer for one in to if one.peer], **cluster)

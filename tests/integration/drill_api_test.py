@@ -244,15 +244,12 @@ class OldClusterVersion(ClusterTest):
     @slow
     def test_a_cluster_with_an_old_version_refuses_drills_and_learns_zones_later(self):
         pool = {"backends": [self.redis().address]}
-        member, = self.found("a", pool, max_cluster_version=2, zone="here")
+        member, _, late = self.found_at_version_1(pool, zone="here")
         status, reply = post_drill(member, "begin", title="t", by="b", length_ms=1000)
         self.assertEqual(status, 409)
         self.assertIn("drills need cluster version 3", reply["text"])
         self.assertEqual(member.members()["a"]["zone"], "")
-        member.end()
-        member.cluster["max_cluster_version"] = None
-        member.write_config()
-        member.start()
+        late.start()
         wait_until(lambda: member.members().get("a", {}).get("zone") == "here", "the zone", 40)
         with Drill(member) as drill:
             self.assertEqual(drill.number, 1)

@@ -82,12 +82,6 @@ class Fleet(IncidentTest):
         wait_until(lambda: names(a) == ("ab", "cy"), "the killed proxies to be missing, and not the stopped one")
         self.assertIn("missing: c and y (no stats arrive)", a.cli("status").stdout)
 
-    def test_a_proxy_of_the_last_cluster_version_is_missing(self):
-        pool = {"backends": [self.redis().address]}
-        (old,) = self.found("a", pool, max_cluster_version=2)
-        new = self.join("x", [old], pool, role="observer")
-        wait_until(lambda: "1 of 2 proxies; missing: a (it has an old release" in new.cli("top").stdout, "the reason")
-
     @slow
     def test_blocking_commands_are_not_slow_in_any_mode(self):
         shards = {mode: self.shard_servers() for mode in ("async", "all")}

@@ -761,8 +761,8 @@ class Members(HintsTest):
     @covers("outdated")
     def test_an_old_proxy_is_upgraded(self):
         voter = self.one_member([self.redis()])
-        wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 1, "the newest version")
-        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=1)
+        wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 3, "the newest version")
+        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=3)
         self.hint(old.proxy, "outdated", "upgrade this proxy")
         old.end()
         old.cluster["max_cluster_version"] = None
@@ -777,7 +777,7 @@ class Members(HintsTest):
         c.end()
         c.lose_disk()
         os.mkdir(c.data_dir)
-        # With its first disk id the member takes its old id, as release 0.2.0 does after the loss of a disk.
+        # With its first disk id the member takes its old id.
         with open(f"{a.data_dir}/founders") as file:
             self.write(f"{c.data_dir}/disk-id", dict(line.split() for line in file)["c"])
         incident = self.hint(c.start().proxy, "stopped", "remove the reason, and restart this proxy")

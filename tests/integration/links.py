@@ -99,6 +99,12 @@ class Links:
         self.cut(one, other)
         self.cut(other, one)
 
+    def cut_dialer(self, name):
+        """Blocks the connections that `name` dials. It still answers those who dial it."""
+        with self.lock:
+            self.cuts.add(name)
+        self._nudge()
+
     def isolate(self, name, others):
         for other in others:
             self.cut_both(name, other)
@@ -155,7 +161,7 @@ class Links:
 
     def _is_cut(self, pair, way):
         with self.lock:
-            return pair.names(way) in self.cuts
+            return pair.names(way) in self.cuts or pair.dialer in self.cuts
 
     def _watch_listeners(self):
         with self.lock:

@@ -80,18 +80,6 @@ class Examples(Test):
             self.assertEqual((parsed.returncode, parsed.stderr), (0, ""), line)
 
 
-class OldNames(Test):
-    def test_the_commands_and_flags_of_release_0_2_0_still_work_with_a_warning(self):
-        for old, new in (("backend strays", "backend orphans"),
-                         ("backend strays --drop", "backend orphans --delete"),
-                         ("backend remove x --drop-strays", "backend remove x --delete-orphans"),
-                         ("member raise-rules", "member raise-version")):
-            done, expected = (run(QUORATE, *line.split(), "--admin", "127.0.0.1:1") for line in (old, new))
-            self.assertEqual(done.returncode, 4, done.stderr)  # parsed; no proxy has this address
-            self.assertIn(f"{old.split()[-1]} is deprecated; use {new.split()[-1]}\n", done.stderr)
-            self.assertTrue(done.stderr.endswith(expected.stderr), done.stderr)
-
-
 class Manual(Test):
     @slow
     def test_the_pages_and_the_completion_know_every_command_and_option_of_help(self):

@@ -78,29 +78,13 @@ class Names(ClusterTest):
 
     def test_the_reference_lists_each_metric_with_its_type_and_labels(self):
         page = self.proxy_with_all_metrics().get("/metrics")[1]
-        current, deprecated = read(REFERENCE).split("## Deprecated names")
         listed = {name: (kind, set(re.findall(r"\w+", labels)))
-                  for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", current, re.M)}
-        listed |= {old: listed[new] for old, new in re.findall(r"^\| `(\w+)` \| `(\w+)` \|", deprecated, re.M)}
+                  for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", read(REFERENCE), re.M)}
         types = dict(re.findall(r"^# TYPE (\w+) (\w+)", page, re.M))
         self.assertEqual(types, {name: kind for name, (kind, _) in listed.items()})
         for name, labels in re.findall(r"^(\w+?)(?:_sum)?(\{.*\})? ", page, re.M):
             if name in types:
                 self.assertEqual(set(re.findall(r'[{,](\w+)="', labels)), listed[name][1], name)
-
-    def test_the_names_of_release_0_2_0_still_have_the_values_of_the_new_names(self):
-        voter = self.proxy_with_all_metrics()
-        metrics = voter.proxy.metrics()
-        self.assertEqual(metrics["quorate_group_in_touch"], metrics["quorate_cluster_has_leader"])
-        self.assertEqual(metrics['quorate_replication_first_touches_total{pool="p"}'],
-                         metrics['quorate_replication_owner_reads_total{pool="p"}'])
-        status = voter.proxy.status()
-        pool, = (one for one in status["pools"] if one["name"] == "p")
-        for fields, old, new in [(status["cluster"], "in_touch", "has_leader"), (status["cluster"], "leads", "is_leader"),
-                                 (status["cluster"], "rules", "cluster_version"), (pool, "rules", "settings"),
-                                 (pool["replication"]["counts"], "depositions", "ownership_lost"),
-                                 (voter.members()["a"], "known_rules", "known_cluster_version")]:
-            self.assertEqual(fields[old], fields[new], old)
 
 
 class Scraped(ClusterTest):

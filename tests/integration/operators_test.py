@@ -116,7 +116,7 @@ class Operators(ClusterTest):
         zone = "${file:%s}" % self.write("secret", "n33dle")
         self.assertEqual(ask("change", json.dumps({"do": "backend add", "address": self.redis().address, "zone": zone})), 200)
         self.assertIn("$" + zone, self.as_alice("pool", "export").stdout)
-        ask("orphans", '{"drop": true}')
+        ask("orphans", '{"delete": true}')
         logged(self.proxy, "by=alice", "--delete")
         self.assertNotRegex(self.proxy.log() + json.dumps(self.proxy.status()), "\nforged|\x1b|n33dle")
 

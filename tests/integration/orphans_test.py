@@ -77,22 +77,6 @@ class Orphans(cluster.ClusterTest):
         self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
         self.assertEqual(self.orphans(proxy), 0)
 
-    def test_the_admin_port_keeps_the_path_and_the_fields_of_release_0_2_0(self):
-        proxy, servers = self.redis_pool(2, **LONG_TIMEOUTS)
-        for server in servers:
-            Redis.write(server.address, b"old")
-
-        def post(**body):
-            request = urllib.request.Request(f"http://{proxy.admin}/api/v1/strays", json.dumps(body).encode(),
-                                             {"Authorization": f"Bearer {proxy.token()}"})
-            with urllib.request.urlopen(request) as page:
-                return json.load(page)
-
-        sweep = post(drop=True)["id"]
-        wait_until(lambda: post(id=sweep)["done"], "the sweep to end")
-        rows = post(id=sweep)["servers"]
-        self.assertEqual([sum(row[name] for row in rows) for name in ("strays", "deleted")], [len(KEYS)] * 2)
-
     def test_a_cancelled_sweep_deletes_nothing_more(self):
         proxy, servers = self.redis_pool(2, **LONG_TIMEOUTS)
         for server in servers:

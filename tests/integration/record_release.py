@@ -149,7 +149,7 @@ class Recording(MovesTest):
         self.wait_until_settled(members)
         self.wait_until_the_same(servers[:3])
         status = a.proxy.status()
-        facts = {"rules": status["cluster"].get("cluster_version", 1), "members": addresses,
+        facts = {"rules": status["cluster"]["cluster_version"], "members": addresses,
                  "pools": {"p": pool, **self.other_pools}, "cache": placement(a),
                  "values": dict(zip((" ".join(words) for words in READS), values)),
                  "servers": backends, "strings": STRINGS}

@@ -61,9 +61,7 @@ class Soak(Faults):
         self.observer = self.join("o", self.all, pool, role="observer")
         everybody = [*self.all, self.observer]
         wait_until(lambda: all(self.serves(one) for one in everybody), "the pool to serve", 30)
-        self.old_version = self.all[0].member_status().get("known_cluster_version", 1)
-        if release_of(BEFORE) == "0.1.0":
-            self.assertIn("runs release 0.1.0", self.all[0].cli("member", "raise-version", "--yes").stderr)
+        self.old_version = self.all[0].member_status()["known_cluster_version"]
         self.load = self.record(everybody, clients=CLIENTS)
 
         # max_cluster_version keeps the way back open, even when all proxies happen to be new.

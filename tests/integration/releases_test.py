@@ -20,7 +20,7 @@ READS = [("GET", "string"), ("GET", "number"), ("GET", "deleted"), ("PEXPIRETIME
          ("HGETALL", "hash"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"),
          ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"), ("XRANGE", "stream", "-", "+"),
          ("GET", "scripted"), ("GET", "queued"), ("MGET", "first", "second")]
-TOO_OLD = "with cluster version 1 is too old for this cluster, which uses cluster version "
+TOO_OLD = "with cluster version 3 is too old for this cluster, which uses cluster version "
 
 
 def read_values(client, reads=READS):
@@ -76,8 +76,7 @@ class Recorded(QuorumTest):
                             data_dir=self.path(name), join=[facts["members"]["c"]]) for name in "ab"]
         a.start()
         self.assertEqual(placement(a), facts["cache"], "from the last map, without a quorum")
-        # Before 0.3.0, only the pool "p" had data.
-        for number, address in enumerate(facts.get("servers", facts["pools"]["p"]["backends"])):
+        for number, address in enumerate(facts["servers"]):
             self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb",
                        address=address)
         b.start()
@@ -91,24 +90,47 @@ class Recorded(QuorumTest):
         self.wait_for_voters([a, b], "ab")
         # The command is refused until the leader has a recent report of each member.
         wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the new version")
-        if "byzantine" in facts["pools"]:
-            self.recover(a, "byzantine")
+        self.recover(a, "byzantine")
         for member in (a, b):
             wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
             self.assertEqual(placement(member), facts["cache"])
             with Resp(member.proxy.address()) as client:
                 self.assertEqual(read_values(client, [one.split() for one in facts["values"]]),
                                  list(facts["values"].values()))
-            for pool in facts["pools"].keys() & {"byzantine", "all"}:
+            for pool in ("byzantine", "all"):
                 self.assert_strings(member.proxy.address(pool), facts["strings"])
 
 
 for one in sorted(os.listdir(RELEASES)):
     def case(self, release=one):
         self.start_from(release)
-    # The later recordings have nine servers.
-    setattr(Recorded, f"test_a_cluster_goes_on_from_the_files_of_release_{one}",
-            case if one in ("0.1.0", "0.2.0") else slow(case))
+    setattr(Recorded, f"test_a_cluster_goes_on_from_the_files_of_release_{one}", slow(case))
+
+
+class Unsupported(QuorumTest):
+    def test_a_peer_of_an_older_release_must_pass_through_0_3_0(self):
+        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
+        self.assertEqual(a.member_status()["cluster_version"], 3, "a lower limit counts as 3")
+        for release, program in (("0.1.0", None), ("0.2.0", (2, b"0.2.0"))):
+            with self.assertRaisesRegex(PermissionError, f"runs release {release}.* must pass through release 0.3.0"):
+                Peer(a.peer, SECRET, program=program)
+
+    def test_a_data_dir_of_an_older_release_must_pass_through_0_3_0(self):
+        a, _, c = self.found_at_version_1({"backends": [self.redis().address]})
+        a.end()
+        self.assertEqual(a.start().member_status()["cluster_version"], 1, "a new cluster is not an old one")
+        a.end()
+        starts = os.path.join(a.data_dir, "starts")  # the older releases did not write this file
+        os.rename(starts, self.path("starts"))
+        for _ in range(2):
+            self.assertIn("must pass through release 0.3.0", run(QUORATE, "run", "--config", a.config).stderr)
+        os.rename(self.path("starts"), starts)
+        a.start()
+        c.start()
+        wait_until(a.has_newest_version, "the version to rise", 30)
+        a.end()
+        os.remove(starts)
+        a.start().proxy.wait_until_ready()
 
 
 @slow
@@ -132,12 +154,12 @@ class ClusterVersions(QuorumTest):
     def test_the_version_waits_for_members_and_observers_and_then_refuses_who_is_too_old(self):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
                 "replicas": 3}
-        members = a, b, c = self.found("abc", pool, max_cluster_version=1)
-        observer = self.join("o", members, pool, role="observer", max_cluster_version=1)
+        members = a, b, c = self.found("abc", pool, max_cluster_version=3)
+        observer = self.join("o", members, pool, role="observer", max_cluster_version=3)
         release = run(QUORATE, "--version").stdout.split()[1]
         self.restart(a, None)
         newest = self.restart(b, None).member_status()["known_cluster_version"]
-        self.wait_for_note(a, f"stays at version 1 because of member c (release {release} with cluster version 1)")
+        self.wait_for_note(a, f"stays at version 3 because of member c (release {release} with cluster version 3)")
         refused = observer.cli("member", "raise-version", "--yes")
         self.assertIn(f"every member must know cluster version {newest} first", refused.stderr)
         self.assertEqual(refused.returncode, 1)
@@ -146,13 +168,13 @@ class ClusterVersions(QuorumTest):
 
         self.restart(c, None)
         wait_until(lambda: self.leader(members).member_status().get("version_waits_for") ==
-                   [f"observer o (release {release} with cluster version 1)"], "only the observer to be old")
+                   [f"observer o (release {release} with cluster version 3)"], "only the observer to be old")
         wait_until(lambda: self.leader(members).proxy.metric("quorate_cluster_version_held") == 1, "the metric")
         wait_until(lambda: {name: (row["release"], row["known_cluster_version"])
                             for name, row in b.members().items()} ==
-                   {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
-        self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1\s+-$")
-        self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +1\n")
+                   {**dict.fromkeys("abc", (release, newest)), "o": (release, 3)}, "the releases")
+        self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+3\s+-$")
+        self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +3\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
 
         self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-version", "--dry-run")))
@@ -163,22 +185,20 @@ class ClusterVersions(QuorumTest):
         self.wait_until_too_old(observer)
         with Resp(observer.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
-        self.wait_until_too_old(self.join("d", members, pool, max_cluster_version=1))
+        self.wait_until_too_old(self.join("d", members, pool, max_cluster_version=3))
         self.assertNotIn("d", a.members())
-        with self.assertRaisesRegex(PermissionError, "release 0.1.0 " + TOO_OLD):
-            Peer(a.peer, SECRET, member=c.member_status()["id"], program=None)
         self.restart(observer, None)
         wait_until(lambda: self.serves(observer), "the upgraded observer to serve", 30)
 
     def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_version(self):
-        a, b = self.found("ab", {"backends": [self.redis().address]}, max_cluster_version=1)
+        a, _, c = self.found_at_version_1({"backends": [self.redis().address]})
         a.pools["p2"] = {**a.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}",
                          "distribution": "libmemcached-consistent"}
         self.restart(a, None)
         why = "pool p2: not served, because its settings need cluster version 2 and the cluster uses version 1"
         wait_until(lambda: "[-]" + why in a.get("/readyz?verbose")[1], "the reason")
         self.assertIn(why, a.cli("status").stderr)
-        self.restart(b, None)
+        c.start()
         wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
         a.proxy.wait_until_ready()
         with Resp(a.pools["p2"]["listen"]) as client:
@@ -189,9 +209,9 @@ class ClusterVersions(QuorumTest):
         a, b, c = members
         self.ok(a.cli("member", "raise-version", "--yes"))
         for member in members:  # the raise has closed no connection between the founders
-            wait_until(lambda member=member: member.member_status()["cluster_version"] > 1, "the raise")
+            wait_until(lambda member=member: member.member_status()["cluster_version"] > 3, "the raise")
             self.assertEqual(member.proxy.events("peer refused"), [])
-        self.wait_until_too_old(self.restart(c, 1))
+        self.wait_until_too_old(self.restart(c, 3))
         wait_until(lambda: a.members().get("c", {}).get("state") == "voter (outdated)", "its state")
         b.end()
         wait_until(lambda: a.cli("pool", "set", "--min-up", "2", "--yes").returncode == 0, "a change")
@@ -202,7 +222,7 @@ class ClusterVersions(QuorumTest):
         self.assertEqual(c.proxy.status()["pools"][0]["settings"]["min_up"], 2)
 
     def test_a_recovery_keeps_the_version_and_it_rises_by_itself_after_the_upgrade(self):
-        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
+        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=3)
 
         def rules_after_recovery():
             a.end()
@@ -211,11 +231,11 @@ class ClusterVersions(QuorumTest):
             self.assertGreater(generation, 1)
             return a.member_status()["cluster_version"]
 
-        self.assertEqual(rules_after_recovery(), 1)
+        self.assertEqual(rules_after_recovery(), 3)
         newest = self.restart(a, None).member_status()["known_cluster_version"]
         wait_until(lambda: time.sleep(0.2) or a.member_status()["cluster_version"] == newest, "the raise", 30)
         self.assertEqual(rules_after_recovery(), newest)
-        self.wait_until_too_old(self.restart(a, 1))
+        self.wait_until_too_old(self.restart(a, 3))
 
 
 if __name__ == "__main__":

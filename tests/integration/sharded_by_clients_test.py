@@ -73,18 +73,15 @@ class ShardedByClients(ClusterTest):
             self.finds_all_keys(member.proxy)
 
     @slow
-    def test_a_cluster_with_an_older_member_adopts_it_only_after_the_upgrade(self):
-        members = self.found("abc", self.pool(WEIGHTED), max_cluster_version=1)
-        first = members[0]
+    def test_a_cluster_adopts_it_only_when_all_founders_have_joined(self):
+        first, _, late = self.found_at_version_1(self.pool(WEIGHTED))
         first.pools["new"] = {**self.pool(CONSISTENT), "listen": f"{HOST}:{free_port()}"}
-        for member in members:
-            member.end()
-            member.cluster["max_cluster_version"] = None
-            member.write_config()
-            member.start()
-            if member is first:
-                wait_until(lambda: re.search("pool new: .* cluster version 2", first.proxy.log()), "the refusal")
-                self.assertFalse(first.epoch("new"))
+        first.end()
+        first.write_config()
+        first.start()
+        wait_until(lambda: re.search("pool new: .* cluster version 2", first.proxy.log()), "the refusal")
+        self.assertFalse(first.epoch("new"))
+        late.start()
         wait_until(lambda: first.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
         wait_until(lambda: first.epoch("new"), "the pool")
         first.proxy.wait_until_ready()

@@ -64,8 +64,6 @@ inline constexpr std::array kGroupFaults = {
     Fault(group::Mutation::kAdmitTooOld, "admit_too_old", "a proxy that is too old may connect"),
     Fault(group::Mutation::kLeadThoughOutdated, "lead_though_outdated",
           "a leader that applies no changes keeps leading"),
-    Fault(group::Mutation::kVersionReportToFirstRelease, "version_report_to_first_release",
-          "release 0.1.0 is sent a message that it does not know"),
     Fault(group::Mutation::kSendUnreadableRequest, "send_unreadable_request",
           "a voter is sent a request that it cannot decode"),
 };

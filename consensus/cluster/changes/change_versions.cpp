@@ -1,6 +1,7 @@
 // The cluster version that each change needs (cluster_version.h). A new kind of change does not
 // compile until it has a function here, and neither does a new value in a pool's settings.
-// Something new needs the version of the first release that has it.
+// Something new needs the version of the first release that has it. An encoded change begins with
+// this version, so the versions of releases that are no longer supported stay, too.
 #include <algorithm>
 
 #include "consensus/cluster/cluster_change.h"
@@ -19,6 +20,16 @@ template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSessio
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return kFirstClusterVersion;
+}
+
+/// The same for release 0.3.0.
+template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, NoteLoss, AdoptServers,
+                AllowScript, BeginDrill, BeginFault, EndDrill, BeginMigration, SetMigrationState,
+                UpdateMigration, CancelMigration, EndMigration, NoteOrphans, SetPolicies,
+                AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
+              Kind>
+ClusterVersion version_needed(const Kind&) {
+  return 3;
 }
 
 ClusterVersion version_needed(Protocol protocol) {
@@ -121,35 +132,14 @@ ClusterVersion version_needed(const NoteJoinRefusal& change) {
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
 
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
-ClusterVersion version_needed(const NotePools&) { return 3; }
-ClusterVersion version_needed(const ExcludeOwners&) { return 3; }
-ClusterVersion version_needed(const ReleasePool&) { return 3; }
-ClusterVersion version_needed(const RemoveShard&) { return 3; }
-ClusterVersion version_needed(const NoteLoss&) { return 3; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
-ClusterVersion version_needed(const AdoptServers&) { return 3; }
 ClusterVersion version_needed(const NoteBusyScripts& change) {
   return change.record == without_users(change.record) ? 3 : 4;
 }
-ClusterVersion version_needed(const AllowScript&) { return 3; }
-ClusterVersion version_needed(const BeginDrill&) { return 3; }
-ClusterVersion version_needed(const BeginFault&) { return 3; }
-ClusterVersion version_needed(const EndDrill&) { return 3; }
-ClusterVersion version_needed(const BeginMigration&) { return 3; }
-ClusterVersion version_needed(const SetMigrationState&) { return 3; }
-ClusterVersion version_needed(const UpdateMigration&) { return 3; }
-ClusterVersion version_needed(const CancelMigration&) { return 3; }
-ClusterVersion version_needed(const EndMigration&) { return 3; }
-ClusterVersion version_needed(const NoteOrphans&) { return 3; }
-ClusterVersion version_needed(const SetPolicies&) { return 3; }
 ClusterVersion version_needed(const NotePolicies& change) {
   const auto is_old = [](const PoolKeys& keys) { return keys.asked.empty(); };
   return std::ranges::all_of(change.keys, is_old) ? 3 : 4;
 }
-ClusterVersion version_needed(const AdvanceRollout&) { return 3; }
-ClusterVersion version_needed(const RaiseGcWatermarks&) { return 3; }
-ClusterVersion version_needed(const NoteEvidence&) { return 3; }
-ClusterVersion version_needed(const DrainFaultyBackend&) { return 3; }
 
 }  // namespace
 

@@ -238,11 +238,6 @@ int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ost
   }
   answered = answer.body;
   if (answer.status == 200 && answered.value("ok", false)) return kExitOk;
-  // Release 0.1.0 looks for the named member before it reads the verb.
-  if (options.what == "member raise-version" &&
-      at(answered, "text") == R"(there is no member "")") {
-    answered["text"] = options.admin + " runs release 0.1.0: upgrade every member first";
-  }
   if (options.form == OutputForm::kJson) write_line(answered, out);
   err << "quorate: " << at(answered, "text") << "\n";
   return exit_code_of(answer.status);

@@ -35,7 +35,6 @@ AdminAnswer await_sweep(const std::string& list, Json request, std::ostream& err
     request = {{"id", answer.body.at("id")}};
     return {};
   };
-  // Release 0.2.0 takes this for a poll, and ends the sweep 10 s later.
   const auto cancel = [&] {
     request["cancel"] = true;
     admin_post(admin, "/api/v1/orphans", request.dump(), err, std::chrono::seconds(1));

@@ -104,7 +104,7 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
         client::BlockingClient& connection = server_.connection();
         if (!was_asked) ask_for_page(connection, cursor, types != nullptr);
         auto page = receive_page(connection, cursor, types);
-        // Release 0.2.0 tells no types, and neither does a pool with prefix rules.
+        // A pool with prefix rules tells no types.
         if (!page && types != nullptr && page.error() == "-ERR syntax error") {
           types = nullptr;
           ask_for_page(connection, cursor);

@@ -470,8 +470,7 @@ class Planner {
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {
-    // The command line of release 0.2.0 sends "raise-rules".
-    if (verb == "raise-version" || verb == "raise-rules") return raise_version();
+    if (verb == "raise-version") return raise_version();
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
       if (!address.ok()) return address.error();

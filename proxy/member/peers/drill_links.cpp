@@ -10,7 +10,6 @@ namespace quorate::member {
 namespace {
 
 constexpr base::Duration kBetweenDials = std::chrono::milliseconds(250);
-constexpr cluster::ClusterVersion kVersionOfLines = 3;
 
 struct SentNote {
   DrillMessage message;
@@ -76,10 +75,7 @@ const peer::Local& DrillLinks::identity() {
   return identity_;
 }
 
-void DrillLinks::on_established(const PeerLink& link) {
-  if (link.connection()->remote().program.cluster_version >= kVersionOfLines)
-    open_.insert(link.id());
-}
+void DrillLinks::on_established(const PeerLink& link) { open_.insert(link.id()); }
 
 std::vector<PeerLink*> DrillLinks::links_to(bool members) const {
   std::vector<PeerLink*> lines;

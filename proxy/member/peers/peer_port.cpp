@@ -224,7 +224,7 @@ void PeerPort::on_established(PeerLink& link) {
 bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
   const uint64_t id = link.id();
   if (link.is_drill_link()) {
-    // An older release takes the line for a member's connection, and sends other frames.
+    // A drill link ignores all other frames.
     return frame.kind != peer::FrameKind::kDrillMessage ||
            drill_links_.on_message(link, frame.payload, upcalls_.on_drill_message);
   }

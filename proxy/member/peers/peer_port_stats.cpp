@@ -6,8 +6,6 @@ namespace quorate::member {
 
 namespace {
 
-/// An older proxy closes the connection at a frame that it does not know.
-constexpr cluster::ClusterVersion kVersionOfStats = 3;
 /// With this much in the queue, and the longest stats behind it, Raft still has room.
 constexpr size_t kMaxQueuedBeforeStats = size_t{1} << 20;
 
@@ -27,11 +25,6 @@ std::optional<StatsPeer> PeerPort::stats_peer_of(const PeerLink& link) const {
   } else if (raft::number(remote.member) == 0 || raft::number(local_.hello.member) == 0) {
     return std::nullopt;
   }
-  if (remote.program.cluster_version < kVersionOfStats) {
-    other.problem = "it has an old release or max_cluster_version";
-  } else if (local_.hello.program.cluster_version < kVersionOfStats) {
-    other.problem = "this proxy has max_cluster_version";
-  }
   return other;
 }
 
@@ -50,7 +43,7 @@ void PeerPort::send_stats(uint64_t id, std::string_view bytes) {
   PeerLink* link = links_.find(id);
   if (link == nullptr || bytes.size() > peer::kMaxPayloadBytes) return;
   const auto other = stats_peer_of(*link);
-  if (!other || !other->problem.empty()) return;
+  if (!other) return;
   if (link->connection()->queued_bytes() > kMaxQueuedBeforeStats) return;
   link->send(peer::FrameKind::kStats, bytes);
   link->write();

@@ -18,7 +18,6 @@ struct StatsPeer {
   std::string name{};
   Role role{};
   bool is_restricted = false;  ///< it has only observer_secret
-  std::string problem{};       ///< why no stats pass this connection, or empty
 };
 
 }  // namespace quorate::member

@@ -6,7 +6,6 @@
 
 #include "backends/tls/tally.h"
 #include "consensus/cluster/cluster_codec.h"
-#include "proxy/admin/deprecated_names.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/print.h"
 #include "proxy/control/apply/drift.h"
@@ -163,7 +162,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
         const bool is_compact = !is_full && control::needs_compact_metrics(from_.topology.plan());
         const std::string page = control::render_metrics(from_.topology.plan(), reports, group,
                                                          motions(), usage, kVersion, is_compact);
-        answer(page + admin::deprecated_metrics(page) + from_.drills.metrics() +
+        answer(page + from_.drills.metrics() +
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
@@ -232,7 +231,7 @@ void AdminPages::members(std::function<void(std::string)> answer) {
     for (member::MemberRow& row : table.rows) {
       if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
     }
-    answer(admin::with_other_names("/api/v1/members", member::encode_table(table)));
+    answer(member::encode_table(table, member::TableReader::kAdminClient));
   });
 }
 

@@ -11,7 +11,6 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "consensus/cluster/shard_name.h"
-#include "proxy/admin/deprecated_names.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/expiry.h"
@@ -391,7 +390,6 @@ std::string StatusPage::json() const {
   for (const auto& pool : plan.pools) {
     if (pool != nullptr) body["pools"].push_back(pool_json(*this, *pool));
   }
-  admin::add_other_names("/api/v1/status", body);
   return text_of(body);
 }
 

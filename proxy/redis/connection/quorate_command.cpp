@@ -90,7 +90,7 @@ void QuorateCommand::append_status(const Session& session) {
   const auto sharded = shards->pools.find(pool.name);
   const auto incident = group->incidents.find(pool.name);
   const bool has_incident = incident != group->incidents.end();
-  answer.open((sharded != shards->pools.end() ? 17 : 14) + (has_incident ? 1 : 0));
+  answer.open((sharded != shards->pools.end() ? 15 : 12) + (has_incident ? 1 : 0));
   if (has_incident) answer.add("incident", incident->second);
   answer.add("version", facts.version);
   answer.add("role", group->role);
@@ -98,11 +98,9 @@ void QuorateCommand::append_status(const Session& session) {
   answer.add("member", group->member);
   answer.add("leader", group->leader);
   answer.add("has_leader", group->has_leader ? 1 : 0);
-  answer.add("in_touch", group->has_leader ? 1 : 0);  // an alias: the name in release 0.2.0
   answer.add("term", group->term);
   answer.add("applied", group->applied);
   answer.add("lag", group->behind);
-  answer.add("trails_by", group->behind);  // also a name of release 0.2.0
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
   if (sharded != shards->pools.end()) {

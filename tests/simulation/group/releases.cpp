@@ -74,7 +74,7 @@ void Deployment::saw_raise(const Voter& leader, cluster::ClusterVersion cluster_
 void Deployment::await_able_leader() {
   const auto is_stuck = [this] {
     const Voter* leads = leader();
-    if (leads == nullptr || !leads->group().outdated() || leads->has_stopped()) return false;
+    if (leads == nullptr || !leads->group().outdated()) return false;
     return std::ranges::any_of(leads->group().configuration().voters, [&](MemberId id) {
       const Voter& other = *voters_.at(id);
       return other.running() && other.program().cluster_version >= raised_to_ &&

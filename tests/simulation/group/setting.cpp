@@ -48,12 +48,13 @@ void draw_pool(Setting& s, base::Random& random) {
 
 const std::vector<cluster::Program>& programs() {
   static const std::vector<cluster::Program> all = [] {
-    std::vector<cluster::Program> list{cluster::Program::first()};
-    for (auto spec = cluster::kFirstClusterVersion; spec <= cluster::kNewestClusterVersion;
-         ++spec) {
-      list.push_back({spec, "release-" + std::to_string(spec)});
+    std::vector<cluster::Program> list;
+    for (auto version = cluster::kOldestSupportedVersion; version <= cluster::kNewestClusterVersion;
+         ++version) {
+      for (const char* patch : {".0", ".1"})
+        list.push_back({version, "release-" + std::to_string(version) + patch});
     }
-    list.push_back({cluster::kNewestClusterVersion, "newest"});
+    list.back().release = "newest";
     return list;
   }();
   return all;

@@ -56,8 +56,8 @@ struct Setting {
   group::Options options;
 };
 
-/// Returns the programs that a proxy may run: the first release, one later release for each cluster
-/// version, and the newest release.
+/// Returns the programs that a proxy may run: two releases for each supported cluster version.
+/// The last one is the newest release.
 const std::vector<cluster::Program>& programs();
 inline const cluster::Program& newest_program() { return programs().back(); }
 

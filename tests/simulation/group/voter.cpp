@@ -6,20 +6,14 @@
 namespace quorate::group_simulation {
 namespace {
 
-void check_first_release_reads(const group::Request& request) {
+void check_that_it_knows(const cluster::Program& receiver, const group::Request& request) {
   const auto* change = std::get_if<cluster::Change>(&request);
-  if (change != nullptr && change->index() > cluster::Change(cluster::ThawSlots{}).index()) {
-    throw Violation{"release 0.1.0 is sent a request that it cannot read"};
-  }
-}
-
-void check_first_release_reads(const group::MemberMessage& message) {
-  if (const auto* forward = std::get_if<group::Forward>(&message)) {
-    check_first_release_reads(forward->what);
-  }
-  if (std::holds_alternative<group::VersionReport>(message)) {
-    throw Violation{"release 0.1.0 is sent a message that it cannot read"};
-  }
+  if (change == nullptr) return;
+  const auto* raise = std::get_if<cluster::RaiseVersion>(change);
+  const auto needed =
+      raise != nullptr ? raise->cluster_version : cluster::version_needed_by(*change);
+  if (needed > receiver.cluster_version)
+    throw Violation{"an old release is sent a request that it does not know"};
 }
 
 }  // namespace
@@ -89,7 +83,6 @@ void Voter::stop(bool silently) {
 // ---- Events.
 
 bool Voter::accepts(MemberId peer, const cluster::Program& its_program) const {
-  if (has_stopped()) return false;
   const bool refused = group_->refusal_for(peer, its_program).has_value();
   if (refused) world_.counted.add(Count::kRefusedAsTooOld);
   return !refused;
@@ -104,11 +97,10 @@ bool Voter::feeds_older_than(cluster::ClusterVersion cluster_version, Instant si
 void Voter::receive(MemberId from, const cluster::Program& sender, const std::string& bytes) {
   when_awake([this, from, sender, bytes] {
     if (!accepts(from, sender)) return;
-    if (sender.is_first() || program().is_first()) {
+    if (program().cluster_version < cluster::kNewestClusterVersion) {
       const group::MemberMessage message = group::decode_member_message(bytes).value();
-      // The real release 0.1.0 sends no VersionReport.
-      if (sender.is_first() && std::holds_alternative<group::VersionReport>(message)) return;
-      if (program().is_first()) check_first_release_reads(message);
+      if (const auto* forward = std::get_if<group::Forward>(&message))
+        check_that_it_knows(program(), forward->what);
     }
     world_.trace(3, raft::number(id_), digest(bytes), [&] {
       return std::to_string(raft::number(from)) + " -> " + address() + ": " +
@@ -157,10 +149,10 @@ LineEnd Voter::line_end(const cluster::Program& observer) {
       const auto fed = observers_.find(line);
       if (fed == observers_.end()) return;
       fed->second.subscribed = std::min(fed->second.subscribed, world_.now());
-      if (program().is_first()) {
+      if (program().cluster_version < cluster::kNewestClusterVersion) {
         const group::ObserverMessage message = group::decode_observer_message(bytes).value();
         if (const auto* propose = std::get_if<group::Propose>(&message)) {
-          check_first_release_reads(propose->what);
+          check_that_it_knows(program(), propose->what);
         }
       }
       if (!group_->on_observer_message(line, bytes, local_now())) {

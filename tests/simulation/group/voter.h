@@ -31,8 +31,6 @@ class Voter : public Process {
   std::string address() const { return "member-" + std::to_string(raft::number(id_)); }
   const group::Group& group() const { return *group_; }
   bool leads() const { return running() && group_->status().leads; }
-  /// Returns true where release 0.1.0 would have stopped.
-  bool has_stopped() const { return program().is_first() && group_->outdated(); }
   /// Returns false if the handshake with that peer would fail.
   bool accepts(MemberId peer, const cluster::Program& its_program) const;
   /// Returns true if the last message from `peer` came from another program than `its_program`.

@@ -99,9 +99,6 @@ FleetStats FleetMonitor::add_up() {
 
   table_.expire(now);
   FleetStats part = table_.with_observers(own_);
-  for (const member::StatsPeer& peer : membership_->stats_peers()) {
-    if (!peer.problem.empty()) part.missing.push_back({peer.name, peer.problem});
-  }
   sum_ = table_.with_members(part, topology_.map(), now);
   return part;
 }
@@ -171,7 +168,7 @@ std::string FleetMonitor::answer_to(const StatsQuestion& question, bool with_key
 std::optional<uint64_t> FleetMonitor::link_to_voter() const {
   if (membership_ == nullptr) return std::nullopt;
   for (const member::StatsPeer& peer : membership_->stats_peers()) {
-    if (peer.role == PeerRole::kVoter && peer.problem.empty()) return peer.link;
+    if (peer.role == PeerRole::kVoter) return peer.link;
   }
   return std::nullopt;
 }

@@ -247,14 +247,12 @@ TEST_CASE("a member goes on without applying after a committed change that it do
   }
 }
 
-TEST_CASE("an outdated voter sends its observers away, with a reason that they can read") {
+TEST_CASE("an outdated voter sends its observers away, and says why") {
   Alone alone(with_entry(unknown_change(cluster::kFirstClusterVersion)));
   alone.group.on_observer_connected(ConnectionId{1}, {}, alone.now);
-  alone.group.on_observer_connected(ConnectionId{2}, cluster::Program::first(), alone.now);
   alone.settle();
   CHECK(alone.to_observer ==
-        std::vector{encode(VoterMessage(Goodbye{Goodbye::Reason::kOutdated})),
-                    encode(VoterMessage(Goodbye{Goodbye::Reason::kProtocol}))});
+        std::vector{encode(VoterMessage(Goodbye{Goodbye::Reason::kOutdated}))});
 }
 
 TEST_CASE("a damaged snapshot is a reason not to start; a snapshot of a newer version is not") {

@@ -212,16 +212,16 @@ TEST_CASE("a member that is down or downgraded blocks a raise, whatever it ran b
 
 TEST_CASE("an old observer of any member blocks a raise, until it leaves or an operator decides") {
   Fleet fleet({kNewProgram, kNewProgram, kOldProgram});
-  fleet.observe(2, Program::first());
+  fleet.observe(2, kOldProgram);
   fleet.start(3, kNewProgram);
   fleet.pass(5s);
   CHECK(fleet.cluster_version() == 1);
   CHECK(fleet[1].version_waits_for() ==
-        Texts{"observer side? (release 0.1.0 with cluster version 1)"});
+        Texts{"observer side? (release old with cluster version 1)"});
   SUBCASE("it moves to another member") {
     fleet.end_observer();
     fleet.pass(1s);
-    fleet.observe(3, Program::first());
+    fleet.observe(3, kOldProgram);
     fleet.pass(5s);
     CHECK(fleet.cluster_version() == 1);
   }
@@ -245,12 +245,10 @@ TEST_CASE("a request is not sent to a leader that could not read it") {
 
 TEST_CASE("a proxy that is too old is refused, unless it is a voter that can go on voting") {
   Fleet fleet(std::vector<Program>(4, kNewProgram));
-  CHECK(fleet[1].refusal_for(MemberId{2}, Program::first()) ==
-        "release 0.1.0 with cluster version 1 is too old for this cluster, which uses cluster "
-        "version 2: upgrade "
-        "quorate");
   CHECK_FALSE(fleet[1].refusal_for(MemberId{2}, kOldProgram));
-  CHECK(fleet[1].refusal_for(MemberId{4}, kOldProgram));
+  CHECK(fleet[1].refusal_for(MemberId{4}, kOldProgram) ==
+        "release old with cluster version 1 is too old for this cluster, which uses cluster "
+        "version 2: upgrade quorate, or remove max_cluster_version from its file");
   CHECK(fleet[1].refusal_for(MemberId{}, kOldProgram));
   CHECK_FALSE(fleet[1].refusal_for(MemberId{}, kNewProgram));
   CHECK_FALSE(fleet[1].refusal_for(MemberId{}, {3, "future"}));

@@ -131,12 +131,12 @@ TEST_CASE("a mark keeps a founder waiting until an operator gives that cluster u
   CHECK(after_round(founding, own, "").found_with.size() == 1);
 }
 
-TEST_CASE("a founder joins a caller, and waits for one of an older release") {
+TEST_CASE("a founder joins a caller, and waits for one that does not understand the question") {
   Founding founding({});
   founding.on_caller("h:4");
   const FounderState own{.name = "a", .disk = 1, .has_searched = true};
-  const std::string of_older_release = encode_error(decode_question(R"({"op":"?"})").error());
-  CHECK(after_round(founding, own, of_older_release).problem.ends_with("upgrade it"));
+  const std::string error = encode_error(decode_question(R"({"op":"?"})").error());
+  CHECK(after_round(founding, own, error).problem.ends_with("another version"));
   const auto decision = after_round(founding, own, encode_founder({.name = "d", .has_log = true}));
   CHECK(decision.join_through == std::vector<std::string>{"h:4"});
   CHECK(decision.found_with.empty());

@@ -138,9 +138,8 @@ TEST_CASE("the frames of every recorded release are read, and written in the sam
       name == "handshake" ? read_handshake(parts, release) : read_recorded_frame(name, parts.at(0));
       names.insert(name);
     }
-    if (release != "0.1.0" && release != "0.2.0") CHECK(names.erase("stats") == 1);
     CHECK(names == std::set<std::string>{"handshake", "member", "voter", "observer", "forward",
-                                         "reply", "request", "response", "time"});
+                                         "reply", "request", "response", "time", "stats"});
   }
   CHECK(releases > 0);
 }

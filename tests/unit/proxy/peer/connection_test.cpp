@@ -232,6 +232,15 @@ TEST_CASE("a frame larger than the bound ends an established connection") {
   CHECK(pair.listener.problem() == "sent a frame that is too long");
 }
 
+TEST_CASE("a peer of an unsupported release is told to pass through the oldest supported one") {
+  Local old = member_options(1);
+  old.hello.program = {2, "0.2.0"};
+  Pair pair(old, member_options(2));
+  check_refused(pair,
+                "runs release 0.2.0 with cluster version 2, which is too old for this cluster: it "
+                "must pass through release 0.3.0, without max_cluster_version in its file");
+}
+
 TEST_CASE("a hello with control characters in a name is refused") {
   Local odd = member_options(1);
   odd.hello.name = "m\n1";
