@@ -112,9 +112,9 @@ suites: deps-test build
 	for suite in applications codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 screenshots: deps-test $(BUILT)
-	QUORATE=$(PACKED) $(PYTHON) tests/integration/screenshots.py
+	QUORATE=$(PACKED) tests/run_integration screenshots
 record-release: deps-test build
-	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
+	QUORATE=build/quorate tests/run_integration record_release
 bench: deps-bench
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 	$(if $(filter check,$(BENCH)),,$(NEAR_CACHE_BENCH))

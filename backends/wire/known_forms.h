@@ -5,7 +5,7 @@
 // The forms come from command_traits.inc. A form is unknown if the name or any option is not listed
 // there. Commands that run or load a script are always unknown: they put the client's bytes into
 // status and error lines, and some servers do not remove line ends there.
-// tests/integration/line_ends_test.py tries line ends in every argument of every known form.
+// tests/integration/relay/line_ends_test.py tries line ends in every argument of every known form.
 #pragma once
 
 #include <array>

@@ -16,7 +16,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("byzantine", __doc__, uses=("quorum",))
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import beside_quorum
     import byzantine_page

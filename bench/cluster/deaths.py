@@ -2,8 +2,8 @@
 its session has ended. Timeouts are the defaults."""
 import time
 
-from cluster import ClusterTest
 from harness import wait_until
+from harness.cluster import ClusterTest
 from stage import stage
 
 

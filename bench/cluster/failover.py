@@ -8,9 +8,9 @@ down-after-milliseconds: 100 and 400.
 import threading
 import time
 
-from cluster import ClusterTest
 from harness import wait_until
-from resp import Error, Resp
+from harness.cluster import ClusterTest
+from harness.resp import Error, Resp
 from sentinel import Sentinel
 from stage import stage
 

@@ -5,7 +5,7 @@ import os
 import time
 
 from harness import HOST, free_port, wait_until
-from shards import ShardsTest
+from harness.shards import ShardsTest
 from stage import Stage, stage
 
 # (backends, pools, consistency, voters). No voters means one proxy that is alone.

@@ -2,9 +2,9 @@
 acknowledged change. Timeouts are the defaults. Fails if an acknowledged change is lost."""
 import time
 
-from cluster import ClusterTest
-from cluster_load import Load
+from cluster.cluster_load import Load
 from harness import wait_until
+from harness.cluster import ClusterTest
 from stage import stage
 
 

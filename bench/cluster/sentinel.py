@@ -1,7 +1,7 @@
 """Runs Debian's Redis Sentinel with a primary, two replicas and three sentinels. Clients follow
 Sentinel's client guide: they ask a sentinel for the primary, and ask again after any error."""
 from harness import HOST, free_port, wait_until
-from resp import Error, Resp
+from harness.resp import Error, Resp
 
 NAME = "mymaster"
 

@@ -3,7 +3,7 @@ epoch. Also measures the CPU time of all proxies per change, which does not depe
 import os
 import time
 
-from cluster import ClusterTest
+from harness.cluster import ClusterTest
 from stage import stage
 
 
@@ -39,7 +39,7 @@ def cost(members, leader, address, changes):
 
 
 def measure_one(observers, changes):
-    from cluster_soak import Watch
+    from cluster.leader_watch import Watch
     with stage() as on:
         servers = [on.redis() for _ in range(3)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}

@@ -1,7 +1,7 @@
 """The integration tests' harness, used without a test."""
 import contextlib
 
-from cluster import ClusterTest
+from harness.cluster import ClusterTest
 
 
 class Stage(ClusterTest):

@@ -6,7 +6,7 @@ from random import Random
 
 from documents import document
 from harness import Test, connect
-from resp import Resp, encode
+from harness.resp import Resp, encode
 from setting import cpu_ns
 
 SIZES = (1024, 4096, 16384)

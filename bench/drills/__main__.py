@@ -19,7 +19,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("drills", __doc__, uses=("shards", "quorum", "cluster"))
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     sys.setswitchinterval(0.0002)  # a busy thread of this program must not delay the relay
     import contenders

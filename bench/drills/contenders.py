@@ -10,9 +10,9 @@ import time
 
 from beside_cluster import NODES, RedisCluster
 from harness import wait_until
-from links import Links
+from harness.links import Links
+from harness.shard_network import Fronted, NetworkTest, has_socket, inode_of_dialer
 from sentinel import NAME
-from shard_network import Fronted, NetworkTest, has_socket, inode_of_dialer
 from stage import Stage
 from with_sentinel import OTHERS, Group
 

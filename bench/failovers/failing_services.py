@@ -9,7 +9,7 @@ import re
 
 import services
 from harness import HOST
-from resp import Resp
+from harness.resp import Resp
 
 SILENCE_MS = 5000  # quorate's default busy_timeout
 METRICS = {"settled": "quorate_backend_settled_total",

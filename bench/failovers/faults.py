@@ -7,7 +7,7 @@ import shutil
 import time
 
 from applications import LIBRARIES, QUEUES, WITHOUT_CLUSTER, Application
-from resp import Resp
+from harness.resp import Resp
 from stage import stage
 
 KINDS = ("killed", "frozen", "cut off")

@@ -1,9 +1,9 @@
 """The CPU time of a server and of a proxy for each command of cache-aside, with and without leases."""
 from collections import defaultdict
 
-from cache_aside import LEASES, PLAIN
+from caching.cache_aside import LEASES, PLAIN
 from harness import Test
-from resp import Resp
+from harness.resp import Resp
 from setting import cpu_ns
 
 PIPELINE = 32

@@ -1,7 +1,7 @@
-"""The scenarios in which the application of tests/integration/cache_aside.py runs."""
+"""The scenarios in which the application of tests/integration/caching/cache_aside.py runs."""
 from random import Random
 
-from cache_aside import LEASES, PLAIN, VARIANTS, CacheAsideTest, Scenario
+from caching.cache_aside import LEASES, PLAIN, VARIANTS, CacheAsideTest, Scenario
 
 SCENARIOS = {
     "quick fills": Scenario(),

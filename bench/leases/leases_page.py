@@ -3,7 +3,7 @@ import json
 import os
 import statistics
 
-from cache_aside import LEASES, LOCK_TIME, LOCKS, PLAIN, QUICK_FILL, SECOND_DEL, SECOND_DEL_DELAY, SLOW_FILL
+from caching.cache_aside import LEASES, LOCKS, LOCK_TIME, PLAIN, QUICK_FILL, SECOND_DEL, SECOND_DEL_DELAY, SLOW_FILL
 
 TITLES = {PLAIN: "no leases", SECOND_DEL: "a second DEL", LEASES: "leases", LOCKS: "leases and PREPARE"}
 
@@ -24,7 +24,7 @@ def application(values):
     rows, scenarios = values["rows"], values["scenarios"]
     return [
         "## A real application", "",
-        "[The application](../../tests/integration/cache_aside.py) is an unmodified redis-py with connection pools, and its database is SQLite. "
+        "[The application](../../tests/integration/caching/cache_aside.py) is an unmodified redis-py with connection pools, and its database is SQLite. "
         "Each command goes to either of two proxies of one cluster. The pool has a primary and a replica. It is `all`, unless the row says `async`.",
         f"The four variants run the same seeded load at the same time: {next(iter(scenarios.values()))[PLAIN]['reads']:,} reads of {rows} keys. "
         "Each key gets 14 reads within 1.2 s, and 2 writes within the first 0.5 s. Such close writes make races frequent; most applications have fewer.", "",

@@ -3,10 +3,10 @@ import json
 import subprocess
 import time
 
-from discovery_test import SLOTS, RedisNodes
+from discovery.redis_nodes import SLOTS, RedisNodes
 from harness import HOST, die_with_parent, wait_until
-from migrations import MigrationTest
-from resp import Resp
+from harness.resp import Resp
+from migration.migrations import MigrationTest
 from stage import Stage, stage
 
 CLIENTS = 50

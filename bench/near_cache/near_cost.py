@@ -4,9 +4,9 @@ import re
 import statistics
 
 from children import make_work_folder, run_tool
+from harness.resp import Resp
 from peers import Server, start_proxy
 from placement import Placement
-from resp import Resp
 
 CONNECTIONS = 50
 PIPELINE = 16

@@ -17,7 +17,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("partitions", __doc__, uses=("shards", "quorum", "cluster"))
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import cuts
     import services

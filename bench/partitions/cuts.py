@@ -5,7 +5,7 @@ import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from resp import Resp
+from harness.resp import Resp
 from stage import stage
 
 SECONDS = 10

@@ -2,9 +2,9 @@
 `primary` and `replica`. address(decider) returns where a client of that decider sends its writes."""
 import os
 
+from cluster.partitions import PartitionsTest
 from harness import HOST, free_port, wait_until
-from partitions import PartitionsTest
-from resp import Resp
+from harness.resp import Resp
 from sentinel import NAME, Sentinel
 
 

@@ -19,7 +19,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("quorum", __doc__)
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import beside_cluster
     import commands

@@ -16,9 +16,9 @@ import threading
 import time
 
 from harness import HOST, Server, wait_until
-from links import Links
-from quorum_moves_test import MovesTest
-from resp import Error, Resp
+from harness.links import Links
+from harness.resp import Error, Resp
+from quorum.moves import MovesTest
 
 RATE = 1000
 CLIENTS = 10

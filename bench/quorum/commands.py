@@ -4,7 +4,7 @@ import contextlib
 import statistics
 
 from harness import run
-from resp import Resp
+from harness.resp import Resp
 from setting import KEYS, VALUE, Setting, cpu_ns, reference, setting, settle
 
 _VALUE = "x" * VALUE

@@ -5,7 +5,7 @@ import os
 import re
 
 from harness import QUORATE, run, wait_until
-from resp import Error, Resp
+from harness.resp import Error, Resp
 from setting import VALUE, Setting, key_name, setting
 
 KEYS = 256

@@ -6,10 +6,10 @@ import statistics
 import threading
 import time
 
-from resp import Resp
+from closed_loop import processes
+from harness.resp import Resp
 from setting import VALUE, cpu_ns, key_name, reference_set_us, setting
 from transactions import Calm
-from closed_loop import processes
 
 TICK = 0.01  # seconds between two pipelines
 KINDS = {"expire": "every key expires", "delete": "every key is deleted by DEL",

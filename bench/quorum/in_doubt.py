@@ -5,10 +5,10 @@ import threading
 import time
 
 from harness import wait_until
+from harness.resp import Error, Resp
+from harness.upgrades import upgrade
 from pauses import owned
-from resp import Error, Resp
 from setting import Setting, reference, setting
-from upgrades import upgrade
 
 CLIENTS = 4  # of each proxy
 KEYS = 16  # of a client, in one pipeline

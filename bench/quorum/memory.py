@@ -1,5 +1,5 @@
 """Measures a backend's memory per key, with 16-byte keys and 100-byte values."""
-from resp import Resp
+from harness.resp import Resp
 from setting import VALUE, fill, setting
 
 

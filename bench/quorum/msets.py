@@ -1,7 +1,7 @@
 """Measures the CPU time and the servers' commands of an MSET of 10 keys, beside a pipelined SET."""
 import statistics
 
-from resp import Resp
+from harness.resp import Resp
 from setting import KEYS, benchmark, cpu_ns, fill, reference, setting, settle
 from transactions import Calm
 

@@ -4,10 +4,10 @@ import binascii
 import os
 import statistics
 
-from harness import wait_until
-from resp import Resp
-from setting import KEYS, Setting, cpu_ns, fill, key_name, reference, setting, settle
 from closed_loop import load, processes
+from harness import wait_until
+from harness.resp import Resp
+from setting import KEYS, Setting, cpu_ns, fill, key_name, reference, setting, settle
 
 
 class WithOwners(Setting):

@@ -4,7 +4,7 @@ import threading
 import time
 
 from harness import wait_until
-from resp import Error, Resp
+from harness.resp import Error, Resp
 from setting import serves, setting
 
 CLIENTS = 32

@@ -3,7 +3,7 @@ import threading
 import time
 
 from harness import wait_until
-from resp import Resp
+from harness.resp import Resp
 from setting import fill, key_name, setting
 
 META = b"~q:m:"

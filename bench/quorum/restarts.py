@@ -5,8 +5,8 @@ import threading
 import time
 
 from harness import wait_until
+from harness.resp import Error, Resp
 from pauses import owned
-from resp import Error, Resp
 from setting import setting
 
 CLIENTS = 6

@@ -3,12 +3,12 @@ notices meanwhile."""
 import random
 import time
 
+from closed_loop import processes
 from harness import wait_until
+from harness.resp import Resp
 from repair import are_the_same, fill_all, is_sweeping
-from resp import Resp
 from setting import VALUE, cpu_ns, key_name, percentile, reference_set_us, setting
 from transactions import Calm
-from closed_loop import processes
 
 PAUSE = 0.002  # seconds between two commands of the client
 RATES = (20_000, 2_000)  # the default sweep_rate, and a limited one

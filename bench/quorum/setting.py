@@ -7,9 +7,9 @@ import socket
 import subprocess
 import time
 
-from cluster import ClusterTest
 from harness import run, wait_until
-from resp import Resp
+from harness.cluster import ClusterTest
+from harness.resp import Resp
 
 KEYS = 10_000
 VALUE = 100

@@ -9,7 +9,7 @@ import time
 from cost import measure_one
 from distance import Distance
 from harness import wait_until
-from resp import Error, Resp, encode
+from harness.resp import Error, Resp, encode
 from setting import KEYS, VALUE, Setting, benchmark, fill, key_name, setting
 
 PAIRS = 100  # of keys for RENAME and for LMOVE

@@ -7,7 +7,7 @@ import threading
 import time
 
 from harness import QUORATE, run, wait_until
-from resp import Error, Resp
+from harness.resp import Error, Resp
 from setting import VALUE, cpu_ns, key_name, reference, setting, settle
 from transactions import Calm
 

@@ -17,7 +17,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("shards", __doc__, uses=("quorum", "cluster", "side_by_side"))
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import commands
     import counted

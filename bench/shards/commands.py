@@ -7,8 +7,8 @@ import time
 import urllib.request
 
 from harness import HOST, Server, free_port, run, wait_until
+from harness.resp import Resp
 from modes import REDIS, Modes, pool_of
-from resp import Resp
 from setting import cpu_ns
 from stage import stage
 

@@ -6,8 +6,8 @@ import time
 
 from failover import Sidecar, run_sentinel, waits_of
 from harness import wait_until
-from resp import Resp
-from shards import ShardsTest
+from harness.resp import Resp
+from harness.shards import ShardsTest
 from stage import Stage, stage
 
 SHARDS = 5

@@ -10,11 +10,10 @@ import os
 import subprocess
 import time
 
-from beside_cluster import (LASTS, Quorum, RedisCluster, kills_and_cuts, outcomes, read_sets, running,
-                            torment)
+from beside_cluster import LASTS, Quorum, RedisCluster, kills_and_cuts, outcomes, read_sets, running, torment
 from harness import HOST, wait_until
-from resp import Resp
-from shard_network import NetworkTest
+from harness.resp import Resp
+from harness.shard_network import NetworkTest
 from with_sentinel import WithSentinel
 
 LAG = 0.2  # shorter than the time after which the cluster drops a replica

@@ -8,7 +8,7 @@ import children
 import loads
 import setting
 from harness import wait_until
-from shards import ShardsTest
+from harness.shards import ShardsTest
 from stage import Stage
 from workloads import KEYS, SMALL
 

@@ -4,8 +4,8 @@ import statistics
 
 import closed_loop
 from harness import connect, wait_until
+from harness.resp import Resp
 from modes import MEMCACHED, REDIS, Modes, modes_of
-from resp import Resp
 from setting import cpu_ns
 from stage import stage
 from workloads import Workload

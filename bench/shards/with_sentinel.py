@@ -4,12 +4,12 @@ still reach a server that is cut off."""
 import tempfile
 import time
 
-from beside_cluster import LASTS, CLIENT_TIMEOUT, Client, judged
+from beside_cluster import CLIENT_TIMEOUT, LASTS, Client, judged
 from harness import HOST, wait_until
-from links import Links
-from resp import Resp
+from harness.links import Links
+from harness.resp import Resp
+from harness.shard_network import Fronted
 from sentinel import NAME, Sentinel
-from shard_network import Fronted
 from stage import Stage
 
 PRIMARIES = 3

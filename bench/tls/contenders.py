@@ -7,9 +7,9 @@ import contextlib
 import json
 import os
 
-from certificates import Authority
 from children import Child, free_port, make_work_folder, raise_descriptor_limit, run_tool
 from harness import QUORATE
+from harness.certificates import Authority
 from loads import fill
 from peers import MAX_CLIENTS, Proxy, Server
 from placement import Placement

@@ -27,8 +27,8 @@ def percentiles(seconds):
 
 
 def measure(seconds):
-    from upgrade_load import Load
-    from upgrades import UpgradeTest, upgrade
+    from process.upgrade_load import Load
+    from harness.upgrades import UpgradeTest, upgrade
 
     stage = UpgradeTest()
     stage.setUp()

@@ -15,7 +15,7 @@ from parts import Run  # noqa: E402
 
 def main():
     run = Run("users", __doc__, uses=("quorum",))
-    from cluster import ClusterTest
+    from harness.cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import users_cost
 

@@ -5,9 +5,9 @@ import os
 import statistics
 import subprocess
 
+from harness.shards import ShardsTest
 from report import write_page
 from setting import cpu_ns, setting
-from shards import ShardsTest
 
 USERS = 8
 

@@ -70,7 +70,7 @@ ALLOWED = {
     "proxy/member/joining.cpp": "objection",
     "proxy/member/joining.h": "objection",
     "proxy/member/peers/drill_message.h": "testimony",
-    "tests/integration/drill_api_test.py": "bulletin|testimony",
+    "tests/integration/drill/drill_api_test.py": "bulletin|testimony",
     # Part of the hash of a simulation's trace.
     "tests/simulation/quorum/nemesis.cpp": "wishes",
 }

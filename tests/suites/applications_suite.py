@@ -21,10 +21,10 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../integration"))
 import harness  # noqa: E402
+from harness.quorum import QuorumTest  # noqa: E402
+from harness.resp import Resp  # noqa: E402
+from harness.shards import ShardsTest  # noqa: E402
 from observations import ErrorTap, data_at  # noqa: E402
-from quorum_test import QuorumTest  # noqa: E402
-from resp import Resp  # noqa: E402
-from shards import ShardsTest  # noqa: E402
 
 # "one" and "three" count the backends of a pool without copies. "async" and "all" have three shards.
 TARGETS = ("one", "three", "async", "all", "quorum", "byzantine")

@@ -22,7 +22,7 @@ from pathlib import Path
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../integration"))
 import harness  # noqa: E402
-from resp import Resp  # noqa: E402
+from harness.resp import Resp  # noqa: E402
 
 TEXT = "a known plaintext"
 DJANGO = (sys.executable, "django_caches.py")

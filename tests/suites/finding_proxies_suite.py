@@ -12,7 +12,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 
 import harness  # noqa: E402
-from counting_clients import SENTINEL, CountingClientsTest, lines, programs  # noqa: E402
+from clients.counting_clients import SENTINEL, CountingClientsTest, lines, programs  # noqa: E402
 
 LIBRARIES = {**programs(), "redis-rb 4": ["ruby", os.path.join(HERE, "applications", "counting.rb")]}
 CELERY = [sys.executable, os.path.join(HERE, "applications", "counting_celery.py")]

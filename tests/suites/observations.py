@@ -7,7 +7,7 @@ import socket
 import threading
 
 import harness
-from resp import Resp
+from harness.resp import Resp
 
 ERROR = re.compile(rb"(?:^|\r\n)-([A-Z]{3,} [^\r\n]*)")
 RANDOM = re.compile(rb"[0-9a-z-]{32,}|\d+:[0-9a-f]{12}$")

@@ -27,7 +27,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../integration"))
 from harness import TIME_FACTOR, wait_until  # noqa: E402
-from shards import ShardsTest  # noqa: E402
+from harness.shards import ShardsTest  # noqa: E402
 
 PYTHON = (sys.executable, "python_queues.py")
 WORKERS = 2

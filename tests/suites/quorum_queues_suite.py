@@ -16,8 +16,8 @@ import time
 
 from queues_suite import QUEUES, Trial
 
-from quorum_moves_test import MovesTest
-from resp import Resp
+from harness.resp import Resp
+from quorum.moves import MovesTest
 
 UNKNOWN_POPS_PER_KILL = 9  # three for each worker
 SETTINGS = {"Celery": {"close_on_failure": True}, "RQ": {"close_on_failure": True}}

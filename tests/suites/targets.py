@@ -9,8 +9,8 @@
 
 import os
 
-from quorum_test import QuorumTest
-from shards import ShardsTest
+from harness.quorum import QuorumTest
+from harness.shards import ShardsTest
 
 MODES = ("async", "all", "quorum", "byzantine")
 

@@ -6,7 +6,7 @@ namespace quorate::cli {
 
 namespace {
 
-/// Each command needs a row. tests/integration/manual_test.py checks that, and each row's flags.
+/// Each command needs a row. The test integration/manual checks that, and each row's flags.
 // clang-format off
 constexpr Example kExamples[] = {
     {"quorate init 10.0.1.1:6379 10.0.2.1:6379",

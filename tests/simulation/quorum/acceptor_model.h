@@ -1,5 +1,5 @@
 // AcceptorModel: a C++ model of a Redis server with our scripts. The simulator uses it as its
-// backends. tests/integration/acceptor_differential_test compares it with a real server, request by
+// backends. The test integration/acceptor_differential compares it with a real server, request by
 // request.
 //
 // The model knows enough commands on strings, lists, hashes and sets to write distinct values. Only

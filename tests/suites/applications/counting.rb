@@ -1,4 +1,4 @@
-# ruby counting.rb master|replica|cluster ADDRESS…: see tests/integration/counting_clients.py.
+# ruby counting.rb master|replica|cluster ADDRESS…: see tests/integration/clients/counting_clients.py.
 require "redis"
 
 $stdout.sync = true

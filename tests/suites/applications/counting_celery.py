@@ -1,4 +1,4 @@
-"""counting_celery.py worker|producer master ADDRESS…: see tests/integration/counting_clients.py.
+"""counting_celery.py worker|producer master ADDRESS…: see tests/integration/clients/counting_clients.py.
 The worker prints a line for each task that it runs, and the producer for each that it sends."""
 import os
 import sys

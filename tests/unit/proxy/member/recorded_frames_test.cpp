@@ -1,5 +1,6 @@
-// The frames that the recorded releases have sent (tests/integration/record_release.py). This
-// program must read each frame, and write the same bytes again, so that the release can read them.
+// The frames that the recorded releases have sent (tests/integration/process/record_release.py).
+// This program must read each frame, and write the same bytes again, so that the release can read
+// them.
 #include <doctest/doctest.h>
 
 #include <filesystem>

@@ -190,7 +190,7 @@ std::optional<bool> verdict_on(const std::vector<Row>& rows, uint64_t steps = 10
   return history.is_linearizable(steps);
 }
 
-// The histories of tests/integration/linearizable_test.py. A set stands for the hash.
+// The histories of tests/integration/harness/linearizable_test.py. A set stands for the hash.
 TEST_CASE("history: the search agrees with the checker of the integration tests") {
   using enum Verb;
   const auto get = [](int64_t began, const std::string& value) {

@@ -1,4 +1,4 @@
-// The page of a report that is hostile or damaged. tests/integration/page_test.py shows real
+// The page of a report that is hostile or damaged. tests/integration/status/page_test.py shows real
 // reports in a browser.
 #include "proxy/drill/report/report_page.h"
 

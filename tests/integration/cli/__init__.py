@@ -1,0 +1,1 @@
+"""The command line, its manual and the tutorials."""

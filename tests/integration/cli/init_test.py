@@ -1,0 +1,166 @@
+"""`quorate init` looks at running servers, and writes files with which no key is hidden or overwritten."""
+
+import os
+import pty
+import stat
+import subprocess
+import tomllib
+
+import harness
+from discovery.redis_nodes import RedisNodes
+from harness import HOST, QUORATE, Server, free_port, run, slow, wait_until
+from harness.certificates import Authority
+from harness.resp import Resp
+from harness.shard_faults import ask, info
+from harness.shards import ShardsTest
+
+
+class Init(ShardsTest):
+    node, cluster = RedisNodes.node, RedisNodes.cluster
+
+    def init(self, *words):
+        return run(QUORATE, "init", *(getattr(word, "address", word) for word in words), env=self.env, cwd=self.folder)
+
+    def proposed(self, *words):
+        text = self.ok(self.init(*words, "--dry-run"))
+        return tomllib.loads(text[text.index("# ----"):])["pool"]["main"]
+
+    def written(self):
+        return {name for name in os.listdir(self.folder) if name.startswith(("quorate", "secret", "password"))}
+
+    def assert_refused(self, text, *words):
+        before = self.written()
+        done = self.init(*words)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        self.assertIn(text, done.stderr)
+        self.assertEqual(self.written(), before)
+
+    def full(self, *options):
+        server = self.shard_server(*options)
+        with Resp(server.address) as client:
+            client.ask_all([("SELECT", 3), ("SET", "k", "v")])
+        return server
+
+    def replica_of(self, primary):
+        replica = self.shard_server("--replicaof", HOST, str(primary.port), "--replica-announce-ip", HOST)
+        wait_until(lambda: info(replica)["master_link_status"] == "up", "the link")
+        return replica
+
+    def test_the_server_with_keys_is_the_primary_in_either_order(self):
+        full, empty = self.full(), self.shard_server()
+        for servers in (full, empty), (empty, full):
+            pool = self.proposed(*servers)
+            self.assertEqual((pool["consistency"], pool["backends"]), ("all", [[full.address, empty.address]]))
+        self.assertEqual([info(one)["role"] for one in (full, empty)], ["master"] * 2)
+        self.assertEqual(ask(empty, "DBSIZE"), 0)
+
+    def test_no_proposal_hides_or_overwrites_keys(self):
+        one, other, empty = self.full(), self.full(), self.shard_server()
+        self.assert_refused("both have keys", one, other)
+        self.assert_refused("a ring would look for", empty, one, "--consistency", "none")
+        self.assert_refused("a quorum pool cannot read", empty, one, "--consistency", "quorum")
+        self.assert_refused("the same server", one, one)
+        self.assert_refused("different kinds", one, self.memcached())
+        self.assert_refused("cannot connect", one, f"{HOST}:{free_port()}")
+        self.assert_refused("smaller maxmemory", one, self.shard_server("--maxmemory", "10mb"))
+        ask(other, "REPLICAOF", HOST, free_port())
+        self.assert_refused("no copy of a primary", one, other)
+        ask(one, "SET", "~q:view", f"1 1 0 {'1' * 32} 1 p s")
+        self.assert_refused("Use the files of that cluster", one, empty)
+        ask(empty, "SET", "~q:view", f"1 1 0 {'1' * 32} 1 p s")
+        self.assert_refused("FLUSHALL deletes the mark", empty)
+
+    def test_a_byzantine_pool_gets_a_key_in_a_file_of_its_own(self):
+        servers = [self.redis() for _ in range(4)]
+        self.assert_refused("at least four servers", *servers[:3], "--consistency", "byzantine")
+        self.ok(self.init(*servers, "--consistency", "byzantine"))
+        self.assertEqual(os.stat(self.path("mac-key")).st_mode & 0o777, 0o600)
+        self.ok(run(QUORATE, "check", self.path("quorate.toml")))
+
+    def test_a_primary_and_its_replica_are_found_from_either(self):
+        primary = self.full()
+        replica = self.replica_of(primary)
+        for server in primary, replica:
+            self.assertEqual(self.proposed(server)["backends"], [[primary.address, replica.address]])
+
+    def test_no_file_is_overwritten(self):
+        server = self.shard_server()
+        for name in "secret", "quorate.toml":
+            self.write(name, "mine")
+            self.assert_refused(f"{name} exists already", server)
+            with open(self.path(name)) as file:
+                self.assertEqual(file.read(), "mine")
+            os.remove(self.path(name))
+
+    def test_a_terminal_is_asked_for_the_password(self):
+        server = self.shard_server("--requirepass", 'a "${word}"')
+        self.assert_refused("needs a password", server)
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        os.write(ours, b'wrong\na "${word}"\n')
+        done = subprocess.run([QUORATE, "init", server.address], stdin=theirs, cwd=self.folder, capture_output=True,
+                              text=True, timeout=60)
+        self.assertIn("wrong; password of", done.stderr)
+        self.assertNotIn("word}", self.ok(done))
+        self.assertEqual(stat.S_IMODE(os.stat(self.path("password")).st_mode), 0o600)
+        self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
+
+    def test_a_user_that_cannot_log_in_is_not_left_out_of_the_file(self):
+        server = self.shard_server("--user", "app", "on", ">right", "~*", "&*", "+@all")
+        self.assert_refused("does not accept the user app", server, "--user", "app", "--password-file", self.write("1", "wrong"))
+        self.ok(self.init(server, "--user", "app", "--password-file", self.write("2", "right")))
+
+    def test_tls_and_different_passwords_reach_the_file(self):
+        ca = Authority(self.folder)
+        servers = [self.shard_server("--requirepass", word, "--tls-replication", "yes", tls=ca.issue(HOST))
+                   for word in ("one", "two")]
+        self.assert_refused("--tls", *servers)
+        own = ca.issue("proxy").profile()
+        self.ok(self.init(*servers, "--cacert", own["ca"], "--cert", own["certificate"], "--key", own["key"],
+                          "--password-file", self.write("1", "one\n"), "--password-file", self.write("2", "two")))
+        self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
+
+    def test_sentinel_is_kept_or_replaced(self):
+        primary = self.full()
+        replica = self.replica_of(primary)
+        address = f"{HOST}:{free_port()}"
+        config = self.write("sentinel.conf", f"bind {HOST}\nport {address.split(':')[1]}\n" + "".join(
+            f"sentinel monitor {name} {HOST} {one.port} 1\n" for name, one in (("m", primary), ("n", self.full()))))
+        Server(self, ["redis-server", config, "--sentinel"], address).start()
+        wait_until(lambda: ask(primary, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel to watch")
+        self.assert_refused("--sentinel-name", address)
+        self.assert_refused("Sentinel manages", primary)
+        kept = self.proposed(address, "--sentinel-name", "m")
+        self.assertEqual((kept["discovery"], kept["sentinel_name"], kept["backends"]), ("sentinel", "m", [address]))
+        self.assertEqual(self.proposed(address, "--sentinel-name", "m", "--consistency", "async")["backends"],
+                         [[primary.address, replica.address]])
+
+    @slow
+    def test_a_redis_cluster_keeps_its_slots(self):
+        self.cluster()
+        node = self.nodes[0]
+        self.assertEqual(self.proposed(node)["discovery"], "cluster")
+        self.assert_refused("its own replicas", node, "--consistency", "all")
+
+    def test_empty_memcached_servers_become_a_ring(self):
+        servers = [self.memcached() for _ in range(2)]
+        pool = self.proposed(*servers)
+        self.assertEqual((pool["protocol"], pool["backends"]), ("memcached", [one.address for one in servers]))
+
+    @slow
+    def test_three_proxies_run_with_their_files(self):
+        servers = self.shard_server(), self.full()
+        self.ok(self.init(*servers, "--proxy", ",".join(f"{HOST}:{free_port()}" for _ in range(3))))
+        for name in "abc":
+            self.proxies.append(harness.Quorate(self.path(f"quorate-{name}.toml"), self.path(f"ready-{name}"),
+                                                self.path(f"{name}.log"), self.env))
+            self.proxies[-1].wait_for_start()
+        for proxy in self.proxies:
+            proxy.wait_until_ready()
+            with Resp(proxy.address("main")) as client:
+                self.assertEqual(client.ask_all([("SELECT", 3), ("GET", "k")])[1], b"v")
+
+
+if __name__ == "__main__":
+    harness.main()

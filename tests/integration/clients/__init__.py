@@ -1,0 +1,1 @@
+"""Unmodified client libraries. programs/ has the programs that use them."""

@@ -1,0 +1,1 @@
+"""The cluster of proxies: founding, membership, leaders and partitions."""

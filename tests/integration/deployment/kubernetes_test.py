@@ -1,0 +1,116 @@
+"""The chart and the manifests of conf/kubernetes. charts.py tells what is real in these tests.
+kubernetes_soak.py runs the other variants of the chart, and failures."""
+
+import base64
+import os
+import re
+
+import yaml
+
+from deployment.charts import CHART, FOLDER, ChartTest, manifests
+from deployment.control_plane import NAMESPACE, ControlPlane, has_labels
+from deployment.packages import read
+from harness import QUORATE, SOURCE, main, run, slow
+from harness.certificates import Authority
+
+SCHEDULING = ("{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
+              "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
+              "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2")
+VARIANTS = [
+    "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
+    "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
+    "consistency=quorum,quorumServers=5,pool.sweep_rate=5000000,auth.existingSecret=a,auth.existingClusterSecret=b",
+    "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company",
+    "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
+    "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
+    f"{SCHEDULING.format('proxies')},{SCHEDULING.format('servers')},imagePullSecrets[0].name=registry,"
+    "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.prometheusRule.labels.a=b"]
+
+
+class Manifests(ChartTest):
+    def render(self, values):
+        done = self.helm("template", "shop", CHART, "--namespace", NAMESPACE, "--set", values)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return manifests(done.stdout)
+
+    def test_the_manifests_have_this_version_and_the_chart_has_a_copy_of_the_alert_rules(self):
+        for name in ("cluster.yaml", "sidecar.yaml"):
+            self.assertEqual(re.findall(r"image: quorate:(.*)", read(FOLDER, name)), [self.version()])
+        self.assertEqual(yaml.safe_load(read(CHART, "Chart.yaml"))["appVersion"], self.version())
+        self.assertEqual(read(CHART, "files/alerts.yml"), read(SOURCE, "conf/prometheus/alerts.yml"))
+
+    @slow
+    def test_wrong_values_are_refused(self):
+        for values, word in {"shard=3": "shard", "proxies.count=2": "count", "pool.discovery=sentinel": "discovery",
+                             "protocol=memcached,consistency=all": "none or async",
+                             "existingServers.backends={a:1,b:1}": "a list for each shard"}.items():
+            self.assertRegex(self.helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{word}")
+
+    @slow
+    def test_the_api_server_and_the_program_accept_each_variant(self):
+        api = ControlPlane(self)
+        certificate = Authority(self.folder).issue(names=[f"shop-quorate-{one}" for one in (0, "job", "agent", "sidecar")])
+        files = {"tls.crt": certificate.certificate, "tls.key": certificate.key,
+                 "ca.crt": certificate.ca, "server-ca.crt": certificate.ca}
+        for name in "secret", "observer-secret", "server-password", "password", "mac-key":
+            files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
+        for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
+            self.assertEqual(api.create(one, "dryRun=All"), "")
+            for text in (text for name, text in one.get("data", {}).items() if name.endswith(".toml")):
+                text = re.sub(r"/run/secrets/\w+/([\w.-]+)", lambda found: files[found[1]], text)
+                self.must(QUORATE, "check", self.write("quorate.toml", text), env={"POD": "shop-quorate-0"})
+        for one in manifests(read(FOLDER, "cluster.yaml")) + manifests(read(FOLDER, "sidecar.yaml")):
+            self.assertNotIn('"quorate', api.create(one, "dryRun=All"))
+        with self.assertRaisesRegex(AssertionError, "unknown field"):
+            api.create(*manifests(read(FOLDER, "sidecar.yaml").replace("restartPolicy", "restartPolice")))
+
+    @slow
+    def test_the_values_for_scheduling_and_monitoring_reach_their_objects(self):
+        objects = self.render(VARIANTS[-1])
+
+        def specs(kind, labels=None):
+            return [one["spec"] for one in objects if one["kind"] == kind and has_labels(one, labels or {})]
+
+        for spec in specs("StatefulSet"):
+            self.assertLess({"tolerations", "nodeSelector", "affinity", "imagePullSecrets"}, set(spec["template"]["spec"]))
+            self.assertEqual(spec["volumeClaimTemplates"][0]["spec"]["storageClassName"], "fast")
+        monitor, = specs("ServiceMonitor")
+        service, = specs("Service", monitor["selector"]["matchLabels"])
+        self.assertIn({"name": monitor["endpoints"][0]["port"], "port": 9180}, service["ports"])
+        self.assertEqual(specs("PrometheusRule"), manifests(read(CHART, "files/alerts.yml")))
+
+
+class LifeCycle(ChartTest):
+    @slow
+    def test_a_release_gets_a_shard_and_new_pods_under_load_and_keeps_every_key(self):
+        self.start_kubernetes()
+        self.install()
+        self.assertEqual([shard["copies"] for shard in self.pool()["shards"]], [2, 2])
+        for prefix, count in ("quorate", 3), ("quorate-shard-0", 2), ("quorate-shard-1", 2):
+            self.assertEqual(len({self.nodes.pod_objects[f"{prefix}-{n}"]["spec"]["nodeName"] for n in range(count)}), count)
+        self.assertIn("NOAUTH", run("redis-cli", "-h", self.nodes.pods["quorate-0"].address, "GET", "k").stdout)
+        self.start_writer()
+        sidecars = self.start_sidecars()
+        self.assertNotEqual(self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0)
+
+        self.nodes.renews_files = False  # a kubelet takes up to a minute
+        self.upgrade("shards=3")
+        self.assertGreater(self.pool()["last_migration"]["keys_copied"], 50)
+        self.check_keys()
+        self.nodes.renews_files = True
+        self.await_all_well()
+
+        first = {pod for name, pod in self.nodes.pods.items() if name.startswith("quorate") and pod.is_ready}
+        self.upgrade("servers.maxMemoryMiB=600")
+        self.check_keys()
+        self.assertEqual(self.pool()["failovers"]["count"], 0)
+
+        self.upgrade("proxies.workers=1", "--wait")
+        self.check_keys(allows_errors=True)  # a proxy that stops closes its connections
+        self.assertEqual((len(first), first & set(self.nodes.pods.values())), (9, set()))
+        self.check_sidecars(sidecars)
+        self.must_helm("test", "quorate")
+
+
+if __name__ == "__main__":
+    main()

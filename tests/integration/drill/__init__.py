@@ -1,0 +1,1 @@
+"""Drills, their injected faults and their canaries."""

@@ -1,0 +1,1 @@
+"""The bounds on memory and on all else that grows under load."""

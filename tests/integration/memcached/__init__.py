@@ -1,0 +1,1 @@
+"""memcached's commands and replicas."""

@@ -1,0 +1,1 @@
+"""The placement of keys, compared with twemproxy's."""

@@ -1,0 +1,519 @@
+"""`quorate upgrade` at a proxy without a cluster: sockets and clients move to a new process, and a
+new program that does not start changes nothing."""
+
+import json
+import os
+import re
+import signal
+import socket
+import stat
+import struct
+import subprocess
+import threading
+import urllib.error
+import urllib.request
+
+import harness
+from harness import HOST, QUORATE, connect, free_port, listens, run, slow, wait_until
+from harness.neighbours import listener_of_a_proxy, neighbour_of
+from harness.resp import Error, Resp, encode
+from harness.upgrades import UpgradeTest, follow, try_upgrade, upgrade
+from process.upgrade_load import Load
+
+USERS = """
+user default off
+user app on >secret ~* &* +@all
+user narrowed on >secret ~* +@all
+user gone on >secret ~* +@all
+"""
+
+
+def pid_behind(client):
+    """Returns the pid of the process that serves the client."""
+    return int(re.search(rb"process_id:(\d+)", client.ask("INFO", "server")).group(1))
+
+
+class WithClients(UpgradeTest):
+    def client(self, address, *commands):
+        client = Resp(address)
+        self.addCleanup(client.close)
+        for reply in client.ask_all(commands):
+            self.assertNotIsInstance(reply, Error)
+        return client
+
+    def upgrade_all(self, proxy):
+        """Upgrades, and waits until the old process has handed over every client."""
+        done = upgrade(self, proxy)
+        self.assertEqual(done.old.wait(60), 0)
+        return done
+
+
+class Clients(WithClients):
+    @slow
+    def test_sixteen_clients_notice_none_of_ten_upgrades_and_ten_reloads(self):
+        proxy, _ = self.redis_pool(2, request_timeout="30s")
+        load = Load(proxy.address(), pause=0.005)
+        self.addCleanup(load.stop)
+        olds = []
+        for number in range(10):
+            self.rewrite(proxy, f'request_timeout = "{30 + number}s"', f'request_timeout = "{31 + number}s"')
+            self.assertIn("request_timeout", proxy.reload().stdout)
+            self.rewrite(proxy, f"workers = {(2, 3, 1)[number % 3]}", f"workers = {(3, 1, 2)[number % 3]}")
+            olds.append(upgrade(self, proxy).old)
+            rounds = dict(load.rounds)
+            wait_until(lambda: load.has_gone_on(rounds), "a round of each client")
+        self.assertEqual([old.wait(60) for old in olds], [0] * 10)
+        load.stop()
+        self.assertEqual(load.problems, [])
+
+    def test_a_client_keeps_what_it_has_said(self):
+        path = self.path("p.sock")
+        proxy, (server,) = self.redis_pool(1, listen=[f"{HOST}:{free_port()}", f"unix:{path}"], users=USERS)
+        login = ("AUTH", "app", "secret")
+        talker = self.client(proxy.address(), ("HELLO", 3, *login, "SETNAME", "talker"), ("SELECT", 3),
+                             ("CLIENT", "NO-EVICT", "on"), ("SET", "k", "three"))
+        local = self.client(f"unix:{path}", login)
+        silent, skipping, halfway = (self.client(proxy.address(), login) for _ in range(3))
+        stranger = self.client(proxy.address())
+        name = talker.ask("SCRIPT", "LOAD", "return 7")
+        self.client(server.address, ("SCRIPT", "FLUSH"))
+        silent.send("CLIENT", "REPLY", "OFF")
+        skipping.send("CLIENT", "REPLY", "SKIP")
+        halfway.send_raw(encode("PING") + encode("ECHO", "whole")[:-4])
+        self.assertEqual(halfway.read(), b"PONG")
+
+        def said(client):
+            fields = dict(one.split(b"=", 1) for one in client.ask("CLIENT", "INFO").removeprefix(b"txt:").split())
+            return {key: fields[key] for key in (b"id", b"addr", b"laddr", b"name", b"db", b"flags", b"user", b"resp")}
+
+        before, inode, token = (said(talker), said(local)), os.stat(path).st_ino, proxy.token()
+        done = self.upgrade_all(proxy)
+        self.assertRegex(done.stdout, rf"^upgraded from \S+ \(pid {done.old.pid}\) to \S+ \(pid {proxy.pid}\)\n")
+        self.assertEqual((said(talker), said(local)), before)
+        self.assertEqual((os.stat(path).st_ino, proxy.token()), (inode, token))
+        self.assertEqual(talker.ask_raw("GET", "none"), b"_\r\n")
+        self.assertEqual(talker.ask_all([("GET", "k"), ("EVALSHA", name, 0)]), [b"three", 7])
+        silent.send("ECHO", "unseen")
+        self.assertEqual(silent.ask("CLIENT", "REPLY", "ON"), b"OK")
+        skipping.send("ECHO", "unseen")
+        self.assertEqual(skipping.ask("ECHO", "seen"), b"seen")
+        halfway.send_raw(b"le\r\n")
+        self.assertEqual(halfway.read(), b"whole")
+        self.assertRegex(stranger.ask("GET", "k"), b"^NOAUTH")
+        self.assertGreater(self.client(f"unix:{path}", login).ask("CLIENT", "ID"), halfway.ask("CLIENT", "ID"))
+        self.assertEqual(proxy.end(), 0)
+        self.assertFalse(os.path.exists(path))
+
+    def test_new_users_apply_as_in_a_reload(self):
+        proxy, _ = self.redis_pool(1, users=USERS)
+        app, narrowed, gone = (self.client(proxy.address(), ("AUTH", user, "secret"))
+                               for user in ("app", "narrowed", "gone"))
+        self.rewrite(proxy, "app on >secret", "app on >other")
+        self.rewrite(proxy, "narrowed on >secret ~*", "narrowed on >secret ~own*")
+        self.rewrite(proxy, "user gone", "user come")
+        self.upgrade_all(proxy)
+        self.assertEqual(app.ask("ACL", "WHOAMI"), b"app")
+        self.assertRegex(narrowed.ask("GET", "k"), b"^NOPERM")
+        self.assertTrue(gone.at_end())
+
+    def test_a_memcached_client_keeps_its_protocol_and_its_login(self):
+        proxy, _ = self.memcached_pool(1, users="user app on >secret")
+
+        def status(client, opcode, key, value=b""):
+            client.sendall(struct.pack("!BBHBBHIIQ", 0x80, opcode, len(key), 0, 0, 0, len(key + value), 0, 0) + key + value)
+            code, size = struct.unpack("!6xHI12x", client.recv(24, socket.MSG_WAITALL))
+            client.recv(size, socket.MSG_WAITALL)
+            return code
+
+        with connect(proxy.address()) as binary, connect(proxy.address()) as text, connect(proxy.address()) as unused:
+            self.assertEqual(status(binary, 0x21, b"PLAIN", b"\0app\0secret"), 0)
+            text.sendall(b"set login 0 0 10\r\napp secret\r\n")
+            self.assertEqual(text.recv(100), b"STORED\r\n")
+            self.upgrade_all(proxy)
+            text.sendall(b"set k 0 0 1\r\nv\r\n")
+            self.assertEqual(text.recv(100), b"STORED\r\n")
+            self.assertEqual(status(binary, 0x00, b"k"), 0)
+            self.assertEqual(status(unused, 0x00, b"k"), 0x20)
+
+    def test_a_client_that_pipelines_without_a_pause_moves_too(self):
+        proxy, _ = self.redis_pool(1, request_timeout="30s")
+        client = self.client(proxy.address())
+        batch = (encode("INCR", "n") * 5 + encode("MULTI") + encode("INCR", "n") + encode("EXEC")) * 10
+        room, enough, replies = threading.Semaphore(4), threading.Event(), []
+
+        def write():
+            while room.acquire() and not enough.is_set():
+                client.send_raw(batch)
+            client.send("ECHO", "end")
+
+        def read():
+            while (reply := client.read()) != b"end":
+                replies.append(reply)
+                if len(replies) % 80 == 0:
+                    room.release()
+
+        threads = [threading.Thread(target=work, daemon=True) for work in (write, read)]
+        for thread in threads:
+            thread.start()
+        self.upgrade_all(proxy)
+        enough.set()
+        for thread in threads:
+            thread.join()
+        self.assertEqual(pid_behind(client), proxy.pid)
+        wanted = [one for first in range(1, len(replies) // 8 * 6, 6)
+                  for one in (*range(first, first + 5), b"OK", b"QUEUED", [first + 5])]
+        self.assertTrue(replies and replies == wanted)
+
+    def test_a_client_that_does_not_read_loses_no_reply(self):
+        proxy, _ = self.redis_pool(1, request_timeout="30s")
+        value = b"v" * 50_000
+        client = self.client(proxy.address(), ("SET", "k", value))
+        client.send_raw((encode("GET", "k") + encode("INCR", "n")) * 400)
+        done = upgrade(self, proxy)
+        client.send_raw(encode("ECHO", value) * 60)  # more than a client may take along
+        for number in range(400):
+            self.assertEqual((client.read() == value, client.read()), (True, number + 1))
+        self.assertTrue(all(client.read() == value for _ in range(60)))
+        self.assertEqual((done.old.wait(60), pid_behind(client)), (0, proxy.pid))
+
+    def test_busy_clients_stay_and_follow_two_upgrades_when_they_are_plain(self):
+        proxy, _ = self.redis_pool(1)
+        address = proxy.address()
+        blocked = self.client(address)
+        blocked.send("BLPOP", "list", 0)
+        subscribed = self.client(address, ("SUBSCRIBE", "news"))
+        watching = self.client(address, ("WATCH", "k"))
+        tracking = self.client(address, ("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", "k"))
+        plain = self.client(address)
+        wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
+        first = upgrade(self, proxy)
+        self.assertIn("clients handed over: 1\nclients still with the old process, for at most 30s: 4\n", first.stdout)
+        second = upgrade(self, proxy)
+        self.assertEqual(plain.ask_all([("RPUSH", "list", "a"), ("PUBLISH", "news", "b"), ("SET", "k", "c")]), [1, 1, b"OK"])
+        self.assertEqual(blocked.read(), [b"list", b"a"])
+        self.assertEqual(subscribed.read(), [b"message", b"news", b"b"])
+        self.assertEqual(tracking.read(), [b"invalidate", [b"k"]])
+        self.assertEqual(watching.ask_all([("MULTI",), ("GET", "k"), ("EXEC",)]), [b"OK", b"QUEUED", None])
+        subscribed.ask("UNSUBSCRIBE")
+        tracking.ask("CLIENT", "TRACKING", "OFF")
+        self.assertEqual((first.old.wait(60), second.old.wait(60)), (0, 0))
+        self.assertEqual({pid_behind(one) for one in (blocked, subscribed, watching, tracking, plain)}, {proxy.pid})
+
+    def test_at_drain_timeout_busy_clients_are_closed(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
+                             top={"drain_timeout": "1s"})
+        subscribed = self.client(proxy.address(), ("SUBSCRIBE", "news"))
+        plain, blocked = self.client(proxy.address()), self.client(proxy.address())
+        blocked.send("BLPOP", "list", 0)
+        wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
+        monitoring = self.client(proxy.address(), ("MONITOR",))
+        self.upgrade_all(proxy)
+        self.assertRaises(EOFError, lambda: [monitoring.read() for _ in range(1000)])
+        self.assertTrue(blocked.at_end() and subscribed.at_end())
+        self.assertEqual(pid_behind(plain), proxy.pid)
+
+    @slow
+    def test_nine_hundred_idle_clients_move_although_max_clients_is_lower_now(self):
+        proxy, _ = self.redis_pool(1, max_clients=2000)
+        clients = [self.client(proxy.address(), ("PING",)) for _ in range(900)]
+        self.rewrite(proxy, "max_clients = 2000", "max_clients = 10")
+        self.upgrade_all(proxy)
+        self.assertEqual({client.ask("PING") for client in clients}, {b"PONG"})
+        self.assertEqual(self.client(proxy.address()).read(), b"ERR max number of clients reached")
+
+    def test_a_pause_goes_on(self):
+        proxy, (server,) = self.redis_pool(1, users=USERS)
+        client = self.client(proxy.address(), ("AUTH", "app", "secret"), ("CLIENT", "PAUSE", 600_000, "WRITE"))
+        other = self.client(proxy.address(), ("AUTH", "app", "secret"))
+        client.send("SET", "k", "v")
+        self.upgrade_all(proxy)
+        wait_until(lambda: b"blocked_clients:1" in other.ask("INFO", "clients"), "the write to wait")
+        self.assertEqual(other.ask_all([("GET", "k"), ("CLIENT", "UNPAUSE")]), [None, b"OK"])
+        self.assertEqual((client.read(), self.client(server.address).ask("GET", "k")), (b"OK", b"v"))
+
+    def test_the_pause_of_a_removed_pool_does_not_pass_to_a_later_pool(self):
+        pool = {"backends": [self.redis().address], "users": USERS}
+        proxy = self.quorate({"p": pool, "old": pool})
+        self.client(proxy.address("old"), ("AUTH", "app", "secret"), ("CLIENT", "PAUSE", 600_000, "WRITE"))
+        with open(proxy.config) as file:
+            text = file.read()
+        self.write(proxy.config, text[:text.index("[pool.old]")])
+        self.assertEqual(proxy.reload().returncode, 0)
+        wait_until(lambda: proxy.events("pool removed"), "the pool to be removed")
+        self.write(proxy.config, text.replace("[pool.old]", "[pool.new]"))
+        self.assertEqual(proxy.reload().returncode, 0)
+        self.upgrade_all(proxy)
+        self.assertEqual(self.client(proxy.address("new"), ("AUTH", "app", "secret")).ask("SET", "k", "v"), b"OK")
+
+    def test_an_upgrade_does_not_share_the_address_of_another_proxy(self):
+        address = f"{HOST}:{free_port()}"
+        proxy, _ = self.redis_pool(1, listen=address)
+        with listener_of_a_proxy(neighbour_of(address)):
+            self.rewrite(proxy, address, neighbour_of(address))
+            done = try_upgrade(proxy)
+        if done.returncode == 0:
+            follow(self, proxy)  # so that the test ends the new process
+        self.assertIn("Address already in use", done.stdout + done.stderr)
+        self.assertEqual(self.client(address).ask("PING"), b"PONG")
+
+
+class Settings(WithClients):
+    def backend(self, proxy, *words):
+        done = run(QUORATE, "backend", *words, "--admin", proxy.admin, "--yes", env=self.env)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    @slow
+    def test_changes_at_run_time_stay_until_the_file_changes_their_pool(self):
+        proxy, (removed, drained, kept) = self.redis_pool(3)
+        added = self.redis()
+        self.backend(proxy, "add", added.address)
+        self.backend(proxy, "remove", removed.address)
+        self.backend(proxy, "drain", drained.address)
+
+        def states():
+            return [proxy.backend_state(one.address) for one in (removed, drained, kept, added)]
+
+        wait_until(lambda: states()[3] == "up", "the new backend")
+        before = states()
+        client = self.client(proxy.address(), *(("SET", number, "v") for number in range(200)))
+        in_kept, cursor, keys = self.client(kept.address).ask("DBSIZE"), 0, []
+        while len(keys) <= in_kept:  # the cursor then names the last backend
+            cursor, more = client.ask("SCAN", cursor, "COUNT", 5)
+            keys += more
+        self.assertIn(added.address, self.upgrade_all(proxy).stderr)
+        self.assertEqual(states(), before)
+        while cursor != b"0":
+            cursor, more = client.ask("SCAN", cursor, "COUNT", 20)
+            keys += more
+        self.assertEqual(sorted(map(int, keys)), list(range(200)))
+        self.rewrite(proxy, f', "{kept.address}"', "")
+        self.assertIn("warning: the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
+        self.assertEqual(states(), ["up", "up", None, None])
+
+    def test_a_pool_from_dns_keeps_its_ejected_backend(self):
+        server, other = self.redis(), self.redis()
+        proxy = self.quorate({"p": {"resolve": "all", "backends": ["localhost:1", server.address, other.address]}})
+        self.backend(proxy, "eject", server.address, "--force")
+        self.upgrade_all(proxy)
+        wait_until(lambda: proxy.backend_state(other.address) == "up", "the other backend")
+        self.assertEqual(proxy.backend_state(server.address), "ejected")
+        self.rewrite(proxy, '"localhost:1"', '"localhost:2"')
+        self.assertIn("the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
+        wait_until(lambda: proxy.backend_state(server.address) == "up", "the file's pool")
+
+    def test_a_ready_proxy_stays_ready_although_a_later_pool_has_no_servers_yet(self):
+        proxy, _ = self.redis_pool(1)
+        self.rewrite(proxy, "[pool.p]", f'[pool.q]\nlisten = "{HOST}:{free_port()}"\nprotocol = "redis"\n'
+                                        f'discovery = "cluster"\nbackends = ["{HOST}:1"]\n[pool.p]')
+        self.assertEqual(proxy.reload().returncode, 0)
+        self.upgrade_all(proxy)
+        self.assertEqual(proxy.get("/readyz")[0], 200)
+
+    def test_the_new_file_may_have_other_pools_and_addresses(self):
+        server, path, port = self.redis(), self.path("old.sock"), free_port()
+        proxy = self.quorate({"p": {"backends": [server.address]},
+                              "old": {"backends": [server.address], "listen": f"unix:{path}"}})
+        stays, goes = self.client(proxy.address(), ("PING",)), self.client(f"unix:{path}", ("PING",))
+        admin = proxy.admin
+        self.rewrite(proxy, "[pool.old]", "[pool.new]")
+        self.rewrite(proxy, f"unix:{path}", f"{HOST}:{port}")
+        self.rewrite(proxy, admin, f"{HOST}:{free_port()}")
+        self.upgrade_all(proxy)
+        self.assertEqual((pid_behind(stays), pid_behind(self.client(f"{HOST}:{port}"))), (proxy.pid, proxy.pid))
+        self.assertTrue(goes.at_end())
+        wait_until(lambda: not os.path.exists(path) and not listens(admin), "the old addresses to go")
+        wait_until(lambda: os.listdir(self.path("quorate")) == [f"admin-{proxy.facts['admin']}.token"], "one token")
+        self.assertEqual(proxy.reload().returncode, 0)
+
+
+class Failures(WithClients):
+    def setUp(self):
+        super().setUp()
+        self.socket_file = self.path("p.sock")
+        self.proxy, _ = self.redis_pool(1, listen=f"unix:{self.socket_file}")
+
+    def refused(self, *options):
+        """Returns the complaint of an upgrade that has failed and has changed nothing."""
+        client = self.client(self.proxy.address(), ("PING",))
+        done = try_upgrade(self.proxy, *options)
+        self.assertEqual((done.returncode, done.stdout), (1, ""), done.stderr)
+        self.assertIn(f"the old process (pid {self.proxy.pid}) goes on serving", done.stderr)
+        with open(self.proxy.ready_file) as file:
+            self.assertEqual({json.load(file)["pid"], pid_behind(client), pid_behind(self.client(self.proxy.address()))},
+                             {self.proxy.pid})
+        return done.stderr
+
+    def begin_slow_upgrade(self):
+        """Returns the running command, and the pid of the new program, which waits for the file `go`."""
+        started = self.path("started")
+        self.install_script(f'echo $$ > {started}.new; mv {started}.new {started}\n'
+                            f'until [ -e {self.path("go")} ]; do sleep 0.05; done; exec {QUORATE} "$@"')
+        command = self.spawn([QUORATE, "upgrade", "--admin", self.proxy.admin], self.path("command.log"), env=self.env)
+        wait_until(lambda: os.path.exists(started), "the new program")
+        with open(started) as file:
+            return command, int(file.read())
+
+    def test_a_program_that_does_not_start_leaves_the_old_one_serving(self):
+        os.unlink(self.program)
+        self.assertIn(f"cannot start {self.program}: No such file or directory", self.refused())
+        self.install_script("echo 'last words' >&2; kill -KILL $$")
+        self.assertRegex(self.refused(), r"last words\n.*was ended by signal 9")
+        self.install_script("exec sleep 1000")
+        self.assertIn("did not serve within 300ms, and was killed", self.refused("--timeout", "300ms"))
+        self.install_script("echo 'The following arguments were not expected: --take-over' >&2; exit 2")
+        self.assertIn("a release that cannot take over", self.refused())
+        self.install_script(r"printf '\377\377\377\377\0' >&3; exec sleep 1000")
+        self.assertIn("a frame is malformed", self.refused())
+        self.install_script(r"printf '\16\0\0\0\0\1\7\0\10\0\1\0\0\0\1\0\0\0009' >&3; exec sleep 1000")
+        self.assertIn("release 9 reads the handover formats 7 to 8, but this process writes format 1", self.refused())
+        self.install(QUORATE)
+        self.upgrade_all(self.proxy)
+
+    def test_a_bad_file_leaves_the_old_process_serving(self):
+        self.rewrite(self.proxy, "[pool.p]", "[pool.p]\nnonsence = 1")
+        self.assertRegex(self.refused(), r"(?s)nonsence.*exited with 3")
+        taken = self.redis().address
+        self.rewrite(self.proxy, "\nnonsence = 1", "")
+        self.rewrite(self.proxy, f'"unix:{self.socket_file}"', f'["unix:{self.socket_file}", "{taken}"]')
+        self.assertIn(f"cannot listen on {taken}", self.refused())
+        self.assertTrue(stat.S_ISSOCK(os.stat(self.socket_file).st_mode) and self.proxy.token())
+
+    @slow
+    def test_a_new_process_takes_no_client_until_it_is_ready(self):
+        server = self.redis()
+        never_ready = {"discovery": "cluster", "backends": [f"{HOST}:{free_port()}"]}
+        proxy = self.quorate({"a": never_ready, "p": {"backends": [server.address]}}, workers=1, ready=False)
+        self.upgrade_all(proxy)
+        self.rewrite(proxy, "workers = 1", "workers = 4")
+        self.rewrite(proxy, "[pool.p]", f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
+                                        f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]')
+        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.TIME_FACTOR)}s"],
+                             self.path("command.log"), env=self.env)
+
+        def has_ended():
+            with Resp(proxy.address()) as client:
+                self.assertEqual(pid_behind(client), proxy.pid)
+            return not command.runs()
+
+        wait_until(has_ended, "the upgrade to fail")
+        self.assertIn("and was killed; it was waiting for: pool lost", command.log())
+
+    @slow
+    def test_a_new_process_that_reaches_no_backend_does_not_take_over(self):
+        self.rewrite(self.proxy, self.proxy.status()["pools"][0]["backends"][0]["address"], f"{HOST}:{free_port()}")
+        self.assertIn("was killed", self.refused("--timeout", f"{int(2 * harness.TIME_FACTOR)}s"))
+
+    def test_a_new_process_ends_if_the_old_one_has_gone_after_its_offer(self):
+        offer = b"\4" + bytes(2 + 3 * 4 + 1 + 4 * 4)
+        old, new = socket.socketpair()
+        with old, new:
+            old.sendall(struct.pack("<IB", len(offer), 0) + offer)
+            old.shutdown(socket.SHUT_WR)
+            config = self.config({"p": {"backends": [f"{HOST}:1"]}}, "other.toml")
+            command = self.spawn(["sh", "-c", f"exec {QUORATE} run -c {config} --take-over 3 3<&0 </dev/null"],
+                                 self.path("new.log"), stdin=new, env=self.env)
+            wait_until(lambda: not command.runs(), "the new process to end")
+        self.assertEqual(command.process.returncode, 1)
+        self.assertIn("the old process has gone", command.log())
+
+    def test_a_sweep_for_orphans_must_end_first(self):
+        proxy, servers = self.redis_pool(2, request_timeout="30s")
+        servers[0].freeze()
+        request = urllib.request.Request(f"http://{proxy.admin}/api/v1/orphans", b'{"delete":true}',
+                                         {"Authorization": f"Bearer {proxy.token()}"})
+        urllib.request.urlopen(request).close()
+        self.assertIn("a sweep for orphans is running", try_upgrade(proxy).stderr)
+        servers[0].thaw()
+
+    def test_the_request_needs_the_token_and_names_no_program(self):
+        def status(body, token):
+            request = urllib.request.Request(f"http://{self.proxy.admin}/api/v1/upgrade", body,
+                                             {"Authorization": f"Bearer {token}"})
+            with self.assertRaises(urllib.error.HTTPError) as raised:
+                urllib.request.urlopen(request)
+            return raised.exception.code
+
+        self.assertEqual((status(b"", "wrong"), status(b"/bin/sh", self.proxy.token())), (401, 400))
+
+    def test_during_an_upgrade_other_changes_are_refused_and_sighup_waits(self):
+        command, _ = self.begin_slow_upgrade()
+        self.assertIn("an upgrade is running", self.refused())
+        self.assertIn("an upgrade is running", self.proxy.reload().stderr)
+        self.assertIn("an upgrade is running", run(QUORATE, "backend", "add", f"{HOST}:1", "--yes", "--admin",
+                                                   self.proxy.admin, env=self.env).stderr)
+        self.proxy.signal(signal.SIGHUP)
+        wait_until(lambda: self.proxy.events("the reload waits for the upgrade"), "the signal")
+        self.write("go", "")
+        self.assertEqual(command.process.wait(60), 0, command.log())
+        self.assertEqual(follow(self, self.proxy).wait(60), 0)
+        wait_until(lambda: self.proxy.events("reloaded"), "the reload in the new process")
+
+    def test_sigterm_during_an_upgrade_ends_both_processes(self):
+        command, pid = self.begin_slow_upgrade()
+        self.assertEqual(self.proxy.end(), 0)
+        self.assertEqual(command.process.wait(60), 1)
+        self.assertIn("not upgraded: the proxy is shutting down", command.log())
+        wait_until(lambda: not os.path.exists(f"/proc/{pid}/fd/0"), "the new program to end")
+        self.assertFalse(os.path.exists(self.socket_file))
+
+    def test_after_sigusr2_the_old_process_ends_with_the_new_one(self):
+        subscribed = self.client(self.proxy.address(), ("SUBSCRIBE", "news"))
+        self.proxy.signal(signal.SIGUSR2)
+        wait_until(lambda: self.proxy.events("upgraded"), "the upgrade")
+        old = follow(self, self.proxy)
+        old.send_signal(signal.SIGUSR2)
+        wait_until(lambda: self.proxy.events("upgrade refused"), "the old process to refuse")
+        self.assertEqual(pid_behind(self.client(self.proxy.address())), self.proxy.pid)
+        self.assertEqual((self.proxy.end(), old.wait(60)), (0, 0))
+        self.assertTrue(subscribed.at_end() and self.proxy.events("lost the new process"))
+
+
+class Surroundings(WithClients):
+    def start_by(self, script, config):
+        """Returns a proxy that the shell script has started with "$@"."""
+        self.install_script(script)
+        proxy = self.quorate_with(config)
+        self.install(QUORATE)
+        return proxy
+
+    def test_systemd_learns_the_new_pid_and_keeps_its_sockets(self):
+        path, port = self.path("p.sock"), free_port()
+        config = self.config({"p": {"backends": [self.redis().address], "listen": [f"{HOST}:{port}", f"unix:{path}"]}})
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(self.path("notify"))
+            systemd.settimeout(30 * harness.TIME_FACTOR)
+            self.env["NOTIFY_SOCKET"] = self.path("notify")
+            activate = self.write("activate.py", f"""
+import os, socket, sys
+sockets = [socket.create_server(("{HOST}", {port})), socket.create_server("{path}", family=socket.AF_UNIX)]
+assert [one.fileno() for one in sockets] == [3, 4]
+for one in sockets:
+    one.set_inheritable(True)
+os.execve("{QUORATE}", sys.argv[1:], dict(os.environ, LISTEN_FDS="2", LISTEN_PID=str(os.getpid())))
+""")
+            proxy = self.start_by(f'exec /usr/bin/python3 {activate} "$0" "$@"', config)
+            self.assertEqual(len(proxy.events("socket from the service manager")), 2)
+            self.upgrade_all(proxy)
+            said = b""
+            while b"MAINPID=%d" % proxy.pid not in said:
+                said += systemd.recv(4096)
+            self.assertNotIn(b"STOPPING", said)
+        self.assertEqual({pid_behind(self.client(one)) for one in proxy.facts["pools"]["p"]}, {proxy.pid})
+        self.assertEqual(proxy.end(), 0)
+        self.assertTrue(os.path.exists(path))
+
+    @slow
+    def test_the_first_process_of_a_container_refuses(self):
+        unshare = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
+        if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
+            self.skipTest("this machine allows no pid namespace")
+        proxy = self.start_by(f'exec {" ".join(unshare)} {QUORATE} "$@"',
+                              self.config({"p": {"backends": [self.redis().address]}}))
+        proxy.expects_end = True
+        self.addCleanup(proxy.kill)
+        self.assertIn("this process has pid 1", try_upgrade(proxy).stderr)
+        self.assertEqual(pid_behind(self.client(proxy.address())), 1)
+
+
+if __name__ == "__main__":
+    harness.main()

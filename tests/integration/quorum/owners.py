@@ -1,0 +1,63 @@
+"""Helpers for the tests of the owners of a quorum pool's keys."""
+
+import contextlib
+import socket
+import threading
+
+from harness import HOST, connect, free_port, wait_until
+from harness.resp import Resp
+from quorum.moves import MovesTest
+
+FENCE = "~q:f:1"
+MARK = b"this reply is lost"
+
+
+class ReplyCutter:
+    """A relay in front of a server. Once for each release() of `cuts`, it closes the connection
+    instead of passing on a reply that contains MARK."""
+
+    def __init__(self, test, server, cuts):
+        self.server, self.cuts = server, cuts
+        self.listener = socket.create_server((HOST, free_port()))
+        self.address = "%s:%d" % self.listener.getsockname()
+        test.addCleanup(self.listener.close)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                proxy, server = self.listener.accept()[0], connect(self.server.address)
+                server.settimeout(None)
+                for way in ((proxy, server, False), (server, proxy, True)):
+                    threading.Thread(target=self.pass_on, args=way, daemon=True).start()
+
+    def pass_on(self, source, target, are_replies):
+        with source, contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                if are_replies and MARK in data and self.cuts.acquire(blocking=False):
+                    break
+                target.sendall(data)
+            target.shutdown(socket.SHUT_RDWR)
+
+
+class OwnersTest(MovesTest):
+    def fences(self, server):
+        """Returns {slot: (term number, session, highest counter)}."""
+        with Resp(server.address) as client:
+            fields = client.ask("HGETALL", FENCE)
+        return {int(slot): tuple(map(int, text.replace(b"|", b":").split(b":")))
+                for slot, text in zip(fields[::2], fields[1::2]) if slot.isdigit()}
+
+    def wait_for_owners(self, members):
+        wait_until(lambda: sum(self.replication(one)[0]["sweep"]["in_sync"]
+                               for one in members) == 4096, "all slots to be owned and swept", 60)
+
+    def write_key(self, client, server, key):
+        """Returns the key's slot and term ("T:S") after setting the key to "v"."""
+        # This command travels alone, and so leaves its counter in the slot's field.
+        self.assertEqual(client.ask("SETRANGE", key, 0, "v"), 1)
+        with Resp(server.address) as direct:
+            meta = wait_until(lambda: direct.ask("GET", f"~q:m:{key}"), "the server to have it")
+        version = tuple(map(int, meta[1:meta.index(b"|")].split(b":")))
+        (slot,) = [slot for slot, fence in self.fences(server).items() if fence == version]
+        return slot, "%d:%d" % version[:2]

@@ -1,0 +1,1 @@
+"""The data path: pipelines, large values, failing backends, and the outcome of each request."""

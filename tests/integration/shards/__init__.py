@@ -1,0 +1,1 @@
+"""Pools with replicas, and their failovers."""

@@ -1,0 +1,1 @@
+"""What an operator sees: status, incidents, statistics, metrics and the admin page."""

@@ -1,0 +1,1 @@
+"""TLS to clients, servers, members and operators."""
