@@ -152,7 +152,8 @@ class Dialer::Attempt final : public Stream::Listener {
 
   void time_out() {
     const bool lacks_answer = resolving_ && !has_addresses_;
-    why_ = lacks_answer ? kDnsTimedOut : "cannot connect: no answer in time";
+    why_ = lacks_answer ? base::error_of(base::ErrorKind::kDnsTimedOut)
+                        : base::error_of(base::ErrorKind::kCannotConnect, {"no answer in time"});
     if (lacks_answer) note_overdue_lookup();
     if (shaker_) {
       shaker_->give_up({tls::Reason::kTimeout,
@@ -160,7 +161,7 @@ class Dialer::Attempt final : public Stream::Listener {
                             ? "the handshake did not end in time"
                             : "no answer to the handshake in time: the other end is frozen, or "
                               "does not speak TLS"});
-      why_ = "TLS: " + shaker_->failure().why;
+      why_ = base::error_of(base::ErrorKind::kTls, {shaker_->failure().why});
     }
     finish(nullptr);
   }
@@ -169,7 +170,7 @@ class Dialer::Attempt final : public Stream::Listener {
     while (shaker.can_step()) {
       const Handshaker::Outcome outcome = shaker.step();
       if (outcome == Handshaker::Outcome::kFailed) {
-        why_ = "TLS: " + shaker.failure().why;
+        why_ = base::error_of(base::ErrorKind::kTls, {shaker.failure().why});
         return finish(nullptr);
       }
       if (outcome == Handshaker::Outcome::kDone) {
@@ -184,7 +185,7 @@ class Dialer::Attempt final : public Stream::Listener {
     const Name known = KnownAddresses::instance().with(endpoint_, std::identity());
     // Each lookup that hangs takes a thread, so a failing name gets only one at a time.
     if (known.is_failing && known.lookups > 0) {
-      why_ = kDnsTimedOut;
+      why_ = base::error_of(base::ErrorKind::kDnsTimedOut);
       return try_known_addresses();
     }
     addrinfo hints{};
@@ -236,7 +237,7 @@ class Dialer::Attempt final : public Stream::Listener {
     has_addresses_ = true;
     time_out_in(time_left_ms());
     with_name([this](const Name& name) { untried_ = name.addresses; });
-    if (untried_.empty() && why_.empty()) does_not_resolve(UV_EAI_NONAME);
+    if (untried_.empty() && why_.text.empty()) does_not_resolve(UV_EAI_NONAME);
     std::ranges::reverse(untried_);
     try_next();
   }
@@ -246,9 +247,14 @@ class Dialer::Attempt final : public Stream::Listener {
   }
 
   void does_not_resolve(int status) {
-    why_ = endpoint_.host + " does not resolve: " + uv_strerror(status);
+    why_ = base::error_of(base::ErrorKind::kDoesNotResolve, {endpoint_.host, uv_strerror(status)});
   }
-  void cannot_connect(int status) { why_ = std::string("cannot connect: ") + uv_strerror(status); }
+  void cannot_connect(int status) {
+    why_ = base::error_of(base::ErrorKind::kCannotConnect, {uv_strerror(status)});
+    if (status == UV_ECONNREFUSED || status == UV_ENOENT)
+      why_.kind = base::ErrorKind::kNothingListens;
+    if (status == UV_EMFILE) why_.kind = base::ErrorKind::kOutOfDescriptors;
+  }
 
   void try_next() {
     while (!untried_.empty()) {
@@ -278,13 +284,13 @@ class Dialer::Attempt final : public Stream::Listener {
     shaker_.reset();
     if (resolving_) uv_cancel(reinterpret_cast<uv_req_t*>(&request_));
     const DoneWithPeer done = std::move(done_);
-    std::string why = stream == nullptr ? std::move(why_) : std::string();
+    const base::Error why = stream == nullptr ? std::move(why_) : base::Error();
     uv_close(reinterpret_cast<uv_handle_t*>(&timer_), [](uv_handle_t* handle) {
       auto& attempt = *static_cast<Attempt*>(handle->data);
       attempt.timer_closed_ = true;
       attempt.free_if_done();
     });
-    if (done) done(stream, std::move(why), peer);
+    if (done) done(stream, why, peer);
   }
 
   void free_if_done() {
@@ -296,7 +302,7 @@ class Dialer::Attempt final : public Stream::Listener {
   const tls::Party party_;
   FaultInjector* const injector_;  // nullptr if no fault applies
   DoneWithPeer done_;
-  std::string why_;  // the error for the last address tried
+  base::Error why_;  // the error for the last address tried
   uv_timer_t timer_{};
   uv_getaddrinfo_t request_{};
   std::vector<sockaddr_storage> untried_;  // the next address is at the back
@@ -315,8 +321,8 @@ void Dialer::dial_member(const Endpoint& endpoint, base::Duration timeout, DoneW
 
 void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done) {
   start(endpoint, timeout, tls::Party::kBackend,
-        [done = std::move(done)](Stream* stream, std::string why, const tls::Peer&) {
-          done(stream, std::move(why));
+        [done = std::move(done)](Stream* stream, const base::Error& why, const tls::Peer&) {
+          done(stream, why);
         });
 }
 

@@ -17,6 +17,7 @@
 #include "backends/io/stream.h"
 #include "backends/tls/choice.h"
 #include "backends/tls/peer.h"
+#include "consensus/base/error.h"
 #include "consensus/base/time.h"
 
 namespace quorate::io {
@@ -28,8 +29,6 @@ struct Endpoint {
   tls::Choice tls{};
 };
 
-inline constexpr std::string_view kDnsTimedOut = "the DNS lookup timed out";
-
 /// Returns the address of the endpoint's name at which the last connection was made, as numeric
 /// text, or "".
 std::string last_good_address(const Endpoint& endpoint);
@@ -38,10 +37,11 @@ class Dialer {
  public:
   /// Receives a connected stream that reports to `listener`, or nullptr and the reason for the
   /// failure. With TLS, the function must start the stream's reading, or close the stream. The
-  /// reason for a failed handshake begins with "TLS: ".
-  using Done = std::function<void(Stream*, std::string why)>;
+  /// kinds of failure are kNothingListens, kOutOfDescriptors, kCannotConnect (any other failure to
+  /// connect), kDnsTimedOut, kDoesNotResolve and kTls.
+  using Done = std::function<void(Stream*, const base::Error& why)>;
   /// `peer` is empty unless a TLS handshake has succeeded.
-  using DoneWithPeer = std::function<void(Stream*, std::string why, const tls::Peer& peer)>;
+  using DoneWithPeer = std::function<void(Stream*, const base::Error& why, const tls::Peer& peer)>;
 
   Dialer(uv_loop_t* loop, Stream::Listener& listener, ReadBuffer& buffer)
       : loop_(loop), listener_(listener), buffer_(buffer) {}

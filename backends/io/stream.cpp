@@ -106,9 +106,10 @@ std::string Stream::peer_ip() const {
   return uv_ip_name(address, text, sizeof text) == 0 ? text : "";
 }
 
-std::string Stream::why_ended(int status) const {
+base::Error Stream::why_ended(int status) const {
   const tls::Failure* failure = tls_ != nullptr ? tls_->records().failure() : nullptr;
-  return failure != nullptr ? "TLS: " + failure->why : uv_strerror(status);
+  if (failure != nullptr) return base::error_of(base::ErrorKind::kTls, {failure->why});
+  return {.text = uv_strerror(status)};
 }
 
 void Stream::tune(unsigned keepalive_seconds) {

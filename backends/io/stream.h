@@ -18,6 +18,7 @@
 
 #include "backends/link/injected_fault.h"
 #include "backends/tls/choice.h"
+#include "consensus/base/error.h"
 #include "consensus/base/limits.h"
 
 namespace quorate::tls {
@@ -79,8 +80,8 @@ class Stream {
   /// Returns the peer's numeric address, or an empty string for a unix socket.
   std::string peer_ip() const;
 
-  /// Explains the status of on_end(). A failure of TLS begins with "TLS: ".
-  std::string why_ended(int status) const;
+  /// Explains the status of on_end(). A failure of TLS has the kind kTls.
+  base::Error why_ended(int status) const;
 
   int connect_tcp(const sockaddr* address);
   void connect_pipe(const std::string& path);

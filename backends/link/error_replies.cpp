@@ -1,8 +1,10 @@
 #include "backends/link/error_replies.h"
 
 #include <algorithm>
+#include <array>
 
 #include "backends/wire/resp_cursor.h"
+#include "consensus/base/error.h"
 
 namespace quorate::link {
 
@@ -58,19 +60,13 @@ std::optional<Failure> failure_of_own_error(std::string_view text) {
   for (const std::string_view code : {"ERR ", "SERVER_ERROR "}) {
     if (text.starts_with(code)) text.remove_prefix(code.size());
   }
-  if (text.starts_with("INDETERMINATE") || text.starts_with("EXEC was executed, but")) {
-    return Failure::kUnknown;
-  }
-  if (text.starts_with("backend ")) {
-    return text.ends_with(" timed out") ? Failure::kTimeout : Failure::kUnavailable;
-  }
-  const bool lacks_link =
-      text.starts_with("all ") && text.find("_connections to backend ") != text.npos;
-  if (lacks_link || text.ends_with("which this proxy does not serve")) return Failure::kUnavailable;
-  if (text.starts_with("the backends' replies ")) return Failure::kRefused;
-  if (text.find(" larger than max_split") != text.npos || text == "too many keys in one line") {
-    return Failure::kClientError;
-  }
+  using enum base::ErrorKind;
+  const auto is = [text](base::ErrorKind kind) { return base::tells_of(text, kind); };
+  if (text.starts_with("INDETERMINATE") || is(kExecutedTransaction)) return Failure::kUnknown;
+  if (is(kOfBackend)) return is(kTimedOut) ? Failure::kTimeout : Failure::kUnavailable;
+  if (is(kAllConnectionsInUse) || is(kPoolNotServed)) return Failure::kUnavailable;
+  if (is(kRepliesDoNotFit)) return Failure::kRefused;
+  if (is(kExceedsMaxSplit) || is(kTooManyKeys)) return Failure::kClientError;
   return std::nullopt;
 }
 
@@ -124,6 +120,13 @@ ErrorCode code_of_text(std::string_view error) {
   };
   const ErrorCode cause = code_of_word(cause_of(error));
   return cause != ErrorCode::kOther ? cause : code_of_word(error);
+}
+
+bool tells_of_refused_login(std::string_view text) {
+  constexpr auto kSigns = std::to_array<std::string_view>(
+      {"WRONGPASS", "NOAUTH", "ERR AUTH", "invalid password", "authenticat", "Auth failure"});
+  return std::ranges::any_of(
+      kSigns, [text](std::string_view sign) { return text.find(sign) != text.npos; });
 }
 
 std::string_view public_part_of(std::string_view error) {

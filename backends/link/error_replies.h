@@ -26,6 +26,8 @@ namespace quorate::link {
 
 /// Returns the code of a RESP error's text, such as "OOM command not allowed".
 ErrorCode code_of_text(std::string_view error);
+/// Returns true if `text` quotes the error with which a Redis or a memcached refuses a login.
+bool tells_of_refused_login(std::string_view text);
 /// Returns "OOM" and the like, or "an error". The rest of an error's text may be client data.
 std::string_view public_part_of(std::string_view error);
 /// Returns nullopt if the reply is no error. A miss, NOT_STORED and EXISTS are no errors.

@@ -7,6 +7,7 @@
 #include "backends/redis/lease_script.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_tree.h"
+#include "consensus/base/error.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -182,9 +183,11 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
-    if (is_quorum(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
+    if (is_quorum(mode) && reply.starts_with("-NOREPLICAS"))
+      found.refusal = base::text_of(base::ErrorKind::kNeedsReplicas);
     if (!(requirements[i].purpose == kForExpiry ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
+    if (name == "CLIENT LIST") found.denies_client_list = true;
     // The proxy's user needs these two for one feature each, but no replica works without them.
     const bool is_vital = is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF");
     Refused& refused = by_purpose[is_vital ? kForReplication : requirements[i].purpose];

@@ -37,9 +37,4 @@ Pipeline list_trial_commands(const cluster::KeyPolicies& policies);
 /// Returns what the server refuses, or "". REQUIRES: `replies` has one reply for each command.
 std::string read_list_trial(const Pipeline& commands, std::span<const std::string> replies);
 
-/// Why a server with min-replicas-to-write does not suit a pool without shards.
-inline constexpr std::string_view kNeedsReplicas =
-    "refuses writes because of min-replicas-to-write: remove that line, as this pool gives the "
-    "server no Redis replicas";
-
 }  // namespace quorate::redis

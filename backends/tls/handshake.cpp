@@ -12,6 +12,7 @@
 #include "backends/tls/ciphers.h"
 #include "backends/tls/profile.h"
 #include "consensus/base/assert.h"
+#include "consensus/base/error.h"
 #include "consensus/base/release.h"
 
 namespace quorate::tls {
@@ -65,8 +66,8 @@ Failure failure_of_verification(long result, const std::string& server_name) {
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return {Reason::kWrongName, "the certificate of the other end lacks the name " + server_name};
     default:
-      return {Reason::kUntrusted, std::string("the certificate of the other end is not trusted: ") +
-                                      X509_verify_cert_error_string(result)};
+      return {Reason::kUntrusted,
+              base::text_of(base::ErrorKind::kUntrusted, {X509_verify_cert_error_string(result)})};
   }
 }
 

@@ -2,11 +2,17 @@
 
 #include <algorithm>
 
+#include "consensus/base/error.h"
+
 namespace quorate::base {
 
 Problem Problem::of_any_release(std::string_view sentence) {
-  const size_t key = std::min(sentence.find("key \""), sentence.find("key '"));
-  if (key == std::string_view::npos) return {std::string(sentence)};
+  const auto before = [sentence](ErrorKind kind) {
+    return detail_of(sentence, kind).value_or(sentence).size();
+  };
+  const size_t key =
+      std::min(before(ErrorKind::kNamesKey), before(ErrorKind::kNamesKeyInSingleQuotes));
+  if (key == sentence.size()) return {std::string(sentence)};
   return {std::string(sentence.substr(0, key)) + "key (hidden)", std::string(sentence.substr(key))};
 }
 

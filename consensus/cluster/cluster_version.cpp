@@ -1,5 +1,7 @@
 #include "consensus/cluster/cluster_version.h"
 
+#include "consensus/base/error.h"
+
 namespace quorate::cluster {
 
 std::string to_string(const Program& program) {
@@ -8,8 +10,9 @@ std::string to_string(const Program& program) {
 }
 
 std::string too_old(const Program& program, ClusterVersion used) {
-  return to_string(program) + std::string(kTooOld) + ", which uses cluster version " +
-         std::to_string(used) + ": upgrade quorate, or remove max_cluster_version from its file";
+  return base::text_of(base::ErrorKind::kTooOld, {to_string(program)}) +
+         ", which uses cluster version " + std::to_string(used) +
+         ": upgrade quorate, or remove max_cluster_version from its file";
 }
 
 }  // namespace quorate::cluster

@@ -77,8 +77,6 @@ struct Program {
 /// Returns "release 0.3.0 with cluster version 3".
 std::string to_string(const Program& program);
 
-/// Part of the peer protocol: a refusal with these words means that the refused proxy is too old.
-inline constexpr std::string_view kTooOld = " is too old for this cluster";
 /// Returns the message for a program that does not know the version that its cluster uses.
 std::string too_old(const Program& program, ClusterVersion used);
 

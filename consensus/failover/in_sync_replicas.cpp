@@ -72,8 +72,7 @@ void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
   if (!seen->settings.is_locked && !mutated(cluster::ShardMutation::kKeepPassword)) return;
   // See fencing.h. A server that denies CLIENT LIST is never fenced, and status warns of that.
   const cluster::ManagedServer* known = servers.shard().find_managed(backend);
-  if (known != nullptr && known->fence != 0 &&
-      seen->capabilities.warning.find("CLIENT LIST") == std::string::npos &&
+  if (known != nullptr && known->fence != 0 && !seen->capabilities.denies_client_list &&
       !mutated(cluster::ShardMutation::kInSyncBeforeFence)) {
     return;
   }

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
 #include "consensus/failover/data_order.h"
@@ -110,9 +111,8 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
         !mutated(cluster::ShardMutation::kIgnorePersistence);
     const bool may_have_data = runs || miss != Miss::kRefused || has_files;
     if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
-      return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
-             ", and " + missed.spec.address +
-             " may have the shard's data: the shard waits until that server answers, or is removed";
+      return base::text_of(base::ErrorKind::kOtherMayHaveData,
+                           {best.has_data() ? "with older data" : "empty", missed.spec.address});
     }
   }
   if (best.view != 0 || best.keys == 0) return {};
@@ -120,9 +120,7 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
     const cluster::Backend& silent = servers.map().backends.at(other);
     if (!servers.poll_status(other).miss || silent.by_operator || !shard.find_managed(other))
       continue;
-    return "has restarted with keys but without the shard's mark, so these may be other keys: the "
-           "shard waits until " +
-           silent.spec.address + " answers, or is removed";
+    return base::text_of(base::ErrorKind::kLacksMark, {silent.spec.address});
   }
   return {};
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
 #include "consensus/failover/upkeep.h"
@@ -166,9 +167,9 @@ ServerReport ReplicaSync::report_of(cluster::BackendSerial backend) const {
   const auto resyncs = resyncs_.find(backend);
   if (record.refusal.empty() && record.failures == 0 && record.has_diverged &&
       resyncs != resyncs_.end() && !(attempt_ && attempt_->server.backend == backend)) {
-    return {.join_refusal =
-                "has skipped replicated commands again after a full resync (its log "
-                "names them), so the next one waits",
+    return {.join_refusal = base::text_of(
+                base::ErrorKind::kSkippedCommands,
+                {"again after a full resync (its log names them), so the next one waits"}),
             .failed_joins = resyncs->second.count,
             .next_attempt = resyncs->second.next_attempt()};
   }
@@ -404,7 +405,7 @@ void ReplicaSync::fail(ShardServers& servers, const Attempt& attempt, const std:
   // The proposal may have to be repeated.
   if (servers.now() >= record.next_attempt) {
     record.run_id = attempt.server.run_id;
-    record.failure = "could not join: " + why;
+    record.failure = base::text_of(base::ErrorKind::kCouldNotJoin, {why});
     record.next_attempt =
         servers.now() + kFirstJoinPause * (1 << std::min(record.failures++, kMaxDoublings));
   }

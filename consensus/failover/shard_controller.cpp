@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/failover/mark_judgment.h"
 #include "consensus/failover/upkeep.h"
 
@@ -83,9 +84,9 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
   const cluster::ManagedServer* known = shard != nullptr ? shard->find_managed(backend) : nullptr;
   if (report.join_refusal.empty() && known != nullptr && known->has_diverged &&
       shard->find_replica(backend) == nullptr) {
-    report.join_refusal =
-        "has skipped replicated commands that it could not run (its log names them), so it is not "
-        "in sync until it has had a full resync";
+    report.join_refusal = base::text_of(base::ErrorKind::kSkippedCommands,
+                                        {"that it could not run (its log names them), so it is not "
+                                         "in sync until it has had a full resync"});
   }
   if (poll_status.seen) report.warning = warning_of(*poll_status.seen, report.join_refusal.empty());
   if (poll_status.seen && shard != nullptr) {

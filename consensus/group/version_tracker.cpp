@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/base/error.h"
 #include "consensus/group/mutation.h"
 
 namespace quorate::group {
@@ -25,8 +26,8 @@ std::string member_text(const cluster::ClusterMap& map, MemberId id) {
 std::string observer_group_text(const ObserverGroup& observer_group) {
   const std::string others =
       observer_group.count > 1 ? " and " + std::to_string(observer_group.count - 1) + " more" : "";
-  return "observer " + observer_group.name + others + " (" + to_string(observer_group.program) +
-         ")";
+  return base::text_of(base::ErrorKind::kOldObserver, {observer_group.name + others + " (" +
+                                                       to_string(observer_group.program) + ")"});
 }
 
 }  // namespace

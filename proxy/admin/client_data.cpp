@@ -1,5 +1,6 @@
 #include "proxy/admin/client_data.h"
 
+#include "consensus/base/error.h"
 #include "proxy/common/loose_json.h"
 
 namespace quorate::admin {
@@ -27,8 +28,8 @@ void hide_client_data(common::loose::Json& value) {
     value["text"] = "`quorate drill show` names the client";
   }
   const std::string text = common::loose::text(value, "text");
-  if (const size_t list = text.find("; keys: "); list != std::string::npos) {
-    value["text"] = text.substr(0, list) + "; `quorate drill show` names the keys";
+  if (const auto before = base::detail_of(text, base::ErrorKind::kListsKeys)) {
+    value["text"] = std::string(*before) + "; `quorate drill show` names the keys";
   }
 }
 

@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "backends/tls/profile.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/admin/access_control.h"
 #include "proxy/admin/http_server.h"
@@ -26,20 +27,20 @@ namespace {
 constexpr size_t kLongestLine = 8192;
 constexpr size_t kLongestBody = size_t{64} << 20;
 
-/// Returns an error message, or an empty string.
-std::string exchange(client::BlockingSocket& socket, const std::string& request,
-                     AdminAnswer& answer) {
-  std::string problem = socket.send(request);
+std::optional<base::Error> exchange(client::BlockingSocket& socket, const std::string& request,
+                                    AdminAnswer& answer) {
+  auto problem = socket.send(request);
   std::string line;
-  if (problem.empty()) problem = socket.receive_line(kLongestLine, line);
-  if (!problem.empty()) return problem;
-  if (!line.starts_with("HTTP/") || line.size() < 12) return "this port does not speak HTTP";
+  if (!problem) problem = socket.receive_line(kLongestLine, line);
+  if (problem) return problem;
+  if (!line.starts_with("HTTP/") || line.size() < 12)
+    return base::Error{.text = "this port does not speak HTTP"};
   answer.status = std::atoi(line.substr(9, 3).c_str());
   size_t length = 0;
   while (true) {
     line.clear();
     problem = socket.receive_line(kLongestLine, line);
-    if (!problem.empty()) return problem;
+    if (problem) return problem;
     if (line.empty()) break;
     constexpr std::string_view kLength = "Content-Length: ";
     if (line.starts_with(kLength))
@@ -110,7 +111,7 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
   }
   answer.exit_code = kExitUnreachable;
   auto connected = client::BlockingSocket::connect(address.value(), timeout, tls::Party::kAdmin);
-  std::string problem = connected.ok() ? "" : connected.error();
+  std::string problem = connected.ok() ? "" : connected.error().text;
   if (connected.ok()) {
     client::BlockingSocket socket = std::move(connected).value();
     std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
@@ -119,7 +120,7 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
       request +=
           "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
       answer.was_sent = true;
-      problem = exchange(socket, request, answer);
+      if (const auto error = exchange(socket, request, answer)) problem = error->text;
     } else {
       answer.exit_code = kExitFailed;
     }
@@ -129,7 +130,8 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
         "this port speaks only TLS: use --cacert FILE or --config FILE, or run this as the proxy's "
         "user";
   }
-  if (problem.find("is not trusted") != std::string::npos) problem += "; name its CA with --cacert";
+  if (base::tells_of(problem, base::ErrorKind::kUntrusted))
+    problem += "; name its CA with --cacert";
   if (!problem.empty()) {
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "consensus/base/error.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 
@@ -39,8 +40,7 @@ base::Result<config::Address, std::string> listener_endpoint(config::Address add
 }
 
 std::string with_tls_advice(const std::string& problem, const std::string& prefix) {
-  const size_t about_tls = problem.find("TLS: ");
-  if (problem.find("certificate", about_tls) == std::string::npos) return problem;
+  if (!base::tells_of(problem, base::ErrorKind::kTlsCertificate)) return problem;
   return fmt::format("{0} (see --{1}cacert, --{1}sni, --{1}cert and --{1}key)", problem, prefix);
 }
 

@@ -51,7 +51,7 @@ ConnectionId AsyncClient::open(const relay::BackendPlan& server, link::Flavor fl
   fail_after(*connection, timeout);
   dialer_.dial_backend(
       endpoint_of(server), timeout,
-      [this, id](io::Stream* stream, const std::string& why) { on_dialed(id, stream, why); });
+      [this, id](io::Stream* stream, const base::Error& why) { on_dialed(id, stream, why); });
   return id;
 }
 
@@ -63,7 +63,7 @@ ConnectionId AsyncClient::open_redis(const relay::BackendPlan& server, base::Dur
   ask(id, greeting.bytes, greeting.replies, [this, id](const Replies& replies) {
     for (const std::string& reply : replies) {
       const auto verdict = redis::judge_greeting_reply(link::Flavor::kResp2, reply);
-      if (!verdict.refusal.empty()) return fail(*find(id), verdict.refusal);
+      if (!verdict.refusal.empty()) return fail(*find(id), {.text = verdict.refusal});
     }
   });
   return id;
@@ -115,7 +115,7 @@ AsyncClient::Connection* AsyncClient::find(ConnectionId id) const {
   return found != connections_.end() ? found->second : nullptr;
 }
 
-void AsyncClient::fail(Connection& connection, const std::string& why) {
+void AsyncClient::fail(Connection& connection, const base::Error& why) {
   end(connection.id);
   connection.on_failure(why);
 }
@@ -127,12 +127,13 @@ void AsyncClient::fail_after(Connection& connection, base::Duration wait) {
       &connection.timer,
       [](uv_timer_t* timer) {
         auto& late = *static_cast<Connection*>(timer->data);
-        late.async_client->fail(late, late.cannot_write ? "cannot write" : "no answer in time");
+        late.async_client->fail(late,
+                                {.text = late.cannot_write ? "cannot write" : "no answer in time"});
       },
       static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);
 }
 
-void AsyncClient::on_dialed(ConnectionId id, io::Stream* stream, const std::string& why) {
+void AsyncClient::on_dialed(ConnectionId id, io::Stream* stream, const base::Error& why) {
   Connection* connection = find(id);
   if (connection == nullptr) {
     if (stream != nullptr) stream->close();
@@ -186,7 +187,7 @@ void AsyncClient::on_read(io::Stream& stream, const char* bytes, size_t count) {
     }
     connection.unread = connection.framer.unread();
     if (result == link::ReadResult::kBroken || connection.unread.size() > kMaxConnectionBytes) {
-      fail(connection, "breaks the protocol");
+      fail(connection, {.text = "breaks the protocol"});
     }
     return;
   }
@@ -195,14 +196,14 @@ void AsyncClient::on_read(io::Stream& stream, const char* bytes, size_t count) {
 void AsyncClient::take(Connection& connection, const link::ReplyPiece& piece) {
   connection.held += piece.size;
   if (connection.held > connection.max_held)
-    return fail(connection, "sends a reply that is too long");
+    return fail(connection, {.text = "sends a reply that is too long"});
   connection.reply.append(piece.view());
   if (!piece.last) return;
   std::string reply = std::exchange(connection.reply, {});
   if (connection.questions.empty()) {
     connection.held = 0;
     return connection.on_reply ? connection.on_reply(reply)
-                               : fail(connection, "sends a reply to no request");
+                               : fail(connection, {.text = "sends a reply to no request"});
   }
   connection.replies.push_back(std::move(reply));
   if (connection.replies.size() < connection.questions.front().count) return;

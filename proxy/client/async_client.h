@@ -22,6 +22,7 @@
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
 #include "backends/link/reply_framer.h"
+#include "consensus/base/error.h"
 #include "consensus/base/time.h"
 #include "proxy/relay/shared/serving_plan.h"
 
@@ -37,7 +38,7 @@ class AsyncClient final : private io::Stream::Listener {
   using OnReplies = std::function<void(const Replies&)>;
   using OnBytes = std::function<void(std::string_view)>;
   /// The connection has ended. Requests that were asked may have been executed.
-  using OnFailure = std::function<void(const std::string& why)>;
+  using OnFailure = std::function<void(const base::Error& why)>;
 
   AsyncClient(uv_loop_t* loop, io::ReadBuffer& buffer);
   ~AsyncClient() override;
@@ -78,9 +79,9 @@ class AsyncClient final : private io::Stream::Listener {
   void on_written(io::Stream& stream, size_t count) override;
 
   Connection* find(ConnectionId id) const;
-  void on_dialed(ConnectionId id, io::Stream* stream, const std::string& why);
+  void on_dialed(ConnectionId id, io::Stream* stream, const base::Error& why);
   void take(Connection& connection, const link::ReplyPiece& piece);
-  void fail(Connection& connection, const std::string& why);
+  void fail(Connection& connection, const base::Error& why);
   static void write(Connection& connection);
   static void fail_after(Connection& connection, base::Duration wait);
 

@@ -37,9 +37,14 @@ BlockingClient::BlockingClient(const config::Address& address, config::Protocol 
     if (!ok()) return;
     const auto verdict = is_redis_ ? redis::judge_greeting_reply(flavor, reply)
                                    : memcached::judge_greeting_reply(flavor, reply);
-    cause_ = verdict.refusal;
+    if (!verdict.refusal.empty()) cause_ = base::Error{.text = verdict.refusal};
     version_ = verdict.server_version;
   }
+}
+
+std::string BlockingClient::problem() const {
+  ASSERT(cause_);
+  return socket_ ? cause_->text : base::text_of(base::ErrorKind::kCannotConnect, {cause_->text});
 }
 
 tls::Peer BlockingClient::peer() const {
@@ -93,7 +98,7 @@ std::string BlockingClient::receive(const Framer& framer, base::Instant deadline
     const ReplySize size = framer(bytes);
     if (size && size.value() != 0) return take(size.value());
     if (!size || bytes.size() > max_reply_bytes_) {
-      cause_ = size ? "the reply is too long" : size.error();
+      cause_ = base::Error{.text = size ? "the reply is too long" : size.error()};
       has_bad_reply_ = true;
     } else if (common::monotonic_now() > deadline) {
       cause_ = no_answer_within(timeout_);

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "backends/link/greeting.h"
+#include "consensus/base/error.h"
 #include "consensus/base/limits.h"
 #include "proxy/client/blocking_faults.h"
 #include "proxy/client/blocking_socket.h"
@@ -32,11 +33,12 @@ class BlockingClient {
   BlockingClient(const config::Address& address, config::Protocol protocol,
                  const link::Credentials& credentials, base::Duration timeout);
 
-  bool ok() const { return cause_.empty(); }
-  /// Returns why the connection has ended, or an empty string.
-  const std::string& cause() const { return cause_; }
-  /// Returns cause(), behind "cannot connect: " if there never was a connection.
-  std::string problem() const { return socket_ ? cause_ : "cannot connect: " + cause_; }
+  bool ok() const { return !cause_; }
+  /// Returns why the connection has ended, or nullopt. BlockingSocket names the kinds.
+  const std::optional<base::Error>& cause() const { return cause_; }
+  /// Returns the text of cause(), behind "cannot connect: " if there never was a connection.
+  /// REQUIRES: !ok().
+  std::string problem() const;
   /// Returns true if the cause is a malformed or too long reply.
   bool has_bad_reply() const { return has_bad_reply_; }
   /// Returns the server's version, or an empty string if no handshake has reported it.
@@ -76,7 +78,7 @@ class BlockingClient {
   size_t max_reply_bytes_ = 64 * limits::kMiB;
   BlockingFaults faults_;
   std::optional<BlockingSocket> socket_;
-  std::string cause_;
+  std::optional<base::Error> cause_;
   bool has_bad_reply_ = false;
   std::string version_;
   std::string input_;

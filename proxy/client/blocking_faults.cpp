@@ -34,31 +34,34 @@ link::InjectedFault BlockingFaults::current() const {
   return table != nullptr ? table->on_connection(address_, false) : link::InjectedFault{};
 }
 
-std::string BlockingFaults::before_connect() const {
+std::optional<base::Error> BlockingFaults::before_connect() const {
   const link::InjectedFault fault = current();
-  if (!fault.resets()) return {};
+  if (!fault.resets()) return std::nullopt;
   const bool is_dead = fault.kind == link::InjectedFault::Kind::kDead;
-  return std::generic_category().message(is_dead ? ECONNREFUSED : ENETUNREACH);
+  return base::Error{.text = std::generic_category().message(is_dead ? ECONNREFUSED : ENETUNREACH)};
 }
 
-std::string BlockingFaults::before_send() {
+std::optional<base::Error> BlockingFaults::before_send() {
   has_asked_ = true;
-  return current().fails(random_.next()) ? std::generic_category().message(ECONNRESET) : wait({});
+  if (current().fails(random_.next()))
+    return base::Error{.text = std::generic_category().message(ECONNRESET)};
+  return wait({});
 }
 
-std::string BlockingFaults::before_receive() {
+std::optional<base::Error> BlockingFaults::before_receive() {
   const bool is_first = std::exchange(has_asked_, false);
   return wait(is_first ? current().delay_for(random_.next()) : base::Duration{});
 }
 
-std::string BlockingFaults::wait(base::Duration delay) const {
+std::optional<base::Error> BlockingFaults::wait(base::Duration delay) const {
   using Kind = link::InjectedFault::Kind;
   for (const base::Instant began = common::monotonic_now();;
        std::this_thread::sleep_for(kLookForThaw)) {
     const link::InjectedFault fault = current();
     const base::Duration waited = common::monotonic_now() - began;
-    if (fault.resets()) return std::generic_category().message(ECONNRESET);
-    if (fault.kind != Kind::kFrozen && (fault.kind != Kind::kSlow || waited >= delay)) return {};
+    if (fault.resets()) return base::Error{.text = std::generic_category().message(ECONNRESET)};
+    if (fault.kind != Kind::kFrozen && (fault.kind != Kind::kSlow || waited >= delay))
+      return std::nullopt;
     if (waited >= timeout_) return no_answer_within(timeout_);
   }
 }

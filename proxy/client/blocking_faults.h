@@ -6,9 +6,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backends/link/fault_table.h"
+#include "consensus/base/error.h"
 #include "consensus/base/random.h"
 
 namespace quorate::client {
@@ -21,14 +23,14 @@ class BlockingFaults {
   /// `address` is a link::fault_address().
   BlockingFaults(std::string address, base::Duration timeout);
 
-  std::string before_connect() const;
-  std::string before_send();
-  std::string before_receive();
+  std::optional<base::Error> before_connect() const;
+  std::optional<base::Error> before_send();
+  std::optional<base::Error> before_receive();
 
  private:
   link::InjectedFault current() const;
   /// Waits while the server is frozen, or for `delay` while it is slow.
-  std::string wait(base::Duration delay) const;
+  std::optional<base::Error> wait(base::Duration delay) const;
 
   const std::string address_;
   const base::Duration timeout_;

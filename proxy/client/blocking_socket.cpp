@@ -31,12 +31,12 @@ namespace {
 
 using base::Failure;
 
-std::string reason(int error, base::Duration timeout) {
+base::Error reason(int error, base::Duration timeout) {
   // These errors mean that SO_RCVTIMEO expired, or SO_SNDTIMEO during a connect.
   if (error == EAGAIN || error == EINPROGRESS || error == ETIMEDOUT) {
     return no_answer_within(timeout);
   }
-  return std::generic_category().message(error);
+  return {.text = std::generic_category().message(error)};
 }
 
 /// Returns a connected descriptor, or -errno.
@@ -89,12 +89,14 @@ std::string numeric_host(int descriptor, auto get_name) {
 
 }  // namespace
 
-std::string no_answer_within(base::Duration timeout) {
+base::Error no_answer_within(base::Duration timeout) {
   const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
-  return "no answer within " + std::to_string(limit) + "ms";
+  return base::error_of(base::ErrorKind::kNoAnswerWithin, {std::to_string(limit)});
 }
 
-base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::Address& address,
+base::Error connection_closed() { return {base::ErrorKind::kClosed, "the connection was closed"}; }
+
+base::Result<BlockingSocket, base::Error> BlockingSocket::connect(const config::Address& address,
                                                                   base::Duration timeout,
                                                                   tls::Party party) {
   int descriptor = -1;
@@ -102,7 +104,7 @@ base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::
     descriptor = connect_unix(address.path, timeout);
   } else {
     const auto connected = connect_tcp(address, timeout);
-    if (!connected) return Failure{connected.error()};
+    if (!connected) return Failure{base::Error{.text = connected.error()}};
     descriptor = connected.value();
   }
   if (descriptor < 0) return Failure{reason(-descriptor, timeout)};
@@ -112,10 +114,10 @@ base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::
   const int on = 1;
   ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   auto secured = std::make_unique<BlockingTls>();
-  std::string problem = secured->shake_hands(
-      address.tls, party, address.host, std::bind_front(&BlockingSocket::send_below, &socket),
-      std::bind_front(&BlockingSocket::receive_below, &socket));
-  if (!problem.empty()) return Failure{std::move(problem)};
+  auto problem = secured->shake_hands(address.tls, party, address.host,
+                                      std::bind_front(&BlockingSocket::send_below, &socket),
+                                      std::bind_front(&BlockingSocket::receive_below, &socket));
+  if (problem) return Failure{std::move(*problem)};
   socket.tls_ = std::move(secured);
   return socket;
 }
@@ -132,7 +134,7 @@ BlockingSocket::~BlockingSocket() {
   if (tls_ != nullptr) {
     tls_->send_close_notify([this](std::string_view alert) {
       ::send(descriptor_, alert.data(), alert.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-      return std::string();
+      return std::nullopt;
     });
   }
   if (descriptor_ >= 0) ::close(descriptor_);
@@ -150,9 +152,9 @@ bool BlockingSocket::ends_on_this_host() const {
 
 bool BlockingSocket::has_input() const {
   if (tls_ == nullptr) return has_input_below();
-  while (tls_->plain().empty() && tls_->end().empty()) {
+  while (tls_->plain().empty() && !tls_->end()) {
     if (!has_input_below()) return false;
-    if (!receive_records().empty()) break;
+    if (receive_records()) break;
   }
   return true;
 }
@@ -162,42 +164,42 @@ bool BlockingSocket::has_input_below() const {
   return ::poll(&wanted, 1, 0) != 0;
 }
 
-std::string BlockingSocket::send(std::string_view bytes) {
+std::optional<base::Error> BlockingSocket::send(std::string_view bytes) {
   if (tls_ == nullptr) return send_below(bytes);
-  const std::string problem = tls_->seal(bytes, std::bind_front(&BlockingSocket::send_below, this));
+  auto problem = tls_->seal(bytes, std::bind_front(&BlockingSocket::send_below, this));
   // A server that refuses our certificate sends an alert, and closes.
-  return !problem.empty() && has_input() && !tls_->end().empty() ? tls_->end() : problem;
+  return problem && has_input() && tls_->end() ? tls_->end() : problem;
 }
 
-std::string BlockingSocket::send_below(std::string_view bytes) const {
+std::optional<base::Error> BlockingSocket::send_below(std::string_view bytes) const {
   while (!bytes.empty()) {
     const ssize_t count = ::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (count < 0 && errno == EINTR) continue;
     if (count < 0) return reason(errno, timeout_);
     bytes.remove_prefix(static_cast<size_t>(count));
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string BlockingSocket::receive_records() const {
+std::optional<base::Error> BlockingSocket::receive_records() const {
   std::string bytes;
-  std::string problem = receive_below(bytes);
+  auto problem = receive_below(bytes);
   tls_->open(bytes);
   return problem;
 }
 
-std::string BlockingSocket::await_plain(size_t size) {
+std::optional<base::Error> BlockingSocket::await_plain(size_t size) {
   while (tls_->plain().size() < size) {
-    std::string problem = tls_->end();
-    if (problem.empty()) problem = receive_records();
-    if (!problem.empty()) return problem;
+    auto problem = tls_->end();
+    if (!problem) problem = receive_records();
+    if (problem) return problem;
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string BlockingSocket::receive(size_t size, std::string& bytes) {
+std::optional<base::Error> BlockingSocket::receive(size_t size, std::string& bytes) {
   if (tls_ != nullptr) {
-    std::string problem = await_plain(size);
+    auto problem = await_plain(size);
     bytes.assign(tls_->plain(), 0, size);
     tls_->plain().erase(0, size);
     return problem;
@@ -208,41 +210,41 @@ std::string BlockingSocket::receive(size_t size, std::string& bytes) {
     const ssize_t count = ::recv(descriptor_, bytes.data() + filled, size - filled, 0);
     if (count < 0 && errno == EINTR) continue;
     if (count < 0) return reason(errno, timeout_);
-    if (count == 0) return "the connection was closed";
+    if (count == 0) return connection_closed();
     filled += static_cast<size_t>(count);
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string BlockingSocket::receive_more(std::string& bytes) {
+std::optional<base::Error> BlockingSocket::receive_more(std::string& bytes) {
   if (tls_ == nullptr) return receive_below(bytes);
-  std::string problem = await_plain(1);
+  auto problem = await_plain(1);
   bytes += tls_->plain();
   tls_->plain().clear();
   return problem;
 }
 
-std::string BlockingSocket::receive_below(std::string& bytes) const {
+std::optional<base::Error> BlockingSocket::receive_below(std::string& bytes) const {
   std::array<char, 16384> buffer;
   while (true) {
     const ssize_t count = ::recv(descriptor_, buffer.data(), buffer.size(), 0);
     if (count < 0 && errno == EINTR) continue;
     if (count < 0) return reason(errno, timeout_);
-    if (count == 0) return "the connection was closed";
+    if (count == 0) return connection_closed();
     bytes.append(buffer.data(), static_cast<size_t>(count));
-    return {};
+    return std::nullopt;
   }
 }
 
-std::string BlockingSocket::receive_line(size_t max, std::string& line) {
+std::optional<base::Error> BlockingSocket::receive_line(size_t max, std::string& line) {
   line.clear();
   // Reading byte by byte is fast enough for one short line.
   for (std::string byte; !line.ends_with("\r\n"); line += byte) {
-    if (line.size() > max) return "a line of the reply is too long";
-    if (std::string problem = receive(1, byte); !problem.empty()) return problem;
+    if (line.size() > max) return base::Error{.text = "a line of the reply is too long"};
+    if (auto problem = receive(1, byte)) return problem;
   }
   line.resize(line.size() - 2);
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::client

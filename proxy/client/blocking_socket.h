@@ -6,10 +6,12 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "backends/tls/peer.h"
+#include "consensus/base/error.h"
 #include "consensus/base/result.h"
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
@@ -19,14 +21,16 @@ namespace quorate::client {
 class BlockingTls;
 
 timeval timeval_of(base::Duration duration);
-/// Returns a message such as "no answer within 500ms".
-std::string no_answer_within(base::Duration timeout);
+/// Returns an error of the kind kNoAnswerWithin, such as "no answer within 500ms".
+base::Error no_answer_within(base::Duration timeout);
+/// Returns an error of the kind kClosed.
+base::Error connection_closed();
 
 class BlockingSocket {
  public:
-  /// Tries each address that a name resolves to, and shakes hands if the address has TLS. Errors
-  /// are sentences for the operator; those of TLS begin with "TLS: ".
-  static base::Result<BlockingSocket, std::string> connect(const config::Address& address,
+  /// Tries each address that a name resolves to, and shakes hands if the address has TLS. The kinds
+  /// of all errors of this class are kNoAnswerWithin, kClosed, kTls and kOther.
+  static base::Result<BlockingSocket, base::Error> connect(const config::Address& address,
                                                            base::Duration timeout,
                                                            tls::Party party = tls::Party::kBackend);
   BlockingSocket(BlockingSocket&& other) noexcept;
@@ -44,25 +48,25 @@ class BlockingSocket {
   /// Returns true if bytes have arrived, or the connection has ended. Does not wait.
   bool has_input() const;
 
-  /// Sends all bytes. Returns an error message or an empty string, as do the functions below.
-  std::string send(std::string_view bytes);
+  /// Sends all bytes. Returns an error or nullopt, as do the functions below.
+  std::optional<base::Error> send(std::string_view bytes);
   /// Reads exactly `size` bytes.
-  std::string receive(size_t size, std::string& bytes);
+  std::optional<base::Error> receive(size_t size, std::string& bytes);
   /// Appends the bytes that have arrived; waits for at least one.
-  std::string receive_more(std::string& bytes);
+  std::optional<base::Error> receive_more(std::string& bytes);
   /// Reads a line of at most `max` bytes, and strips the CRLF.
-  std::string receive_line(size_t max, std::string& line);
+  std::optional<base::Error> receive_line(size_t max, std::string& line);
 
  private:
   BlockingSocket(int descriptor, base::Duration timeout);
   /// These three work below TLS.
-  std::string send_below(std::string_view bytes) const;
-  std::string receive_below(std::string& bytes) const;
+  std::optional<base::Error> send_below(std::string_view bytes) const;
+  std::optional<base::Error> receive_below(std::string& bytes) const;
   bool has_input_below() const;
   /// Reads from the socket once, and opens the records.
-  std::string receive_records() const;
+  std::optional<base::Error> receive_records() const;
   /// Waits until `size` plain bytes of TLS have arrived.
-  std::string await_plain(size_t size);
+  std::optional<base::Error> await_plain(size_t size);
 
   int descriptor_;
   base::Duration timeout_;

@@ -2,16 +2,17 @@
 
 #include "backends/tls/handshake.h"
 #include "backends/tls/tally.h"
+#include "proxy/client/blocking_socket.h"
 
 namespace quorate::client {
 
-std::string BlockingTls::shake_hands(const tls::Choice& choice, tls::Party party,
-                                     const std::string& host, const Send& send,
-                                     const Receive& receive) {
+std::optional<base::Error> BlockingTls::shake_hands(const tls::Choice& choice, tls::Party party,
+                                                    const std::string& host, const Send& send,
+                                                    const Receive& receive) {
   using Outcome = tls::Handshake::Outcome;
   tls::Handshake handshake(choice, party, host);
   for (Outcome outcome = Outcome::kGoesOn; outcome != Outcome::kDone;) {
-    std::string problem;
+    std::optional<base::Error> problem;
     if (handshake.can_step()) {
       outcome = handshake.step();
       problem = send(handshake.take_output());
@@ -22,26 +23,27 @@ std::string BlockingTls::shake_hands(const tls::Choice& choice, tls::Party party
     }
     if (outcome == Outcome::kFailed) {
       tls::Tally::of_process().add_failure(party, handshake.failure(), host);
-      return "TLS: " + handshake.failure().why;
+      return base::error_of(base::ErrorKind::kTls, {handshake.failure().why});
     }
-    if (!problem.empty()) return "TLS: " + problem + " in the handshake";
+    if (problem)
+      return base::error_of(base::ErrorKind::kTls, {problem->text + " in the handshake"});
   }
   tls::Tally::of_process().add_handshake(party, false);
   records_ = std::make_unique<tls::Records>(handshake.keys());
   peer_ = handshake.peer();
   open(handshake.input());
-  return {};
+  return std::nullopt;
 }
 
-std::string BlockingTls::seal(std::string_view bytes, const Send& send) {
+std::optional<base::Error> BlockingTls::seal(std::string_view bytes, const Send& send) {
   const auto out = std::make_unique_for_overwrite<char[]>(tls::Records::kSealedBytes);
   const iovec piece{const_cast<char*>(bytes.data()), bytes.size()};
   for (size_t done = 0; done < bytes.size();) {
     const auto [taken, size] = records_->seal({&piece, 1}, done, out.get());
-    if (std::string problem = send({out.get(), size}); !problem.empty()) return problem;
+    if (auto problem = send({out.get(), size})) return problem;
     done += taken;
   }
-  return {};
+  return std::nullopt;
 }
 
 void BlockingTls::send_close_notify(const Send& send) {
@@ -55,9 +57,11 @@ void BlockingTls::open(std::string_view bytes) {
   plain_.resize(before + records_->open(bytes, plain_.data() + before));
 }
 
-std::string BlockingTls::end() const {
-  if (records_->failure() != nullptr) return "TLS: " + records_->failure()->why;
-  return records_->has_ended() ? "the connection was closed" : "";
+std::optional<base::Error> BlockingTls::end() const {
+  if (records_->failure() != nullptr)
+    return base::error_of(base::ErrorKind::kTls, {records_->failure()->why});
+  if (records_->has_ended()) return connection_closed();
+  return std::nullopt;
 }
 
 }  // namespace quorate::client

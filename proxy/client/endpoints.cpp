@@ -18,12 +18,9 @@ config::Address address_of(const relay::BackendPlan& server) {
   return {.host = server.host, .port = server.port, .path = server.path, .tls = server.tls};
 }
 
-std::string why_server_ended(const io::Stream& stream, int status) {
-  return status == UV_EOF ? "closed by the server" : stream.why_ended(status);
-}
-
-bool is_certificate_failure(std::string_view why) {
-  return is_tls_failure(why) && why.find("certificate") != std::string_view::npos;
+base::Error why_server_ended(const io::Stream& stream, int status) {
+  return status == UV_EOF ? base::error_of(base::ErrorKind::kClosed, {" by the server"})
+                          : stream.why_ended(status);
 }
 
 const tls::Choice& unverified_tls() {

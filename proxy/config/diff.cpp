@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "backends/tls/profile.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/config/expiry.h"
 #include "proxy/config/policies.h"
@@ -296,11 +297,12 @@ std::vector<Change> diff(const Settings& before, const Settings& after) {
 }
 
 std::string render(const Change& change) {
-  std::string consequences;
   if (change.reload == Reload::kRestart) {
-    consequences =
-        "not applied: needs quorate upgrade, or a restart: " + std::string(change.fixed_because);
+    return base::text_of(base::ErrorKind::kNeedsNewProcess,
+                         {change.text(), std::string(change.fixed_because) +
+                                             (change.moves_keys ? "; moves keys" : "")});
   }
+  std::string consequences;
   if (change.reload == Reload::kAgreed)
     consequences = "for pools that the cluster has yet to create";
   if (change.reload == Reload::kDrain) consequences = "for new connections; old ones drain";

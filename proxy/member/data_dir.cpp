@@ -6,7 +6,6 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_codec.h"
-#include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
 #include "consensus/storage/replace_file.h"
 #include "proxy/common/log.h"
@@ -239,10 +238,10 @@ std::optional<storage::Error> try_disk(storage::Directory& directory) {
   return done ? std::nullopt : std::optional(done.error());
 }
 
-std::string disk_failure(const storage::Error& error) {
+base::Error disk_failure(const storage::Error& error) {
   const bool is_full = error.kind == storage::ErrorKind::kFull;
-  return std::string(is_full ? cluster::kDiskIsFull : cluster::kDiskFailed) + ": " +
-         storage::to_string(error);
+  return base::error_of(is_full ? base::ErrorKind::kDiskIsFull : base::ErrorKind::kDiskFailed,
+                        {": " + storage::to_string(error)});
 }
 
 std::vector<config::BootstrapMember> founders_by_name(const config::ClusterSettings& settings) {

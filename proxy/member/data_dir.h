@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/base/result.h"
 #include "consensus/raft/entry.h"
 #include "consensus/storage/directory.h"
@@ -49,7 +50,7 @@ storage::Status save_stored_indexes(storage::Directory& directory, const std::st
 /// Returns why the disk takes no writes, or nullopt. Writes, syncs and removes a file.
 std::optional<storage::Error> try_disk(storage::Directory& directory);
 /// Returns the text for MemberStatus::stopped.
-std::string disk_failure(const storage::Error& error);
+base::Error disk_failure(const storage::Error& error);
 
 /// Returns the founders in the order of their member numbers, which begin with 1.
 std::vector<config::BootstrapMember> founders_by_name(const config::ClusterSettings& settings);

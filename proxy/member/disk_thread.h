@@ -17,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/raft/entry.h"
 #include "consensus/storage/storage.h"
 #include "proxy/common/mailbox.h"
@@ -27,7 +28,7 @@ class DiskThread {
  public:
   struct Upcalls {
     std::function<void(uint64_t sequence)> on_persisted;
-    std::function<void(const std::string& why)> on_failed;  ///< called at most once
+    std::function<void(const base::Error& why)> on_failed;  ///< called at most once
   };
 
   /// Upcalls come through `mailbox`, on its loop, until stop().

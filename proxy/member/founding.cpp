@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/cluster/stop_reasons.h"
+#include "consensus/base/error.h"
 
 namespace quorate::member {
 
@@ -49,7 +49,8 @@ Founding::Decision Founding::end_round(const FounderState& own) {
       if (listed != disks.end() && listed->second == own.disk) return {.found_with = disks};
       decision.join_through.push_back(address);
     } else if (const std::string doubt = doubt_about(name, answer); !doubt.empty()) {
-      decision.problem += decision.problem.empty() ? cluster::kAwaitsFounders : "";
+      if (decision.problem.empty())
+        decision.problem = base::text_of(base::ErrorKind::kAwaitsFounders);
       decision.problem.append("; ").append(name.empty() ? "a member" : name);
       decision.problem.append(" at ").append(address).append(": ").append(doubt);
     } else if (!name.empty()) {
@@ -63,7 +64,7 @@ Founding::Decision Founding::end_round(const FounderState& own) {
   if (std::ranges::none_of(founders, &FounderState::ignores_marks)) {
     for (const FounderState* one : founders) {
       if (one->mark.empty()) continue;
-      return {.problem = std::string(cluster::kServersAreMarked) + ": " + one->mark};
+      return {.problem = base::text_of(base::ErrorKind::kServersAreMarked, {one->mark})};
     }
     if (!std::ranges::all_of(founders, &FounderState::has_searched)) return {};
   }

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "consensus/cluster/stop_reasons.h"
 #include "consensus/storage/posix_directory.h"
 #include "proxy/common/log.h"
 #include "proxy/member/observer.h"
@@ -31,22 +30,38 @@ config::ClusterSettings as_observer(config::ClusterSettings settings) {
   return settings;
 }
 
-/// Returns nullopt if the directory is locked. A failure is a text for MemberStatus::stopped.
-std::optional<base::Result<DataDir, std::string>> read_if_writable(
+/// Returns nullopt if the directory is locked. A failure is for stopped().
+std::optional<base::Result<DataDir, base::Error>> read_if_writable(
     const config::ClusterSettings& settings, bool is_member) {
   auto opened = storage::open_directory(settings.data_dir);
   if (!opened && opened.error().kind == storage::ErrorKind::kLocked) return std::nullopt;
   if (!opened) return base::Failure{disk_failure(opened.error())};
   storage::Directory& directory = *opened.value();
-  if (is_marked_as_set_back(directory)) return base::Failure{std::string(cluster::kSetBack)};
+  if (is_marked_as_set_back(directory))
+    return base::Failure{base::error_of(base::ErrorKind::kSetBack)};
   // The disk may only be unmounted for its repair, so no new log may begin here.
   if (const auto identity = read_identity(directory); is_member && identity && !identity.value()) {
-    return base::Failure{std::string(cluster::kDataDirIsEmpty)};
+    return base::Failure{base::error_of(base::ErrorKind::kDataDirIsEmpty)};
   }
   if (const auto error = try_disk(directory)) return base::Failure{disk_failure(*error)};
   auto found = read_data_dir(std::move(opened).value(), settings);
-  if (!found) return base::Failure{std::string(cluster::kDiskFailed) + ": " + found.error()};
-  return found;
+  if (!found)
+    return base::Failure{base::error_of(base::ErrorKind::kDiskFailed, {": " + found.error()})};
+  return std::move(found).value();
+}
+
+bool is_of_disk(base::ErrorKind kind) {
+  using enum base::ErrorKind;
+  return kind == kDiskFailed || kind == kDiskIsFull || kind == kDiskIsStalled ||
+         kind == kDataDirIsEmpty;
+}
+
+/// The refusal comes before the proof of the secret, so it names no file.
+std::string refusal_of_stopped(base::ErrorKind kind) {
+  using enum base::ErrorKind;
+  if (kind == kDiskIsStalled || kind == kSetBack) return base::text_of(kind);
+  if (kind == kDiskIsFull) return base::text_of(kDiskIsFull, {""});
+  return is_of_disk(kind) ? base::text_of(kDiskFailed, {""}) : base::text_of(kStopped);
 }
 
 }  // namespace
@@ -71,11 +86,11 @@ std::string LocalMember::start(bool succeeds) {
     const auto opened = open_log();
     if (opened) return {};
     if (const auto directory = storage::open_directory(settings_.data_dir);
-        directory && stopped_.empty()) {
+        directory && !stopped_) {
       if (const auto error = try_disk(*directory.value())) stopped_ = disk_failure(*error);
     }
-    if (stopped_.empty()) return opened.error();
-    common::log_error("member stopped; the pools are still served", {{"why", stopped_}});
+    if (!stopped_) return opened.error();
+    common::log_error("member stopped; the pools are still served", {{"why", stopped_->text}});
     subscribe();
     refuse_peers();
     return {};
@@ -95,8 +110,9 @@ base::Result<bool, std::string> LocalMember::open_log() {
     if (directory.error().kind == storage::ErrorKind::kLocked && observer_.runs()) return false;
     return base::Failure{storage::to_string(directory.error())};
   }
-  if (is_marked_as_set_back(*directory.value())) stopped_ = cluster::kSetBack;
-  if (is_set_back()) return base::Failure{stopped_};
+  if (is_marked_as_set_back(*directory.value()))
+    stopped_ = base::error_of(base::ErrorKind::kSetBack);
+  if (is_set_back()) return base::Failure{stopped_->text};
   auto found = read_data_dir(std::move(directory).value(), settings_);
   if (!found) return base::Failure{found.error()};
   return start_voter(std::move(found).value());
@@ -110,11 +126,12 @@ base::Result<bool, std::string> LocalMember::reopen_log(base::Instant now) {
       reopening_since_.reset();
       if (found->ok()) return start_voter(std::move(*found).value());
       stopped_ = found->error();
-      return base::Failure{stopped_};
+      return base::Failure{stopped_->text};
     }
   }
   // A write that does not end also keeps the lock of an earlier Voter, or of a killed process.
-  if (now - *reopening_since_ >= kLongestReopening) stopped_ = cluster::kDiskIsStalled;
+  if (now - *reopening_since_ >= kLongestReopening)
+    stopped_ = base::error_of(base::ErrorKind::kDiskIsStalled);
   if (!reopened_.valid()) {
     const cluster::Member* self = map_->find_member(settings_.member);
     const bool is_member = self != nullptr && self->role != cluster::MemberRole::kObserver;
@@ -156,24 +173,21 @@ void LocalMember::demote() {
 }
 
 void LocalMember::refuse_peers() {
-  // The refusal comes before the proof of the secret, so it names no file.
-  std::string_view reason =
-      stopped_.starts_with(cluster::kDiskFailed) ? cluster::kDiskFailed : cluster::kStopped;
-  if (stopped_.starts_with(cluster::kDiskIsFull)) reason = cluster::kDiskIsFull;
-  if (stopped_ == cluster::kDiskIsStalled) reason = cluster::kDiskIsStalled;
-  if (is_set_back()) reason = cluster::kSetBack;
+  const std::string reason = refusal_of_stopped(stopped_.value_or(base::Error()).kind);
   peer::Local local;
   local.hello.cluster = settings_.name;
   local.hello.name = settings_.member;
   local.hello.program = own_program(settings_);
   local.secret = settings_.secret;
-  local.refusal = [reason](const peer::Hello&) { return std::string(reason); };
+  local.refusal = [reason](const peer::Hello&) { return reason; };
   refusing_port_ = std::make_unique<PeerPort>(loop_, buffer_, std::move(local), settings_.tls,
                                               random_number(), PeerPort::Upcalls{});
   if (refusing_port_->listen(peer_socket_()) != 0) refusing_port_->close();
 }
 
-bool LocalMember::is_set_back() const { return stopped_ == cluster::kSetBack; }
+bool LocalMember::is_set_back() const {
+  return stopped_ && stopped_->kind == base::ErrorKind::kSetBack;
+}
 
 void LocalMember::subscribe() {
   if (observer_.runs()) return;
@@ -197,7 +211,7 @@ void LocalMember::end(Part& part) {
 }
 
 void LocalMember::close() {
-  if (stopped_ == cluster::kDiskIsStalled ||
+  if ((stopped_ && stopped_->kind == base::ErrorKind::kDiskIsStalled) ||
       (voter_.runs() && voter().member_status().is_disk_stalled)) {
     common::log_warn("the exit waits for a stalled disk", {{"data_dir", settings_.data_dir}});
   }
@@ -231,9 +245,9 @@ Upcalls LocalMember::upcalls_for(Part& part) {
   upcalls.on_map = [this](std::shared_ptr<const cluster::ClusterMap> map) {
     on_map(std::move(map));
   };
-  upcalls.on_stopped = [this](const std::string& why) {
-    must_demote_ = why.starts_with(cluster::kDiskFailed) || why == cluster::kSetBack;
-    if (must_demote_ || !stopped_.empty()) stopped_ = why;
+  upcalls.on_stopped = [this](const base::Error& why) {
+    must_demote_ = is_of_disk(why.kind) || why.kind == base::ErrorKind::kSetBack;
+    if (must_demote_ || stopped_) stopped_ = why;
     if (!must_demote_) refuse_peers();
     upcalls_.on_stopped(why);
   };
@@ -260,7 +274,7 @@ Upcalls LocalMember::upcalls_for(Part& part) {
 void LocalMember::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool has_session = voter_.runs() && voter().session() != cluster::SessionId{};
   has_caught_up_ = has_caught_up_ || has_session;
-  if (has_session) stopped_.clear();
+  if (has_session) stopped_.reset();
   if (std::tie(map->generation, map->index) >= std::tie(map_->generation, map_->index)) {
     map_ = std::move(map);
   } else if (!has_session) {
@@ -397,7 +411,7 @@ cluster::SessionId LocalMember::session() const {
 
 MemberStatus LocalMember::member_status() const {
   MemberStatus member_status = front().membership->member_status();
-  if (!stopped_.empty()) member_status.stopped = stopped_;
+  if (stopped_) member_status.stopped = stopped_->text;
   return member_status;
 }
 

@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "backends/io/stream.h"
+#include "consensus/base/error.h"
 #include "consensus/base/result.h"
 #include "proxy/common/mailbox.h"
 #include "proxy/config/settings.h"
@@ -66,8 +67,8 @@ class LocalMember final : public Membership {
   bool must_demote() const { return voter_.runs() && must_demote_; }
   /// Replaces the Voter by the Observer. REQUIRES: must_demote().
   void demote();
-  /// Returns why this member has given up its vote, or an empty text.
-  const std::string& stopped() const { return stopped_; }
+  /// Returns why this member has given up its vote, or nullopt.
+  const std::optional<base::Error>& stopped() const { return stopped_; }
   bool is_set_back() const;
   /// Like open_log(), but for a process that serves clients: a thread tests the disk and reads the
   /// log. Returns false until a later call finds that done. A failure or a long wait sets
@@ -156,11 +157,11 @@ class LocalMember final : public Membership {
   Part observer_;
   std::shared_ptr<const cluster::ClusterMap> map_;
   PeerFaults faults_;
-  std::string stopped_;  ///< lasts until a new Voter has a session
+  std::optional<base::Error> stopped_;  ///< lasts until a new Voter has a session
   bool must_demote_ = false;
   std::unique_ptr<PeerPort> refusing_port_;  ///< stays after its close(), like a Part
   /// The result is nullopt if the data directory is locked.
-  std::future<std::optional<base::Result<DataDir, std::string>>> reopened_;
+  std::future<std::optional<base::Result<DataDir, base::Error>>> reopened_;
   std::optional<base::Instant> reopening_since_;
   /// Earlier Voters whose last write has not ended: one for each stalled disk that was replaced.
   std::vector<std::unique_ptr<Membership>> stalled_voters_;

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "backends/tls/choice.h"
+#include "consensus/base/error.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
@@ -58,7 +59,7 @@ struct Upcalls {
   std::function<void()> after_forwards;
   std::function<void(raft::MemberId member)> on_member_lost;
   /// Called when the member has stopped. The proxy keeps serving with the last map.
-  std::function<void(const std::string& why)> on_stopped;
+  std::function<void(const base::Error& why)> on_stopped;
   std::function<void(const DrillMessage&)> on_drill_message{};
   /// Called when a line for drill messages to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_link{};
@@ -152,7 +153,7 @@ class Membership {
   virtual void request_all(const std::vector<cluster::Change>& changes) {
     for (const cluster::Change& change : changes) request(change, [](const group::Outcome&) {});
   }
-  /// Lets a member that waits with cluster::kServersAreMarked found its cluster.
+  /// Lets a member that waits with ErrorKind::kServersAreMarked found its cluster.
   virtual void found_despite_marks() {}
   virtual void on_probe(const group::ProbeResult&) {}
   /// Returns true if the membership schedules the probes. Otherwise the pools' intervals apply.

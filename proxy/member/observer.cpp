@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/cluster/stop_reasons.h"
+#include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/joining.h"
@@ -186,8 +186,9 @@ MemberStatus Observer::member_status() const {
   member_status.term = status.term;
   if (status.leader) member_status.leader = name_of(*map_, *status.leader);
   member_status.voter = status.voter;
-  member_status.problem =
-      status.is_voter_set_back ? status.voter + ": " + std::string(cluster::kSetBack) : problem_;
+  member_status.problem = status.is_voter_set_back
+                              ? status.voter + ": " + base::text_of(base::ErrorKind::kSetBack)
+                              : problem_;
   member_status.voter_problems = voter_problems_;
   member_status.known_cluster_version = own_program(settings_).cluster_version;
   if (!member_status.has_leader)

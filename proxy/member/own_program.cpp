@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/base/error.h"
 #include "proxy/peer/connection.h"
 #include "proxy/version.h"
 
@@ -16,10 +17,8 @@ cluster::Program own_program(const config::ClusterSettings& settings) {
 }
 
 std::string refused_as_too_old(std::string_view problem) {
-  const size_t at = problem.find(peer::kRefusedByPeer);
-  if (at == std::string_view::npos) return {};
-  const std::string_view why = problem.substr(at + peer::kRefusedByPeer.size());
-  return why.find(cluster::kTooOld) == std::string_view::npos ? std::string() : std::string(why);
+  const auto why = base::detail_of(problem, base::ErrorKind::kRefusedByPeer);
+  return why && base::tells_of(*why, base::ErrorKind::kTooOld) ? std::string(*why) : std::string();
 }
 
 }  // namespace quorate::member

@@ -105,7 +105,7 @@ void Voter::start_group(const raft::Durable& durable) {
                                 group_->on_persisted(sequence, common::monotonic_now());
                                 pump();
                               },
-                          .on_failed = [this](const std::string& why) { stop_member(why); }});
+                          .on_failed = [this](const base::Error& why) { stop_member(why); }});
   cluster::Nonce nonce = random_nonce();
   if (waiting_->starts <= cluster::kMaxStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
   stored_indexes_ = std::move(waiting_->stored_indexes);
@@ -278,7 +278,7 @@ void Voter::pump() {
       common::log_error("cannot mark data_dir as set back; do not start this member with it again",
                         {{"why", storage::to_string(done.error())}});
     }
-    return stop_member(std::string(cluster::kSetBack));
+    return stop_member(base::error_of(base::ErrorKind::kSetBack));
   }
   pumping_ = true;
   while (std::exchange(again_, false) && stopped_.empty()) {
@@ -304,7 +304,7 @@ void Voter::pump() {
 
 bool Voter::carry_out(group::Output& output) {
   if (output.fatal) {
-    stop_member(*output.fatal);
+    stop_member({.text = *output.fatal});
     return false;
   }
   if (output.persist) disk_->write(std::move(*output.persist));
@@ -370,13 +370,13 @@ void Voter::watch_disk() {
     next_save_ = common::monotonic_now() + std::chrono::milliseconds(500);
   }
   disk_stall_.on_tick(group_->status().raft);
-  if (disk_stall_.has_failed()) stop_member(std::string(cluster::kDiskIsStalled));
+  if (disk_stall_.has_failed()) stop_member(base::error_of(base::ErrorKind::kDiskIsStalled));
 }
 
-void Voter::stop_member(const std::string& why) {
+void Voter::stop_member(const base::Error& why) {
   if (!stopped_.empty()) return;
-  stopped_ = why;
-  common::log_error("member stopped; the pools are still served", {{"why", why}});
+  stopped_ = why.text;
+  common::log_error("member stopped; the pools are still served", {{"why", why.text}});
   port_->close();
   timer_.stop();
   setup_timer_.stop();

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/group/disk_stall_detector.h"
@@ -103,7 +104,7 @@ class Voter final : public Membership {
   bool carry_out(group::Output& output);
   void measure_delay();
   void watch_disk();
-  void stop_member(const std::string& why);
+  void stop_member(const base::Error& why);
 
   // Founding and joining (voter_setup.cpp).
   void tick();

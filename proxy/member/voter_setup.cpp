@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "consensus/cluster/stop_reasons.h"
+#include "consensus/base/error.h"
 #include "consensus/group/observer_rights.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -17,9 +17,6 @@
 namespace quorate::member {
 
 namespace {
-
-/// Part of the peer protocol: a refusal with these words means that the peer was a member before.
-constexpr std::string_view kLostItsDisk = " has lost its disk: ";
 
 /// Returns false if a newcomer's question is about another member than its sender.
 bool is_about_sender(const Question& question, const peer::Hello& sender) {
@@ -81,8 +78,8 @@ void Voter::find_moved_members() {
 bool Voter::adopt_cluster() {
   if (!map_->cluster || map_->cluster == identity_.cluster) return true;
   if (identity_.cluster) {
-    stop_member("the data directory belongs to cluster " + hex(identity_.cluster) +
-                ", the group is " + hex(map_->cluster));
+    stop_member({.text = "the data directory belongs to cluster " + hex(identity_.cluster) +
+                         ", the group is " + hex(map_->cluster)});
     return false;
   }
   identity_.cluster = map_->cluster;
@@ -189,7 +186,7 @@ void Voter::join() {
   if (asking_ || join_through_.empty()) return;
   if (!group_) {
     const auto fail = [this](const std::string& why) {
-      if (founding_) founding_problem_ = std::string(cluster::kCannotJoin) + ": " + why;
+      if (founding_) founding_problem_ = base::text_of(base::ErrorKind::kCannotJoin, {why});
       warn_once(why);
     };
     return ask_next(Register{settings_.member, own_address_},
@@ -257,17 +254,20 @@ std::string Voter::refusal_for(const peer::Hello& remote) const {
     name = before->second;
   }
   if (name.empty()) return {};
-  return "member " + name + std::string(kLostItsDisk) +
-         "remove it from the cluster (quorate member remove), then let it join";
+  return base::text_of(
+      base::ErrorKind::kLostItsDisk,
+      {name, "remove it from the cluster (quorate member remove), then let it join"});
 }
 
 /// Notes why a member has refused this proxy. Stops a founder that has taken an old id after
 /// the loss of its disk.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
-  if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
-  stop_member("member " + member_name(by) + ": " + why +
-              ". This proxy will not create a new cluster: empty its data_dir, and restart it");
+  if (!stopped_.empty() || identity_.cluster || !base::tells_of(why, base::ErrorKind::kLostItsDisk))
+    return;
+  stop_member(
+      {.text = "member " + member_name(by) + ": " + why +
+               ". This proxy will not create a new cluster: empty its data_dir, and restart it"});
 }
 
 void Voter::answer_question(uint64_t link, const std::string& text,

@@ -5,6 +5,7 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/bytes.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/peer/member_name.h"
 #include "proxy/peer/silence.h"
@@ -60,7 +61,8 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
     const auto frame = decoder_.next();
     if (!frame) break;
     if (frame->kind == FrameKind::kRefusal) {
-      return end(std::string(kRefusedByPeer) + base::printable(frame->payload, kLongestRefusal));
+      return end(base::text_of(base::ErrorKind::kRefusedByPeer,
+                               {base::printable(frame->payload, kLongestRefusal)}));
     }
     if (state_ == State::kHello && frame->kind == FrameKind::kHello) {
       on_hello(frame->payload, now);
@@ -159,7 +161,7 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
     return establish();
   }
   if (!restricted_) {
-    refuse("the cluster secrets differ, or one side has none", now);
+    refuse(base::text_of(base::ErrorKind::kSecretsDiffer), now);
   } else if (side_ == Side::kListener) {
     refuse("observer_secret differs, or the voter has none", now);
   } else {

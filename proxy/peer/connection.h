@@ -41,9 +41,6 @@
 
 namespace quorate::peer {
 
-/// Connection::problem() begins with these words if the peer has refused the handshake.
-inline constexpr std::string_view kRefusedByPeer = "refused: ";
-
 struct Limits {
   base::Duration handshake = std::chrono::seconds(2);
   /// the connection closes after this much silence

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/bytes.h"
+#include "consensus/base/error.h"
 
 namespace quorate::peer {
 
@@ -16,7 +17,7 @@ bool is_plain(std::string_view text, size_t max) {
 }
 
 std::string unsupported(const std::string& program) {
-  return "runs " + program + ", which" + std::string(cluster::kTooOld) +
+  return base::text_of(base::ErrorKind::kTooOld, {"runs " + program + ", which"}) +
          ": it must pass through release " + std::string(cluster::kOldestSupportedRelease) +
          ", without max_cluster_version in its file";
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "proxy/common/background.h"
 #include "proxy/control/inspection/io/search_marks.h"
 #include "proxy/control/plan/seed.h"
@@ -40,7 +41,7 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
   const bool is_observer = cluster.role == config::MemberRole::kObserver;
   if (cluster.grouped())
     upcalls.clock_sync = &clock_sync_.emplace(!is_observer, facts_.cluster_offset_us);
-  upcalls.on_stopped = [this](const std::string&) {
+  upcalls.on_stopped = [this](const base::Error&) {
     publish_facts();
     if (handover_) handover_->on_map();
   };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/config/diff.h"
@@ -32,7 +33,7 @@ FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings
       result.warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
       continue;
     }
-    std::string text = "pool " + pool + std::string(control::kDoesNotStart) + verdict.text +
+    std::string text = base::text_of(base::ErrorKind::kDoesNotStart, {pool, verdict.text}) +
                        ". Correct the file; --allow-hidden-keys starts the pool anyway";
     const auto is_of_pool = [path = "pool." + pool + "."](const config::Change& change) {
       return (change.path + ".").starts_with(path);

@@ -443,11 +443,11 @@ void Worker::open_link(link::Link& link) {
   dialer_.dial_backend(
       client::endpoint_of(backend), pool.limits.connect_timeout,
       [this, id = backend.id, opening = link.opening()](
-          io::Stream* stream, const std::string& why) { on_dialed(id, opening, stream, why); });
+          io::Stream* stream, const base::Error& why) { on_dialed(id, opening, stream, why); });
 }
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream* stream,
-                       const std::string& why) {
+                       const base::Error& why) {
   // The link may have been closed during the attempt, or even opened again.
   link::Link* link = core_.backends.find_opening(backend, opening);
   if (link == nullptr) {
@@ -465,11 +465,11 @@ void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream*
   stream->want_reading(true);
 }
 
-void Worker::lose_link(link::Link& link, LinkLoss loss, const std::string& why) {
+void Worker::lose_link(link::Link& link, LinkLoss loss, const base::Error& why) {
   // In TLS 1.3, a server refuses our certificate only when the greeting is under way.
-  if (client::is_tls_failure(why) &&
+  if (why.kind == base::ErrorKind::kTls &&
       (link.io == nullptr || link.state() == link::LinkState::kHandshake)) {
-    core_.backends.of(link).last_refusal = why;
+    core_.backends.of(link).last_refusal = why.text;
     loss = LinkLoss::kGreeting;
   }
   if (link.io != nullptr) {

@@ -21,6 +21,7 @@
 #include "backends/io/proxy_header_reader.h"
 #include "backends/io/stream.h"
 #include "backends/io/tls_acceptor.h"
+#include "consensus/base/error.h"
 #include "proxy/common/mailbox.h"
 #include "proxy/common/refusals.h"
 #include "proxy/memcached/binary_dialect.h"
@@ -191,8 +192,8 @@ class Worker {
   void poll_deliveries();
   void open_link(link::Link& link);
   void on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream* stream,
-                 const std::string& why);
-  void lose_link(link::Link& link, relay::LinkLoss loss, const std::string& why = {});
+                 const base::Error& why);
+  void lose_link(link::Link& link, relay::LinkLoss loss, const base::Error& why = {});
   void close_everything();
 
   const uint32_t number_;

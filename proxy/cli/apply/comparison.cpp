@@ -5,6 +5,7 @@
 #include <ostream>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
@@ -34,7 +35,7 @@ int compare_running_settings(const ApplyOptions& options, FileAndCluster& sides,
       {.admin = sides.admin, .dry_run = true, .allows_hidden_keys = options.allows_hidden_keys},
       err);
   if (!reply.ok()) return reply.error();
-  if (reply.value().diagnostics.find(control::kDoesNotStart) != std::string::npos) {
+  if (base::tells_of(reply.value().diagnostics, base::ErrorKind::kDoesNotStart)) {
     err << reply.value().diagnostics << "quorate: nothing was changed\n";
     return kExitConfiguration;
   }
@@ -43,9 +44,9 @@ int compare_running_settings(const ApplyOptions& options, FileAndCluster& sides,
     return control::has_seed(pool) && sides.map.find_pool(pool.name) == nullptr;
   });
   for (const std::string& line : reply.value().changes) {
-    if (line.find(control::kNeedsNewProcess) != std::string::npos) {
+    if (base::tells_of(line, base::ErrorKind::kNeedsNewProcess)) {
       sides.needs_restart.push_back(line);
-    } else if (line.ends_with(control::kLeftToApply)) {
+    } else if (base::tells_of(line, base::ErrorKind::kLeftToApply)) {
       needs_reload = true;
     } else {
       sides.context.reload_lines.push_back(line);

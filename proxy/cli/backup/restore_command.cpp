@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "backends/codec/value_codec.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
@@ -257,8 +258,8 @@ class Restore {
   }
 
   static bool tells_of_damage(std::string_view error) {
-    return error.find(" cannot decrypt ") != error.npos ||
-           error.find(" cannot decode ") != error.npos;
+    return base::tells_of(error, base::ErrorKind::kCannotDecrypt) ||
+           base::tells_of(error, base::ErrorKind::kCannotDecode);
   }
 
   /// A value that was damaged on its server must not keep the others from being restored.

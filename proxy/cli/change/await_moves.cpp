@@ -6,6 +6,7 @@
 #include <chrono>
 #include <set>
 
+#include "consensus/base/error.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/config/utf8.h"
@@ -41,7 +42,8 @@ bool keeps_a_backend_that_is_down(const Json& pool) {
 std::string hint_to_recover(const Json& status, const std::string& pool) {
   for (const Json& incident :
        status.value("incidents", Json::object()).value("active", Json::array())) {
-    if (at(incident, "pool") == pool && at(incident, "command").starts_with("quorate pool recover"))
+    if (at(incident, "pool") == pool &&
+        base::tells_of(at(incident, "command"), base::ErrorKind::kNeedsRecovery))
       return at(incident, "next");
   }
   return {};

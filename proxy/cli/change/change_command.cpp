@@ -14,6 +14,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "consensus/base/error.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
@@ -257,7 +258,7 @@ int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream
   if (result != kExitOk) return result;
   for (const Json& entry : answer.body.value("version_waits_for", Json::array())) {
     const std::string proxy = shown(entry);
-    if (proxy.starts_with("observer ")) {
+    if (base::tells_of(proxy, base::ErrorKind::kOldObserver)) {
       plan["consequences"].push_back("cut off: " + proxy);
     } else {
       err << "quorate: the cluster version cannot rise because of " << proxy << "\n";

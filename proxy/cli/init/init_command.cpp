@@ -18,6 +18,7 @@
 #include <ostream>
 
 #include "backends/codec/keyring.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/failover/admission.h"
 #include "consensus/raft/configuration.h"
@@ -188,10 +189,10 @@ class InitCall {
   void survey() {
     Survey survey(survey_options());
     const auto add = [&survey](const std::string& address) {
-      const std::string why = survey.add(address);
-      if (why.empty()) return;
-      const bool is_away = why.find("cannot connect") != std::string::npos;
-      throw backup::Error(why, is_away ? kExitUnreachable : kExitFailed);
+      const auto why = survey.add(address);
+      if (!why) return;
+      const bool is_away = why->kind == base::ErrorKind::kCannotConnect;
+      throw backup::Error(why->text, is_away ? kExitUnreachable : kExitFailed);
     };
     for (const std::string& text : options_.addresses)
       add(address_in_option("address", text, 6379).text());

@@ -81,19 +81,24 @@ std::string look_at_memcached(client::BlockingClient& connection, SurveyedServer
 
 }  // namespace
 
-std::string Survey::add(const std::string& address) {
+std::optional<base::Error> Survey::add(const std::string& address) {
   const auto has_address = [&](const SurveyedServer& one) { return one.address.text() == address; };
-  if (std::ranges::any_of(servers_, has_address)) return {};
+  if (std::ranges::any_of(servers_, has_address)) return std::nullopt;
   const auto parsed = config::parse_address(address);
-  if (!parsed) return parsed.error();
+  if (!parsed) return base::Error{.text = parsed.error()};
   SurveyedServer server{.address = parsed.value()};
   server.address.tls = options_.tls;
-  if (const std::string why = look_at(server); !why.empty()) return address + ": " + why;
+  // Both protocols answer a PING with one line.
+  client::BlockingClient lines(server.address, config::Protocol::kMemcached, kSurveyTimeout);
+  if (!lines.ok())
+    return base::Error{base::ErrorKind::kCannotConnect, address + ": " + lines.problem()};
+  if (const std::string why = look_at(server, lines); !why.empty())
+    return base::Error{.text = address + ": " + why};
   if (server.run_id.empty() ||
       std::ranges::count(servers_, server.run_id, &SurveyedServer::run_id) == 0) {
     servers_.push_back(std::move(server));
   }
-  return {};
+  return std::nullopt;
 }
 
 std::vector<std::string> Survey::add_relatives() {
@@ -113,22 +118,19 @@ std::vector<std::string> Survey::add_relatives() {
     if (server.is_replica && count(false) == 0) named.push_back(server.source);
     for (const std::string& address : named) {
       const size_t before = servers_.size();
-      std::string why = add(address);
+      auto why = add(address);
       if (servers_.size() > before && servers_.back().replid != server.replid &&
           (address != server.source || server.keys != 0)) {
         servers_.pop_back();
-        why = address + ": has other data than " + server.address.text();
+        why = base::Error{.text = address + ": has other data than " + server.address.text()};
       }
-      if (!why.empty()) problems.push_back(std::move(why));
+      if (why) problems.push_back(why->text);
     }
   }
   return problems;
 }
 
-std::string Survey::look_at(SurveyedServer& server) {
-  // Both protocols answer this with one line.
-  client::BlockingClient lines(server.address, config::Protocol::kMemcached, kSurveyTimeout);
-  if (!lines.ok()) return lines.problem();
+std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& lines) {
   lines.send("PING\r\n");
   const std::string first = lines.receive();
   if (first == "ERROR\r\n") return look_at_memcached(lines, server);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "proxy/cli/init/proposal.h"
 #include "proxy/client/blocking_client.h"
 
@@ -23,16 +24,16 @@ class Survey {
 
   explicit Survey(Options options) : options_(std::move(options)) {}
 
-  /// Returns why the server cannot be surveyed, or "". A server is added only once, also if it has
-  /// several addresses.
-  std::string add(const std::string& address);
+  /// Returns why the server cannot be surveyed (kCannotConnect or kOther), or nullopt. A server is
+  /// added only once, also if it has several addresses.
+  std::optional<base::Error> add(const std::string& address);
   /// Adds the primaries and the replicas of the servers. Returns a line for each that fails.
   std::vector<std::string> add_relatives();
 
   const std::vector<SurveyedServer>& servers() const { return servers_; }
 
  private:
-  std::string look_at(SurveyedServer& server);
+  std::string look_at(SurveyedServer& server, client::BlockingClient& lines);
   std::string log_in(client::BlockingClient& connection, bool is_required, SurveyedServer& server);
 
   Options options_;

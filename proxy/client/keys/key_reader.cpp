@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "proxy/client/keys/error.h"
 
 namespace quorate::keys {
@@ -259,7 +260,7 @@ std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
     const Reply times = side_.receive();
     if (is_unknown_command(times) && !has_mixed_versions_) has_field_expiries_ = false;
     const bool has_none = is_unknown_command(times) || times.text.starts_with("WRONGTYPE") ||
-                          times.text.find("consistency is \"quorum\"") != std::string::npos;
+                          base::tells_of(times.text, base::ErrorKind::kNotInQuorumPool);
     if (times.is_error() && !has_none) side_.refuse(times.text, named_key(records[hashes[i]].key));
     for (size_t field = 0; field < questions[i].size() - kFirstField; ++field) {
       expiries[hashes[i]].push_back(field < times.elements.size() ? times.elements[field].number()

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backends/redis/quorum/acceptor.h"
+#include "consensus/base/error.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/listing.h"
@@ -116,11 +117,9 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
         is_asked = types != nullptr && cursor != "0";
         if (is_asked) ask_for_page(connection, cursor, true);
       } catch (const TransientError& error) {
-        const bool have_moved =
-            std::string_view(error.what()).find("keys have moved") != std::string_view::npos;
+        const bool have_moved = base::tells_of(error.what(), base::ErrorKind::kKeysHaveMoved);
         // Only a new scan leaves out a server that is down.
-        const bool is_down =
-            std::string_view(error.what()).find("cannot be scanned") != std::string_view::npos;
+        const bool is_down = base::tells_of(error.what(), base::ErrorKind::kCannotBeScanned);
         if ((have_moved || is_down) && cursor != "0" && restarts++ < kMaxRestarts) {
           cursor = "0";
           on_restart();

@@ -5,6 +5,7 @@
 
 #include "backends/link/error_replies.h"
 #include "backends/redis/info.h"
+#include "consensus/base/error.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/exit_code.h"
@@ -145,7 +146,8 @@ void Server::connect() {
 }
 
 void Server::lose() {
-  const std::string problem = client_ ? client_->cause() : "not connected";
+  const auto [kind, problem] =
+      client_ ? client_->cause().value_or(base::Error()) : base::Error{.text = "not connected"};
   const bool has_bad_reply = client_ && client_->has_bad_reply();
   disconnect();
   if (has_bad_reply) throw Error(name() + ": " + problem);
@@ -153,7 +155,7 @@ void Server::lose() {
   // Waiting does not repair a certificate.
   if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
   // With close_on_failure, a pool does not say that its backend has failed.
-  const bool is_closed_by_pool = name().starts_with("pool ") && problem.ends_with("was closed");
+  const bool is_closed_by_pool = name().starts_with("pool ") && kind == base::ErrorKind::kClosed;
   const char* hint = is_closed_by_pool ? " (a server may be down: see `quorate status`)" : "";
   throw TransientError(name() + ": " + problem + hint, kExitUnreachable);
 }

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
@@ -457,7 +458,8 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
 /// the keys are.
 bool hides_keys_by_reload(const std::string& line) {
   const std::string path = line.substr(0, line.find(": "));
-  return line.ends_with(kNewDnsName) || line.ends_with(kOtherPool) ||
+  return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
+         base::tells_of(line, base::ErrorKind::kOtherPool) ||
          std::ranges::any_of(
              std::array{"].db", ".protocol", ".discovery", ".sentinel_name", ".resolve"},
              [&](const char* key) { return path.ends_with(key); });
@@ -479,7 +481,7 @@ ApplyStep reload_step(const config::Settings& file, const cluster::ClusterMap& m
                  .fingerprint = fingerprint_of(map)};
   step.hides_keys = std::ranges::any_of(context.reload_lines, hides_keys_by_reload);
   step.stores_plaintext = std::ranges::any_of(context.reload_lines, [](const std::string& line) {
-    return line.ends_with(kStoresPlaintext);
+    return base::tells_of(line, base::ErrorKind::kStoresPlaintext);
   });
   step.removes_pool = std::ranges::any_of(
       context.served, [&](const std::string& name) { return !has_pool(file, name); });

@@ -58,7 +58,8 @@ std::string line_in_cluster(const config::Change& change, const cluster::Cluster
   const bool differs = std::ranges::any_of(drift, [&](const Difference& one) {
     return (pool.empty() || one.pool == pool) && table_key(one.key) == table_key(key);
   });
-  return change.text() + std::string(differs ? kLeftToApply : "  (the cluster has this already)");
+  return differs ? base::text_of(base::ErrorKind::kLeftToApply, {change.text()})
+                 : change.text() + "  (the cluster has this already)";
 }
 
 /// Returns true if the change gives a pool with resolve = "all" another DNS name.
@@ -85,8 +86,9 @@ void add_listener_lines(const config::Settings& running, const config::PoolSetti
       return std::ranges::count(old.listen, address.text(), &config::Address::text) != 0;
     };
     if (old.name == pool.name || std::ranges::none_of(pool.listen, was_old)) continue;
-    lines.push_back(fmt::format("pool.{}.listen: takes an address of pool {}{}", pool.name,
-                                old.name, kOtherPool));
+    lines.push_back(base::text_of(
+        base::ErrorKind::kOtherPool,
+        {fmt::format("pool.{}.listen: takes an address of pool {}", pool.name, old.name)}));
   }
 }
 
@@ -196,7 +198,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
   std::vector<std::string> lines;
   for (const config::Change& change : config::diff(running, wanted)) {
     if (adds_dns_name(change, wanted)) {
-      lines.push_back(change.text() + std::string(kNewDnsName));
+      lines.push_back(base::text_of(base::ErrorKind::kNewDnsName, {change.text()}));
     } else {
       lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
     }
@@ -206,7 +208,8 @@ std::vector<std::string> reload_lines(const config::Settings& running,
     const PolicyReplacement policies = replacement_by_reload(running, pool);
     if (policies.needs_rewrite) lines.push_back(rewrite_line(pool.name));
     if (policies.stores_plaintext)
-      lines.push_back(fmt::format("pool.{}: ends encryption{}", pool.name, kStoresPlaintext));
+      lines.push_back(base::text_of(base::ErrorKind::kStoresPlaintext,
+                                    {"pool." + pool.name + ": ends encryption"}));
     if (adds_lease_prefix(running, pool)) {
       lines.push_back("pool." + pool.name +
                       ": under lease_prefixes, A SET WITHOUT A MISS BEFORE IT STORES NOTHING, and "

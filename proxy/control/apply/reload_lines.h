@@ -6,26 +6,15 @@
 #include <string_view>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::control {
 
-/// The marks of the lines that a reload does not apply.
-inline constexpr std::string_view kLeftToApply = "  (not applied: run quorate apply)";
-inline constexpr std::string_view kNeedsNewProcess = "  (not applied: needs quorate upgrade";
-/// The mark of a line with which a reload changes a ring, also in a cluster.
-inline constexpr std::string_view kNewDnsName =
-    "  (a new DNS name: moves keys, which do not migrate)";
-/// The mark of a line with which a reload gives a listener to another pool.
-inline constexpr std::string_view kOtherPool = "  (new clients find the keys of another pool)";
-/// The mark of a line with which a reload ends the encryption of some keys.
-inline constexpr std::string_view kStoresPlaintext = "  (stores plaintext)";
-/// Follows the name of a pool in the diagnostics of a reload.
-inline constexpr std::string_view kDoesNotStart = " does not start: ";
-
 /// Returns one line for each change from `running` to `wanted`, for each listener that gets another
-/// pool, and for each backend of the map that gets another database.
+/// pool, and for each backend of the map that gets another database. base::ErrorKind lists the
+/// marks that a line can have.
 std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
                                       const cluster::ClusterMap& map);

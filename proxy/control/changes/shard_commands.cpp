@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
@@ -204,8 +205,9 @@ class ShardPlanner {
     if (replica.serial == primary.serial) return false;
     if (shard.is_new && replica.adopted && !replica.join_refusal.text.empty()) return true;
     if (!is_ejected && !has_restarted) return false;
-    if (primary.join_refusal.text.find(" " + replica.spec.address + " ") != std::string::npos)
-      return true;
+    for (const auto kind : {base::ErrorKind::kOtherMayHaveData, base::ErrorKind::kLacksMark}) {
+      if (base::detail_of(primary.join_refusal.text, kind) == replica.spec.address) return true;
+    }
     const cluster::ShardReplica* role = shard.find_replica(replica.serial);
     return role != nullptr && role->stage == cluster::ReplicaStage::kInSync &&
            (!replica.join_refusal.text.empty() ||

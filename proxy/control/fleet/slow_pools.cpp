@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "proxy/control/incidents/situation.h"
 #include "proxy/control/metrics/traffic.h"
 
@@ -76,7 +77,8 @@ void assess_slow_proxy(const Situation& situation, std::vector<Finding>& finding
     Incident& told = finding.incident;
     if (finding.is_covered || (told.pool != slow.pool && told.member != slow.name)) continue;
     // The link state has one incident of a proxy, and no words of a restricted one.
-    if (told.kind == IncidentKind::kProxyImpaired && told.what.find("slow") == std::string::npos)
+    if (told.kind == IncidentKind::kProxyImpaired &&
+        !base::tells_of(told.what, base::ErrorKind::kSlow))
       told.details.push_back(slow.name + " " + what);
     return;
   }

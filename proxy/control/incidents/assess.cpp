@@ -6,9 +6,9 @@
 #include <set>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/pool_access.h"
-#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/deletes/delete_assessment.h"
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/phrases.h"
@@ -155,31 +155,32 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
   // The member is stopped before its removal, so another proxy must take that command.
   const std::string admin_option =
       name == situation.cluster.self ? " --admin ANOTHER-PROXY" : situation.admin_option;
-  if (text.find(cluster::kSetBack) != std::string_view::npos) {
-    incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
+  if (base::tells_of(text, base::ErrorKind::kSetBack)) {
+    incident.why = fmt::format("{}, so the member may have forgotten votes",
+                               base::text_of(base::ErrorKind::kSetBack));
     incident.advice =
         fmt::format("stop {}, remove it, empty its data_dir, and start it again", name);
     incident.command = "quorate member remove " + name + admin_option;
-  } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
-    incident.why = cluster::kDataDirIsEmpty;
+  } else if (base::tells_of(text, base::ErrorKind::kDataDirIsEmpty)) {
+    incident.why = base::text_of(base::ErrorKind::kDataDirIsEmpty);
     incident.advice = fmt::format(
         "mount the disk of {0} again; if it is lost, restart {0}, which then joins as a new member",
         name);
     incident.command.clear();
-  } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
-    incident.why = text.substr(at);
-    incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
+  } else if (const auto how = base::detail_of(text, base::ErrorKind::kDiskFailed)) {
+    incident.why = base::text_of(base::ErrorKind::kDiskFailed, {*how});
+    incident.advice = base::tells_of(incident.why, base::ErrorKind::kDiskIsStalled)
                           ? "repair the disk of " + name
                           : "make room in the data_dir of " + name + ", or repair its disk";
     incident.advice += "; it then votes again by itself";
     incident.command.clear();
-  } else if (text.find("secrets differ") != std::string_view::npos) {
+  } else if (base::tells_of(text, base::ErrorKind::kSecretsDiffer)) {
     incident.why = "its secret differs";
     incident.advice =
         "give all members the same [cluster] secret, and restart only those whose secret changes";
     incident.command.clear();
-  } else if (text.find(cluster::kStopped) != std::string_view::npos) {
-    incident.why = cluster::kStopped;
+  } else if (base::tells_of(text, base::ErrorKind::kStopped)) {
+    incident.why = base::text_of(base::ErrorKind::kStopped);
     incident.advice = "run `quorate status` at " + name + ", which tells the reason";
     incident.command.clear();
   } else {
@@ -229,7 +230,7 @@ Finding lost_quorum(const Situation& situation) {
   }
   incident.advice = "start the voters again, or repair the network";
   const auto is_about_certificate = [](const std::string& detail) {
-    return detail.find("certificate") != std::string::npos;
+    return base::tells_of(detail, base::ErrorKind::kCertificate);
   };
   const auto is_running = [&](const auto& unreached) {
     const cluster::Member* member = situation.map.find_member(unreached.first);
@@ -238,8 +239,8 @@ Finding lost_quorum(const Situation& situation) {
   if (std::ranges::any_of(incident.details, is_about_certificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
     incident.command = "quorate reload" + situation.admin_option;
-  } else if (condition.problem.ends_with(cluster::kSetBack)) {
-    incident.why = fmt::format("the only voter's {}", cluster::kSetBack);
+  } else if (base::tells_of(condition.problem, base::ErrorKind::kSetBack)) {
+    incident.why = fmt::format("the only voter's {}", base::text_of(base::ErrorKind::kSetBack));
     incident.advice =
         "stop that voter, run `quorate member recover` on its host, and start it again";
   } else if (const auto stop = first_stop(situation)) {
@@ -268,17 +269,17 @@ std::optional<Finding> no_id(const Situation& situation) {
                     .severity = Severity::kDown,
                     .what = "has no leader that this proxy knows",
                     .why = problem};
-  if (problem.starts_with(cluster::kAwaitsFounders)) {
+  if (base::tells_of(problem, base::ErrorKind::kAwaitsFounders)) {
     incident.advice =
         "start every member of `bootstrap` with the same list and secret, or repair the network";
-  } else if (problem.starts_with(cluster::kServersAreMarked)) {
+  } else if (base::tells_of(problem, base::ErrorKind::kServersAreMarked)) {
     incident.advice =
         "start a member of that cluster, or use other servers; if all its members have lost their "
         "data for good";
     incident.command = "quorate pool adopt" + situation.admin_option;
     if (const auto& pools = situation.pool_problems; pools.size() > 1)
       incident.command += " -p " + pools.begin()->first;
-  } else if (problem.starts_with(cluster::kCannotJoin)) {
+  } else if (base::tells_of(problem, base::ErrorKind::kCannotJoin)) {
     incident.advice =
         "start the members that have their data; if a majority has lost it, see the plan of "
         "`quorate member recover` at one of the others. This proxy then joins by itself";
@@ -454,12 +455,13 @@ Finding drift_from_file(const Situation& situation) {
 void withhold_changes(std::vector<Finding>& findings) {
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;
-    const bool needs_leader = incident.command.starts_with("quorate backend replace") ||
-                              incident.command.starts_with("quorate pool recover");
+    const bool needs_leader =
+        base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement) ||
+        base::tells_of(incident.command, base::ErrorKind::kNeedsRecovery);
     if (needs_leader) {
       incident.advice =
           std::string("start the servers that are down; for any change, ") + kRestoreLeader;
-    } else if (incident.advice.starts_with("wait, because")) {
+    } else if (base::tells_of(incident.advice, base::ErrorKind::kEndsByItself)) {
       incident.advice = kRestoreLeader;
     } else {
       continue;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/link/error_replies.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/incidents/phrases.h"
@@ -20,12 +22,12 @@ constexpr uint32_t kAnswersForIdentity = 2;
 /// A server that still fails this long after the end of a drill's fault has a real fault.
 constexpr uint64_t kAfterInjectionMs = 5000;
 constexpr size_t kFailureBytes = 200;
-constexpr std::string_view kLoginRefused = "wrong password or user: ";
 
 /// A refused login also ends connections in other ways, which say less.
 void note_failure(BackendCondition& condition, std::string_view failure) {
-  const bool says_less = failure.starts_with("closed") || failure.starts_with("does not speak") ||
-                         failure.starts_with("connection reset");
+  const bool says_less = base::tells_of(failure, base::ErrorKind::kClosed) ||
+                         base::tells_of(failure, base::ErrorKind::kOtherProtocol) ||
+                         base::tells_of(failure, base::ErrorKind::kConnectionReset);
   if (!says_less || !is_about_login(condition.failure)) condition.failure = failure_text(failure);
 }
 
@@ -128,23 +130,23 @@ bool is_drained(const cluster::ClusterMap& map, const cluster::Backend& backend)
 }
 
 std::string failure_text(std::string_view failure) {
-  constexpr std::string_view kCannotConnect = "cannot connect: ";
-  if (failure == "cannot connect: connection refused") failure.remove_prefix(kCannotConnect.size());
+  const auto cause = base::detail_of(failure, base::ErrorKind::kCannotConnect);
+  if (cause && base::tells_of(*cause, base::ErrorKind::kConnectionRefused)) failure = *cause;
   if (failure.starts_with('-')) failure.remove_prefix(1);
-  const auto is_said = [failure](std::string_view words) {
-    return failure.find(words) != std::string_view::npos;
-  };
-  const bool is_login = is_said("WRONGPASS") || is_said("NOAUTH") || is_said("ERR AUTH") ||
-                        is_said("invalid password") || is_said("authenticat") ||
-                        is_said("Auth failure");
-  return std::string(is_login ? kLoginRefused : "") + base::printable(failure, kFailureBytes);
+
+  const std::string text = base::printable(failure, kFailureBytes);
+  return link::tells_of_refused_login(failure)
+             ? base::text_of(base::ErrorKind::kLoginRefused, {text})
+             : text;
 }
 
-bool is_about_login(std::string_view failure) { return failure.starts_with(kLoginRefused); }
+bool is_about_login(std::string_view failure) {
+  return base::tells_of(failure, base::ErrorKind::kLoginRefused);
+}
 
 bool is_mismatch(std::string_view failure) {
-  return is_about_login(failure) || failure.starts_with("does not speak") ||
-         (failure.find("TLS: ") != failure.npos && failure.find("certificate") != failure.npos);
+  return is_about_login(failure) || base::tells_of(failure, base::ErrorKind::kOtherProtocol) ||
+         base::tells_of(failure, base::ErrorKind::kTlsCertificate);
 }
 
 bool BackendCondition::has_problem() const {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_change.h"
@@ -152,11 +153,10 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
   } else if (is_about_login(failure)) {
     incident.advice = fmt::format("correct the password in {}, then", situation.config_file);
     incident.command = "quorate reload" + situation.admin_option;
-  } else if (failure.starts_with("does not speak")) {
+  } else if (base::tells_of(failure, base::ErrorKind::kOtherProtocol)) {
     incident.advice = "correct the address, or the pool's protocol; to test the file";
     incident.command = "quorate check --online " + situation.config_file;
-  } else if (failure.find("TLS: ") != std::string::npos &&
-             failure.find("certificate") != std::string::npos) {
+  } else if (base::tells_of(failure, base::ErrorKind::kTlsCertificate)) {
     incident.advice =
         "correct the certificates, or the ca or server_name of the profile; to test them";
     incident.command = "quorate check --online " + situation.config_file;
@@ -164,8 +164,8 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "wait until the server has loaded its data";
   } else if (failure.starts_with("MISCONF")) {
     incident.advice = "repair the server's disk, so that it can save again";
-  } else if (failure.find("DNS") != std::string::npos ||
-             failure.find("does not resolve") != std::string::npos) {
+  } else if (base::tells_of(failure, base::ErrorKind::kDnsTimedOut) ||
+             base::tells_of(failure, base::ErrorKind::kDoesNotResolve)) {
     // A stopped container loses its record, too.
     incident.advice =
         "start the server if it has stopped, or else repair DNS or its record; to test the name";
@@ -184,8 +184,9 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
   } else {
     incident.advice = is_one ? "start the server again; if it is lost for good"
                              : "start the servers again; for each that is lost for good";
-    incident.command = fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}",
-                                   backend.address, pool.name, situation.admin_option);
+    incident.command =
+        base::text_of(base::ErrorKind::kNeedsReplacement,
+                      {backend.address, " -p " + pool.name + situation.admin_option});
     if (!pool.migration.fence_name.empty() && pool.shards.empty() && !pool.is_quorum())
       incident.command += " --no-migrate";
   }
@@ -256,8 +257,8 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   if (const auto* out = first([](const Cause& one) { return one.backend->by_operator; })) {
     if (situation.map.backends.at(out->serial).is_faulty()) {
       incident.advice = "replace the server, because it is faulty";
-      incident.command = fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", out->address,
-                                     pool.name, situation.admin_option);
+      incident.command = base::text_of(base::ErrorKind::kNeedsReplacement,
+                                       {out->address, " -p " + pool.name + situation.admin_option});
       return;
     }
     incident.advice = "put the server back into service";
@@ -276,18 +277,20 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  if (first([](const Cause& one) { return one.backend->refusal.starts_with("could not join"); }) !=
-      nullptr) {
+  if (first([](const Cause& one) {
+        return base::tells_of(one.backend->refusal, base::ErrorKind::kCouldNotJoin);
+      }) != nullptr) {
     incident.advice =
         "check the server, its primary and the network between them; to see all reasons";
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  if (const auto* diverged =
-          first([](const Cause& one) { return one.backend->refusal.starts_with("has skipped"); })) {
+  if (const auto* diverged = first([](const Cause& one) {
+        return base::tells_of(one.backend->refusal, base::ErrorKind::kSkippedCommands);
+      })) {
     // Only a leader of release 0.3.0 waits for that command.
     incident.advice =
-        diverged->refusal.find("CONFIG RESETSTAT") != std::string::npos
+        base::tells_of(diverged->refusal, base::ErrorKind::kAwaitsResetstat)
             ? "send CONFIG RESETSTAT to the server, or finish the upgrade: the present leader "
               "begins no full resync by itself. Do not restart or empty the server, which may have "
               "the only other copy. To watch it"
@@ -304,7 +307,7 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
       first([&](const Cause& one) { return waits_for_mark(situation, *one.backend); }) != nullptr)
     return advise_of_forger(situation, pool, incident);
   incident.advice = needs_help ? "remove the reason at the server; to see all reasons"
-                               : "wait, because this ends by itself; to watch it";
+                               : base::text_of(base::ErrorKind::kEndsByItself);
   incident.command = "quorate backend list" + situation.admin_option;
   const cluster::Member* self = situation.map.find_member(situation.cluster.self);
   if (!needs_help && pool.is_quorum() && self == nullptr && !situation.cluster.is_alone) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_change.h"
@@ -189,7 +190,8 @@ class FleetComparison {
     const auto shows_it = [](const auto& problems, const std::string& key) {
       const auto why = problems.find(key);
       return why != problems.end() &&
-             (why->second.ends_with("connection refused") || cluster::tells_of_stop(why->second));
+             (base::tells_of(why->second, base::ErrorKind::kConnectionRefused) ||
+              cluster::tells_of_stop(why->second));
     };
     return shows_it(condition.unreached, voter.name) ||
            shows_it(condition.voter_problems, voter.address);

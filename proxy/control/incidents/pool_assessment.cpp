@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/control/incidents/phrases.h"
@@ -220,7 +221,7 @@ void PoolAssessment::assess_members() {
 
 void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
                                      Incident& incident) const {
-  if (!incident.command.starts_with("quorate backend replace")) return;
+  if (!base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement)) return;
   if (!situation_.cluster.has_leader) {
     incident.advice =
         "start the server again, or restore a majority of the voters, which a failover needs";
@@ -344,7 +345,8 @@ void PoolAssessment::assess_setup() {
     const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
     if (!backend->in_use) continue;
     const cluster::Shard& shard = *shard_of(situation_.map, agreed);
-    if (agreed.join_refusal.warning.starts_with(kUnrepaired)) continue;  // see assess_marks()
+    if (base::tells_of(agreed.join_refusal.warning, base::ErrorKind::kUnrepaired))
+      continue;  // see assess_marks()
     if (!agreed.join_refusal.warning.empty()) {
       causes.push_back({backend, agreed.join_refusal.warning});
     } else if (shard.find_replica(agreed.serial) != nullptr &&
@@ -368,7 +370,8 @@ void PoolAssessment::assess_marks() {
     const auto agreed = situation_.map.backends.find(backend->serial);
     if (agreed == situation_.map.backends.end()) continue;
     const cluster::JoinRefusal& noted = agreed->second.join_refusal;
-    if (noted.warning.starts_with(kUnrepaired)) unrepaired.push_back({backend, noted.warning});
+    if (base::tells_of(noted.warning, base::ErrorKind::kUnrepaired))
+      unrepaired.push_back({backend, noted.warning});
     if (noted.is_mark_changed)
       changed.push_back({backend, "somebody keeps changing the cluster's keys (~q:) there"});
   }

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/cluster_change.h"
-#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/quorum/faulty_servers.h"
@@ -125,7 +125,7 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
           "an owner that reaches the servers runs the commands on keys; SCAN and SUBSCRIBE fail "
           "here");
     }
-    const bool may_be_lost = incident.command.starts_with("quorate backend replace");
+    const bool may_be_lost = base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement);
     if (!ids.empty() && !may_be_lost) return;
     incident.advice = "start the servers again; if they are lost for good";
   }
@@ -133,8 +133,9 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
     incident.advice = advice_on_servers;
     return;
   }
-  incident.command = fmt::format("quorate pool recover -p {}{} --dry-run{}", pool_.name, without,
-                                 situation_.admin_option);
+  incident.command = base::text_of(
+      base::ErrorKind::kNeedsRecovery,
+      {fmt::format("-p {}{} --dry-run{}", pool_.name, without, situation_.admin_option)});
 }
 
 void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
@@ -186,7 +187,7 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
     // Voters take a slot over at once if its owner refuses them.
     const auto why = condition.unreached.find(name);
     if (own != nullptr && condition.has_leader && why != condition.unreached.end() &&
-        why->second.find(cluster::kDiskFailed) != std::string::npos) {
+        base::tells_of(why->second, base::ErrorKind::kDiskFailed)) {
       continue;
     }
     slots += count;
@@ -236,9 +237,9 @@ void PoolAssessment::assess_damage() {
       damaged_key_text(situation_.workers.damage_at(causes.front().backend->serial)->key);
   // A restart would load the damage again, and emptying several servers would lose keys.
   incident.advice = "stop other writers and evictions at the server; then replace it";
-  incident.command =
-      fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", causes.front().backend->address,
-                  pool_.name, situation_.admin_option);
+  incident.command = base::text_of(
+      base::ErrorKind::kNeedsReplacement,
+      {causes.front().backend->address, " -p " + pool_.name + situation_.admin_option});
 }
 
 bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
@@ -279,7 +280,8 @@ bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
   }
   if (!drains) incident.details.push_back("its slots do not move by themselves: " + refusal->text);
   incident.advice = "replace it with an empty server";
-  incident.command = "quorate backend replace " + first.spec.address + " NEW-ADDRESS" + options;
+  incident.command =
+      base::text_of(base::ErrorKind::kNeedsReplacement, {first.spec.address, options});
   return true;
 }
 

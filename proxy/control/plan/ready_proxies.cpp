@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include "consensus/base/error.h"
+
 namespace quorate::control {
 
 namespace {
@@ -81,7 +83,7 @@ bool ReadyProxies::update_peer(const Facts& facts, const cluster::Member& member
   if (!is_unreached && peer.readiness.since_ms != 0)
     peer.connected_since_ms = peer.readiness.since_ms;
   // The peer port stays open in an upgrade, so a refusal counts even then.
-  if (is_unreached && problem->second.ends_with("connection refused")) {
+  if (is_unreached && base::tells_of(problem->second, base::ErrorKind::kConnectionRefused)) {
     peer.dead_since_ms = peer.connected_since_ms;
     peer.dead_until = now + kLinkStateGap;
   }

@@ -5,6 +5,7 @@
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/resp_tree.h"
+#include "consensus/base/error.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/mark_check.h"
 
@@ -150,7 +151,7 @@ Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend&
                          const OwnKeys& seen, std::string_view error) {
   const bool is_mark = has_suspicious_mark(map, backend, seen);
   if (!is_suspicious(map, backend, seen)) return {};
-  std::string words(kUnrepaired);
+  std::string words = base::text_of(base::ErrorKind::kUnrepaired);
   if (!error.empty()) {
     words += " is forged, and refuses the repair (" + redis::describe_error("EVAL", error) + "): ";
   } else {

@@ -56,10 +56,9 @@ redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend
 
 /// A suspicious key that the leader leaves to the operator.
 struct Unrepaired {
-  std::string warning{};  ///< continues the server's name, and begins with kUnrepaired; or empty
+  std::string warning{};      ///< continues the server's name, as ErrorKind::kUnrepaired; or empty
   cluster::Origin ignored{};  ///< see JoinRefusal
 };
-inline constexpr std::string_view kUnrepaired = "has a key of the cluster that";
 /// `error` is the server's reply to the repair, or empty if the claim could not be read.
 Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                          const OwnKeys& seen, std::string_view error);

@@ -6,6 +6,7 @@
 
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/error.h"
 #include "consensus/base/text.h"
 
 namespace quorate::canary {
@@ -124,11 +125,11 @@ Reply read_error(const Operation& operation, std::string_view error, bool is_quo
     return no_reply(operation, "INDETERMINATE");
   }
   std::string code = code_of(error);
-  const bool is_refusal = is_quorate ? error.find("the reply") == std::string_view::npos
+  const bool is_refusal = is_quorate ? !base::tells_of(error, base::ErrorKind::kOfReply)
                                      : std::ranges::count(kRefusals, code) != 0;
   if (!is_refusal) return no_reply(operation, std::move(code));
-  if (error.ends_with(" unavailable")) code = "unavailable";
-  if (error.ends_with(" timed out")) code = "timeout";
+  if (base::tells_of(error, base::ErrorKind::kUnavailable)) code = "unavailable";
+  if (base::tells_of(error, base::ErrorKind::kTimedOut)) code = "timeout";
   return {EventOutcome::kFailed, {}, std::move(code)};
 }
 

@@ -323,7 +323,8 @@ void PeerPort::disconnect_from_voter() {
 
 void PeerPort::on_end(io::Stream& stream, int status) {
   auto& link = *static_cast<PeerLink*>(stream.owner);
-  const std::string why = status == UV_EOF ? "closed by the peer" : stream.why_ended(status);
+  const std::string why = status == UV_EOF ? base::text_of(base::ErrorKind::kClosedByPeer)
+                                           : stream.why_ended(status).text;
   const bool said = link.connection() != nullptr && !link.connection()->problem().empty();
   lose(link, said ? link.connection()->problem() : why);
   finish_event();
@@ -342,7 +343,7 @@ void PeerPort::note_end(const PeerLink& link, const std::string& why) {
   } else if (violation != peer::Violation::kNone) {
     refusals_.add(violation == peer::Violation::kSecret ? "secret" : "frame", link.address(), why);
   } else if (link.purpose() == Purpose::kIncoming && !link.was_established() &&
-             why != "closed by the peer") {
+             !base::tells_of(why, base::ErrorKind::kClosedByPeer)) {
     refusals_.add("handshake", link.address(), why);
   }
 }

@@ -25,6 +25,7 @@
 #include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
 #include "backends/tls/peer.h"
+#include "consensus/base/error.h"
 #include "consensus/group/output.h"
 #include "proxy/common/refusals.h"
 #include "proxy/common/timer.h"
@@ -145,7 +146,7 @@ class PeerPort final : private io::Stream::Listener {
   void expect(raft::MemberId member);
   void dial_member(raft::MemberId member);
   void dial(const PeerLink& link);
-  void on_dialed(uint64_t id, io::Stream* stream, const std::string& why, const tls::Peer& other);
+  void on_dialed(uint64_t id, io::Stream* stream, const base::Error& why, const tls::Peer& other);
   void accept();
   void admit(io::Stream& stream, const std::optional<tls::Certificate>& certificate);
   struct Taken {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/error.h"
 #include "proxy/common/refusals.h"
 #include "proxy/config/address.h"
 #include "proxy/member/peers/peer_port.h"
@@ -52,12 +53,12 @@ void PeerPort::dial(const PeerLink& link) {
   if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}, tls_};
   dialer_.dial_member(
       endpoint, kDialTimeout,
-      [this, id = link.id()](io::Stream* stream, const std::string& why, const tls::Peer& other) {
+      [this, id = link.id()](io::Stream* stream, const base::Error& why, const tls::Peer& other) {
         on_dialed(id, stream, why, other);
       });
 }
 
-void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why,
+void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const base::Error& why,
                          const tls::Peer& other) {
   PeerLink* link = links_.find(id);
   if (link == nullptr) {
@@ -65,7 +66,7 @@ void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why
     return;
   }
   if (stream == nullptr) {
-    lose(*link, why);
+    lose(*link, why.text);
     return finish_event();
   }
   ASSERT(!tls_ || other.certificate);

@@ -94,8 +94,8 @@ void Handover::when_voting(std::function<void(std::string)> done) {
 }
 
 std::string Handover::refusal_for_upgrade() const {
-  if (member_ != nullptr && !member_->parts.local_member.stopped().empty()) {
-    return "a new process could not open the log: " + member_->parts.local_member.stopped();
+  if (member_ != nullptr && member_->parts.local_member.stopped()) {
+    return "a new process could not open the log: " + member_->parts.local_member.stopped()->text;
   }
   if (has_given_up_ || is_giving_up() || stage_ == Stage::kCatchingUp ||
       (stage_ == Stage::kSubscribed && wants_log_ && !retry_at_)) {
@@ -226,9 +226,9 @@ void Handover::demote(base::Instant now) {
 
 void Handover::open_log(base::Instant now) {
   member::LocalMember& local_member = member_->parts.local_member;
-  const bool has_stopped = !local_member.stopped().empty();
+  const bool has_stopped = local_member.stopped().has_value();
   if (has_stopped && (on_voting_ || local_member.is_set_back()))
-    return end_log_takeover(local_member.stopped());
+    return end_log_takeover(local_member.stopped()->text);
   // The new process of an upgrade has no clients yet, so it may wait for the disk.
   const auto opened = on_voting_ ? local_member.open_log() : local_member.reopen_log(now);
   if (has_stopped && opened && !opened.value()) {

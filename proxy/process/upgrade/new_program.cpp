@@ -90,7 +90,8 @@ std::optional<std::string> NewProgram::end() {
   if (found < 0) {
     end_ = "has ended";  // SIGCHLD is ignored, so the kernel has dropped the status
   } else if (found != 0 && WIFEXITED(status)) {
-    end_ = "exited with " + std::to_string(WEXITSTATUS(status));
+    exit_code_ = WEXITSTATUS(status);
+    end_ = "exited with " + std::to_string(*exit_code_);
   } else if (found != 0) {
     end_ = "was ended by signal " + std::to_string(WTERMSIG(status)) + " (" +
            ::strsignal(WTERMSIG(status)) + ")";

@@ -30,6 +30,8 @@ class NewProgram {
 
   /// Returns how the program has ended, such as "exited with 3", or nullopt while it runs.
   std::optional<std::string> end();
+  /// Returns nullopt unless end() has seen the program exit.
+  std::optional<int> exit_code() const { return exit_code_; }
   void kill() const;
   /// Returns the start of what the program has written to its standard error.
   std::string output() const;
@@ -40,6 +42,7 @@ class NewProgram {
   pid_t pid_;
   common::Descriptor output_;
   std::optional<std::string> end_;
+  std::optional<int> exit_code_;
 };
 
 }  // namespace quorate::process::upgrade

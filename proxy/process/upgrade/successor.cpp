@@ -58,8 +58,7 @@ void Successor::give_up(const std::string& problem) {
 void Successor::on_tick(base::Instant now) {
   if (!program_) return;
   if (const auto end = program_->end()) {
-    const bool refuses_option =
-        stage_ == Stage::kHello && *end == "exited with " + std::to_string(kExitUsage);
+    const bool refuses_option = stage_ == Stage::kHello && program_->exit_code() == kExitUsage;
     give_up(path_ + " " + *end +
             (refuses_option
                  ? ": it seems to be a release that cannot take over, so it needs a restart"

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "consensus/base/error.h"
+
 namespace quorate::redis {
 
 namespace {
@@ -22,8 +24,9 @@ void OperationBudget::adopt_memory_limit() {
 }
 
 void OperationBudget::note_error(Session& session, std::string_view error) {
-  for (const std::string_view words : {"no room", "too large", "too long to be passed on"}) {
-    if (error.find(words) != error.npos)
+  for (const auto kind :
+       {base::ErrorKind::kNoRoom, base::ErrorKind::kTooLarge, base::ErrorKind::kTooLongToPassOn}) {
+    if (base::tells_of(error, kind))
       session.expected_reply = std::max(session.expected_reply, 4 * kMedium);
   }
 }

@@ -150,7 +150,8 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
                    .priority = priority_,
                    .diskless_load = config_.diskless_load,
                    .claim = config_.claim}};
-  if (denies_list) state.capabilities.warning = "refuses CLIENT LIST";
+  if (denies_list)
+    state.capabilities = {.warning = "refuses CLIENT LIST", .denies_client_list = true};
   return state;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/drill/canary/commands.h"
@@ -50,11 +51,12 @@ Connections::Connection Connections::take_idle(const config::Address& address) {
 base::Result<Connections::Connection, std::string> Connections::open(
     const config::Address& address) {
   auto server = std::make_unique<client::BlockingClient>(address, protocol_, timeout_);
-  if (!server->ok()) return base::Failure{server->cause()};
+  if (!server->ok()) return base::Failure{server->cause()->text};
   server->set_max_reply_bytes(kMaxCanaryReplyBytes);
   for (const HandshakeStep& greeting : handshake_) {
     const Replies replies = exchange(*server, {greeting.command});
-    if (client::is_tls_failure(server->cause())) return base::Failure{server->cause()};
+    if (!server->ok() && server->cause()->kind == base::ErrorKind::kTls)
+      return base::Failure{server->cause()->text};
     if (!replies.problem.empty()) return base::Failure{replies.problem};
     if (!replies.all[0].starts_with(greeting.reply_begins)) return base::Failure{greeting.refusal};
   }
@@ -79,7 +81,7 @@ Replies Connections::exchange(client::BlockingClient& server,
   if (server.has_bad_reply()) {
     replies.problem = "bad reply";
   } else if (!server.ok()) {
-    const bool is_late = server.cause() == client::no_answer_within(timeout_);
+    const bool is_late = server.cause()->kind == base::ErrorKind::kNoAnswerWithin;
     replies.problem = is_late ? "timeout" : "connection lost";
   } else if (server.has_buffered_input()) {
     return {{}, "bad reply"};  // with a reply too many, none can be trusted

@@ -4,7 +4,7 @@
 #include <variant>
 #include <vector>
 
-#include "consensus/cluster/stop_reasons.h"
+#include "consensus/base/error.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
@@ -76,7 +76,7 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     return release_->run(std::move(plan).value(), std::move(answer));
   }
   if (request.action == "pool adopt" &&
-      membership_->member_status().problem.starts_with(cluster::kServersAreMarked)) {
+      base::tells_of(membership_->member_status().problem, base::ErrorKind::kServersAreMarked)) {
     return found_despite_marks(request, std::move(answer));
   }
   if (!settings_.cluster.grouped() && needs_cluster(request)) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "backends/redis/requirements.h"
+#include "consensus/base/error.h"
 #include "consensus/failover/admission.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/address.h"
@@ -77,12 +78,14 @@ struct InspectionJob {
     if (found.ok() && !found.warning().empty()) {
       failure = {.text = backend->spec.address + " " + found.warning(), .is_warning = true};
     }
-    if (found.ok() || (found.problem == redis::kNeedsReplicas && is_being_released(agreed))) return;
+    if (found.ok() || (base::tells_of(found.problem, base::ErrorKind::kNeedsReplicas) &&
+                       is_being_released(agreed)))
+      return;
     const std::string why = failure_text(found.problem);
     failure.is_absent =
-        !is_mismatch(why) &&
-        (found.problem.starts_with("cannot connect") || why.find("LOADING") != std::string::npos ||
-         why.ends_with(client::no_answer_within(pool.limits.connect_timeout)));
+        !is_mismatch(why) && (base::tells_of(found.problem, base::ErrorKind::kCannotConnect) ||
+                              why.find("LOADING") != std::string::npos ||
+                              base::tells_of(why, base::ErrorKind::kNoAnswerWithin));
     add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
     failure.text = backend->spec.address + " fails its check: " + failure_text(found.problem);
   }

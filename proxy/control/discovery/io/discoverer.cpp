@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backends/wire/resp_write.h"
+#include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/timer.h"
 #include "proxy/control/plan/server_plan.h"
@@ -171,9 +172,9 @@ client::ConnectionId Discoverer::open(Pool& pool, const ServerAddress& address,
     server.password = pool.settings.sentinel_password;
   }
   const client::ConnectionId id =
-      client_.open_redis(server, timeout, [this, &pool, address](const std::string& why) {
+      client_.open_redis(server, timeout, [this, &pool, address](const base::Error& why) {
         DiscoveryAnswer answer;
-        answer.problem = why;
+        answer.problem = why.text;
         finish(pool, address, std::move(answer));
       });
   client_.set_max_bytes(id, kQuestions * limits::kDiscoveryAnswerBytes);

@@ -8,6 +8,7 @@
 #include "backends/memcached/handshake.h"
 #include "backends/memcached/own_requests.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/metrics/recent_stats.h"
@@ -92,8 +93,8 @@ void ServerPoller::read(Server& server) {
   if (client_.is_open(server.connection)) return;
   server.asked = common::monotonic_now();
   const relay::BackendPlan& plan = *server.plan;
-  const auto on_failure = [this, &server](const std::string& why) {
-    finish(server, base::Failure{why});
+  const auto on_failure = [this, &server](const base::Error& why) {
+    finish(server, base::Failure{why.text});
   };
   link::Greeting requests;
   if (server.is_redis) {

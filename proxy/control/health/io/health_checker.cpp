@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backends/io/fault_injector.h"
+#include "consensus/base/error.h"
 #include "consensus/group/detector.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -165,7 +166,7 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
   const cluster::ClusterMap& map = topology_.map();
   const auto backend = map.backends.find(serial_of(result.backend));
   const cluster::Member* self = map.find_member(settings_.cluster.member);
-  if (!result.undecided || !result.failure.starts_with("no answer") ||
+  if (!result.undecided || result.failure.kind != base::ErrorKind::kNoAnswer ||
       backend == map.backends.end() ||
       membership_->connectivity()
           ->voters_answered_by(map, backend->second, self != nullptr ? self->id : raft::MemberId{})
@@ -189,13 +190,13 @@ void HealthChecker::on_probe(const ProbeResult& result) {
   if (is_silenced()) return;
   incident_tracker_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
-    const bool refused_only =
-        result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
+    const bool refused_only = result.backend >= kForeignBackend &&
+                              result.failure.text.find("NOAUTH") != std::string::npos;
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,
                            .run_id = run_id_for_map(result),
-                           .failure = result.failure});
+                           .failure = result.failure.text});
   }
   if (is_silent_only_here(result)) prober_.give_up(result.backend);
   if (result.undecided) {

@@ -197,11 +197,12 @@ void Prober::begin_round(Probe& probe) {
 
 void Prober::on_round_expired(Probe& probe) {
   if (probe.stream == nullptr ? !probe.is_accepting : probe.tcp_check == Probe::TcpCheck::kTried) {
-    return miss(
-        probe, Symptom::kUnreachable,
-        probe.lacks_dns ? std::string(io::kDnsTimedOut) : "no answer to a new connection in time");
+    return miss(probe, Symptom::kUnreachable,
+                probe.lacks_dns ? base::error_of(base::ErrorKind::kDnsTimedOut)
+                                : base::Error{base::ErrorKind::kNoAnswer,
+                                              "no answer to a new connection in time"});
   }
-  miss(probe, Symptom::kSilent, "no answer in time");
+  miss(probe, Symptom::kSilent, {base::ErrorKind::kNoAnswer, "no answer in time"});
 }
 
 void Prober::ping(Probe& probe) {
@@ -219,9 +220,9 @@ void Prober::tcp_check(Probe& probe) {
   probe.tcp_check = Probe::TcpCheck::kTried;
   const relay::BackendPlan& backend = *probe.target.backend;
   const auto done = [this, id = backend.id, asked = probe.asked](io::Stream* stream,
-                                                                 const std::string& why) {
+                                                                 const base::Error& why) {
     // A local lack of file descriptors is no evidence about the server.
-    const bool may_live = stream != nullptr || why.ends_with(uv_strerror(UV_EMFILE));
+    const bool may_live = stream != nullptr || why.kind == base::ErrorKind::kOutOfDescriptors;
     if (stream != nullptr) stream->close();
     const auto found = probes_.find(id);
     if (may_live && found != probes_.end() && found->second->asked == asked) {
@@ -240,7 +241,7 @@ void Prober::tcp_check_during_dial(Probe& probe) {
   port.tls = {};
   dialer_.dial_backend(
       port, probe.target.timeout,
-      [this, id = probe.target.backend->id](io::Stream* stream, const std::string&) {
+      [this, id = probe.target.backend->id](io::Stream* stream, const base::Error&) {
         if (stream == nullptr) return;
         stream->close();
         const auto found = probes_.find(id);
@@ -258,23 +259,24 @@ void Prober::dial(Probe& probe) {
   }
   dialer_.dial_backend(
       endpoint, probe.target.timeout * kRoundsToConnect,
-      [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
-        on_dialed(id, round, stream, std::move(why));
+      [this, id = backend.id, round = probe.round](io::Stream* stream, const base::Error& why) {
+        on_dialed(id, round, stream, why);
       });
 }
 
-void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why) {
+void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream,
+                       const base::Error& why) {
   const auto found = probes_.find(id);
   if (found == probes_.end() || found->second->stream != nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
   Probe& probe = *found->second;
-  probe.lacks_dns = why == io::kDnsTimedOut;
-  if (!client::is_tls_failure(why)) probe.is_accepting = false;
+  probe.lacks_dns = why.kind == base::ErrorKind::kDnsTimedOut;
+  if (why.kind != base::ErrorKind::kTls) probe.is_accepting = false;
   if (stream == nullptr) {
     if (probe.round != round) return;
-    return refuse(probe, std::move(why));
+    return refuse(probe, why);
   }
   probe.stream = stream;
   probe.asked = common::monotonic_now();
@@ -299,7 +301,7 @@ void Prober::send(Probe& probe) {
   const ssize_t written = probe.stream->is_writing() ? 0 : probe.stream->try_write(&buffer, 1);
   if (written < 0) return;  // closed by the server: on_read() and on_end() will follow
   // A socket that cannot take a few bytes counts as a failed server.
-  if (written != static_cast<ssize_t>(bytes.size())) return refuse(probe, "cannot write");
+  if (written != static_cast<ssize_t>(bytes.size())) return refuse(probe, {.text = "cannot write"});
   probe.link().on_sent(chunks_, bytes.size());
 }
 
@@ -318,7 +320,7 @@ void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
     return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
   };
   if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
-    refuse(probe, "does not speak the pool's protocol");
+    refuse(probe, base::error_of(base::ErrorKind::kOtherProtocol, {"the pool's protocol"}));
   }
 }
 
@@ -331,7 +333,7 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     if (verdict.refusal.starts_with("BUSY ")) {
       probe.reconnects = true;  // PING gets the same reply, and the next round tries the handshake
     } else if (!verdict.refusal.empty()) {
-      return refuse(probe, verdict.refusal);
+      return refuse(probe, {.text = verdict.refusal});
     }
     if (!verdict.server_version.empty()) probe.server_version = verdict.server_version;
     link.greeting_answered();
@@ -342,7 +344,7 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     // Redis answers HELLO while it still loads data. Only PING shows that commands work.
     return ping(probe);
   }
-  if (link.pendings().empty()) return refuse(probe, "unexpected reply");
+  if (link.pendings().empty()) return refuse(probe, {.text = "unexpected reply"});
   link.pop();
   if (std::exchange(probe.awaits_run_id, false)) {  // INFO was sent before any pending PING
     return on_identity(probe, redis::read_identity(reply).run_id);
@@ -352,13 +354,13 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     if (reply.starts_with("-UNKILLABLE ")) why = kUnkillable;
     probe.asked = base::kNever;
     probe.tcp_check = Probe::TcpCheck::kNotTried;
-    return miss(probe, Symptom::kSilent, std::move(why));
+    return miss(probe, Symptom::kSilent, {.text = std::move(why)});
   }
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
   if (redis && !reply.starts_with("+PONG") && !reply.starts_with('$') &&
       !reply.starts_with("-NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
-    if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
+    if (!error.starts_with("-BUSY ")) return refuse(probe, {.text = std::move(error)});
     return ask_if_killable(probe, std::move(error));
   }
   if (redis && probe.run_id.empty()) request_run_id(probe);
@@ -415,7 +417,7 @@ void Prober::disconnect(Probe& probe) {
 
 void Prober::on_end(io::Stream& stream, int status) {
   auto& probe = *static_cast<Probe*>(stream.owner);
-  std::string why = client::why_server_ended(stream, status);
+  base::Error why = client::why_server_ended(stream, status);
   // A close between two rounds is no failure: the next round reconnects and decides.
   probe.has_missed = true;
   hurry(probe.target.backend->id);
@@ -429,15 +431,15 @@ void Prober::succeed(Probe& probe) {
   if (std::exchange(probe.has_missed, false)) {
     on_news_(probe.target.backend->id, relay::BackendNews::kAnswers);
   }
-  if (probe.in_round) end_round(probe, {});
+  if (probe.in_round) end_round(probe, std::nullopt);
 }
 
-void Prober::refuse(Probe& probe, std::string why) {
+void Prober::refuse(Probe& probe, base::Error why) {
   disconnect(probe);
   miss(probe, Symptom::kRefused, std::move(why));
 }
 
-void Prober::miss(Probe& probe, Symptom symptom, std::string why) {
+void Prober::miss(Probe& probe, Symptom symptom, base::Error why) {
   if (!probe.in_round) return;
   probe.has_missed = true;
   const base::Instant now = common::monotonic_now();
@@ -460,7 +462,7 @@ void Prober::miss(Probe& probe, Symptom symptom, std::string why) {
   end_round(probe, std::move(why));
 }
 
-void Prober::end_round(Probe& probe, std::string failure) {
+void Prober::end_round(Probe& probe, std::optional<base::Error> failure) {
   probe.in_round = false;
   // Jitter keeps many proxies from probing at the same instant.
   const int64_t interval = probe.target.interval.count();
@@ -469,12 +471,12 @@ void Prober::end_round(Probe& probe, std::string failure) {
     schedule_round(probe, base::Duration{interval - random_.between(0, interval / 10)});
   }
   const base::Instant now = common::monotonic_now();
-  const bool answered = failure.empty();
+  const bool answered = !failure;
   on_result_({.backend = probe.target.backend->id,
               .order = std::exchange(probe.order, 0),
               .answered = answered,
               .undecided = !answered && probe.outage.failures() == 0,
-              .failure = std::move(failure),
+              .failure = std::move(failure).value_or(base::Error()),
               .server_version = probe.server_version,
               .run_id = answered ? probe.run_id : std::string(),
               .outage = probe.outage.length(now)});

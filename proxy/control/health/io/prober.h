@@ -14,12 +14,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
 #include "consensus/base/byte_chain.h"
+#include "consensus/base/error.h"
 #include "consensus/base/random.h"
 #include "proxy/control/health/outage.h"
 #include "proxy/relay/shared/backend_news.h"
@@ -32,7 +34,7 @@ struct ProbeResult {
   uint64_t order;  ///< the argument of ask(); 0 for a periodic round
   bool answered;
   bool undecided;              ///< not answered, but no failure yet: see Outage
-  std::string failure;         ///< why the probe got no valid reply
+  base::Error failure;         ///< why the probe got no valid reply
   std::string server_version;  ///< empty if unknown
   std::string run_id;          ///< empty if unknown, and for memcached
   base::Duration outage{};     ///< time since probes began to go unanswered
@@ -85,7 +87,7 @@ class Prober : public io::Stream::Listener {
   void begin_round(Probe& probe);
   void on_round_expired(Probe& probe);
   void dial(Probe& probe);
-  void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why);
+  void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, const base::Error& why);
   void tcp_check(Probe& probe);
   void tcp_check_during_dial(Probe& probe);
   static void schedule_expiry(Probe& probe, base::Duration wait);
@@ -97,9 +99,9 @@ class Prober : public io::Stream::Listener {
   void on_identity(Probe& probe, std::string run_id);
   void disconnect(Probe& probe);
   void succeed(Probe& probe);
-  void refuse(Probe& probe, std::string why);
-  void miss(Probe& probe, Symptom symptom, std::string why);
-  void end_round(Probe& probe, std::string failure);
+  void refuse(Probe& probe, base::Error why);
+  void miss(Probe& probe, Symptom symptom, base::Error why);
+  void end_round(Probe& probe, std::optional<base::Error> failure);
   static void schedule_round(Probe& probe, base::Duration wait);
   static void schedule(Probe& probe, base::Duration wait, void (Prober::*then)(Probe&));
 

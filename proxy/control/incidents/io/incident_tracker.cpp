@@ -187,7 +187,7 @@ void IncidentTracker::on_probe(const ProbeResult& result) {
   const End end = result.answered    ? End::kAnswered
                   : result.undecided ? End::kUndecided
                                      : End::kFailed;
-  backends_.on_check(result.backend, {end, result.failure, result.run_id}, now_ms(), batch_);
+  backends_.on_check(result.backend, {end, result.failure.text, result.run_id}, now_ms(), batch_);
   publish();
 }
 

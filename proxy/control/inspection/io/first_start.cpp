@@ -59,8 +59,9 @@ void sample_database(client::BlockingClient& server, KeySample& sample, size_t c
 
 void sample_redis(KeySample& sample) {
   client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kRedis);
+  const std::string refusal = server.ok() ? "" : server.cause()->text;
   sample.refuses_login =
-      server.cause().starts_with("NOAUTH") || server.cause().find("password") != std::string::npos;
+      refusal.starts_with("NOAUTH") || refusal.find("password") != std::string::npos;
   const std::string text = server.ask({"INFO"});
   const redis::Info info(text);
   if (text.starts_with('$') && info.keys() == 0) {

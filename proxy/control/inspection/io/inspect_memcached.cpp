@@ -2,6 +2,7 @@
 
 #include "backends/memcached/handshake.h"
 #include "backends/wire/memcached/memcached_binary.h"
+#include "consensus/base/error.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 
@@ -57,15 +58,15 @@ Inspection inspect_text(client::BlockingClient& server) {
 /// Returns true for a memcached with an auth file (-Y): it has no SASL, and takes the login as
 /// text.
 bool wants_text_login(const config::Address& address, base::Duration timeout) {
-  return client::BlockingClient(address, config::Protocol::kMemcached, {}, timeout).problem() ==
-         "CLIENT_ERROR unauthenticated";
+  const client::BlockingClient server(address, config::Protocol::kMemcached, {}, timeout);
+  return !server.ok() && server.problem() == "CLIENT_ERROR unauthenticated";
 }
 
 Inspection inspect_with_text_login(const config::BackendSettings& backend, base::Duration timeout) {
   const client::BlockingClient server(backend.address, config::Protocol::kMemcached,
                                       {.user = backend.user, .password = backend.password},
                                       timeout);
-  return {.problem = server.problem(), .version = server.version()};
+  return {.problem = server.ok() ? "" : server.problem(), .version = server.version()};
 }
 
 }  // namespace
@@ -77,7 +78,8 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
   Inspection inspection =
       backend.user.empty() ? inspect_text(server) : inspect_binary(server, backend);
   // A server with an auth file is silent: it waits for the end of a line.
-  if (!backend.user.empty() && inspection.problem.ends_with(client::no_answer_within(timeout)) &&
+  if (!backend.user.empty() &&
+      base::tells_of(inspection.problem, base::ErrorKind::kNoAnswerWithin) &&
       wants_text_login(backend.address, timeout)) {
     inspection = inspect_with_text_login(backend, timeout);
   }

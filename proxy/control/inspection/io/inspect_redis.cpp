@@ -4,6 +4,7 @@
 
 #include "backends/redis/requirements.h"
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
+#include "consensus/base/error.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 
@@ -86,7 +87,7 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   }
   if (needed == RedisRole::kPrimary && inspection.ok() &&
       field(info, "min_slaves_good_slaves") == "0") {
-    inspection.problem = redis::kNeedsReplicas;
+    inspection.problem = base::text_of(base::ErrorKind::kNeedsReplicas);
   }
   return inspection;
 }

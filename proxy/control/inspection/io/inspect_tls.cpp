@@ -5,6 +5,7 @@
 #include <ctime>
 #include <string>
 
+#include "consensus/base/error.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
@@ -15,7 +16,7 @@ namespace {
 bool shakes_hands(config::Address address, base::Duration timeout) {
   address.tls = client::unverified_tls();
   const auto socket = client::BlockingSocket::connect(address, timeout);
-  return socket.ok() || client::is_certificate_failure(socket.error());
+  return socket.ok() || base::tells_of(socket.error().text, base::ErrorKind::kTlsCertificate);
 }
 
 bool answers_in_plain_text(config::Address address, base::Duration timeout) {
@@ -23,8 +24,8 @@ bool answers_in_plain_text(config::Address address, base::Duration timeout) {
   auto socket = client::BlockingSocket::connect(address, timeout);
   std::string first;
   // Both protocols reply with text, if only with an error. An alert begins with a control byte.
-  return socket.ok() && socket.value().send("PING\r\n").empty() &&
-         socket.value().receive(1, first).empty() && first[0] > ' ';
+  return socket.ok() && !socket.value().send("PING\r\n") && !socket.value().receive(1, first) &&
+         first[0] > ' ';
 }
 
 std::string advice_on_tls(const config::Address& address, base::Duration timeout) {
@@ -42,7 +43,8 @@ std::string advice_on_tls(const config::Address& address, base::Duration timeout
 
 /// A server that has not answered in time would not answer further questions either.
 void add_advice_on_tls(const config::Address& address, base::Duration timeout, Inspection& found) {
-  const bool is_silent = !address.tls && found.problem.ends_with(client::no_answer_within(timeout));
+  const bool is_silent =
+      !address.tls && base::tells_of(found.problem, base::ErrorKind::kNoAnswerWithin);
   if (found.ok() || !found.version.empty() || is_silent) return;
   const std::string advice = advice_on_tls(address, timeout);
   if (!advice.empty()) found.problem += "; " + advice;

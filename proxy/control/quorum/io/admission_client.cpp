@@ -5,6 +5,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
+#include "consensus/base/error.h"
 
 namespace quorate::control {
 
@@ -23,7 +24,7 @@ bool AdmissionClient::ask(AdmitTask task) {
   exchange = {.task = std::move(task), .result = {.backend = plan.serial}};
   exchange.visit =
       async_client_.open(plan, link::Flavor::kResp3, exchange.task.timeout,
-                         [this, &exchange](const std::string& why) { end(exchange, why); });
+                         [this, &exchange](const base::Error& why) { end(exchange, why.text); });
   const auto greeting = redis::replica_greeting(
       {.user = plan.user, .password = plan.password, .database = plan.database}, kScriptsOfVisit);
   // Each reply is judged when it arrives, because a server may be silent after a refusal.

@@ -282,10 +282,10 @@ class ShardRelease {
         return;
       }
       why = "CONFIG REWRITE fails (" + ServerInRelease::error_in(reply) + ")";
-    }
-    if (!server.plan.is_replica && why.starts_with("CONFIG")) {
-      note(server,
-           "keeps its file, because " + why + ": make sure that the file has no `replicaof`");
+      if (!server.plan.is_replica) {
+        note(server,
+             "keeps its file, because " + why + ": make sure that the file has no `replicaof`");
+      }
     }
     if (!server.plan.is_replica) return;
     const ReleasedServer& source = primary().plan;

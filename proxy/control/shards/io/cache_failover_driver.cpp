@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/memcached/handshake.h"
+#include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::control {
@@ -100,7 +101,7 @@ void CacheFailoverDriver::dial(const relay::BackendPlan& server, Line& line) {
   const cluster::BackendSerial serial = server.serial;
   line.connection =
       async_client_.open(server, flavor, kCacheCommandTimeout,
-                         [this, serial](const std::string& why) { fail(serial, why); });
+                         [this, serial](const base::Error& why) { fail(serial, why.text); });
   const link::Greeting greeting =
       memcached::greeting(flavor, {.user = server.user, .password = server.password});
   const auto on_replies = [this, serial, flavor](const client::AsyncClient::Replies& replies) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "consensus/base/error.h"
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -89,7 +90,7 @@ void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend&
   if (!async_client_.is_open(server.connection)) {
     server.has_read_claim = false;
     server.connection = async_client_.open_redis(
-        plan, kLookTimeout, [this, &server](const std::string&) { rest(server); });
+        plan, kLookTimeout, [this, &server](const base::Error&) { rest(server); });
   }
   look(backend, server, false);
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 
@@ -47,7 +48,7 @@ void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, bas
   const cluster::BackendSerial serial = server.serial;
   if (!async_client_.is_open(watched.connection)) {
     if (now < watched.next_dial) return;
-    const auto on_failure = [this, serial](const std::string&) {
+    const auto on_failure = [this, serial](const base::Error&) {
       book_.missed(serial, common::monotonic_now());
     };
     watched = {.connection = async_client_.open_redis(server, kWatchTimeout, on_failure),

@@ -82,12 +82,6 @@ std::string primary_host(const cluster::Backend& primary, const redis::Replicati
   return is_usable ? ip : address.host;
 }
 
-/// Returns true if the Dialer's words mean that nothing listens at the address.
-bool is_refusal(const std::string& why) {
-  return why.starts_with("cannot connect") &&
-         (why.ends_with(uv_strerror(UV_ECONNREFUSED)) || why.ends_with(uv_strerror(UV_ENOENT)));
-}
-
 }  // namespace
 
 ServerRequests::ServerRequests(uv_loop_t* loop, io::ReadBuffer& buffer,
@@ -186,7 +180,7 @@ void ServerRequests::poll(Server& server, const failover::Poll& poll) {
   async_client_.ask(server.connection, commands.bytes, commands.count(),
                     [this, &server, poll](const client::AsyncClient::Replies& replies) {
                       auto seen = redis::read_poll(poll, replies);
-                      if (!seen.ok()) return on_failure(server, seen.error());
+                      if (!seen.ok()) return on_failure(server, {.text = seen.error()});
                       server.is_watched = seen.value().is_watched;
                       failover::ServerState server_state = std::move(seen).value().server_state;
                       server_state.capabilities = server.capabilities;
@@ -199,7 +193,7 @@ void ServerRequests::poll(Server& server, const failover::Poll& poll) {
 
 void ServerRequests::prompt(const Server& server) {
   const client::ConnectionId connection =
-      async_client_.open_redis(server.plan, kTimeout, [](const std::string&) {});
+      async_client_.open_redis(server.plan, kTimeout, [](const base::Error&) {});
   async_client_.ask(
       connection, redis::prompt_commands().bytes, 1,
       [this, connection](const client::AsyncClient::Replies&) { async_client_.end(connection); });
@@ -239,14 +233,16 @@ void ServerRequests::command(Server& server, const failover::ServerCommand& comm
       });
 }
 
-void ServerRequests::on_failure(Server& server, const std::string& why) {
+void ServerRequests::on_failure(Server& server, const base::Error& why) {
   async_client_.end(server.connection);
   if (!server.is_asked) return;
   if (std::holds_alternative<failover::ServerCommand>(server.request.what)) {
-    return end_command(server, {CommandEnd::kUnknown, redis::sanitized(why)});
+    return end_command(server, {CommandEnd::kUnknown, redis::sanitized(why.text)});
   }
-  const failover::Miss miss = is_refusal(why) ? failover::Miss::kRefused : failover::Miss::kSilent;
-  failover_->on_poll_failed(end_request(server), miss, redis::sanitized(why),
+  const failover::Miss miss = why.kind == base::ErrorKind::kNothingListens
+                                  ? failover::Miss::kRefused
+                                  : failover::Miss::kSilent;
+  failover_->on_poll_failed(end_request(server), miss, redis::sanitized(why.text),
                             common::monotonic_now());
   on_answer_();
 }

@@ -19,6 +19,7 @@
 #include <string>
 
 #include "backends/redis/shard_command.h"
+#include "consensus/base/error.h"
 #include "consensus/failover/failover.h"
 #include "proxy/client/async_client.h"
 #include "proxy/config/settings.h"
@@ -66,7 +67,7 @@ class ServerRequests {
   void prompt(const Server& server);
   void command(Server& server, const failover::ServerCommand& command,
                const cluster::ClusterMap& map);
-  void on_failure(Server& server, const std::string& why);
+  void on_failure(Server& server, const base::Error& why);
   void end_command(Server& server, const redis::CommandResult& result);
   /// Returns the ticket of the server's request, which is over.
   failover::Ticket end_request(Server& server);

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <string>
 
+#include "consensus/base/error.h"
 #include "tests/unit/proxy/cli/real_server.h"
 
 namespace quorate::client {
@@ -26,7 +27,7 @@ TEST_CASE("a blocking client keeps its first failure") {
   CHECK(server.problem() == "the reply is too long");
 
   const BlockingClient absent({"", 0, folder.path("absent")}, config::Protocol::kRedis, kTimeout);
-  CHECK(absent.cause() == "No such file or directory");
+  CHECK(absent.cause() == base::Error{.text = "No such file or directory"});
   CHECK(absent.problem() == "cannot connect: No such file or directory");
 }
 

@@ -4,8 +4,8 @@
 
 #include <optional>
 
+#include "consensus/base/error.h"
 #include "consensus/base/random.h"
-#include "consensus/cluster/stop_reasons.h"
 #include "proxy/member/joining.h"
 
 namespace quorate::member {
@@ -126,7 +126,7 @@ TEST_CASE("a mark keeps a founder waiting until an operator gives that cluster u
   CHECK(after_round(founding, own, "").found_with.empty());
   own.has_searched = true;
   own.mark = "h:1 has the data of another cluster";
-  CHECK(after_round(founding, own, "").problem.starts_with(cluster::kServersAreMarked));
+  CHECK(base::tells_of(after_round(founding, own, "").problem, base::ErrorKind::kServersAreMarked));
   own.ignores_marks = true;
   CHECK(after_round(founding, own, "").found_with.size() == 1);
 }
