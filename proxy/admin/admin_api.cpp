@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/text.h"
 #include "proxy/admin/client_data.h"
 #include "proxy/admin/page/files.h"
@@ -160,10 +158,9 @@ void reload(const Call& call) {
                               .allows_hidden_keys = has(kAllowHiddenKeys),
                               .force = has(kForcePolicies)};
   call.commands.reload(request, [respond = call.respond](const ReloadOutcome& outcome) {
-    const auto body = json_of(ReloadReply{
-        .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics});
-    respond(json(outcome.ok ? 200 : 409,
-                 body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"));
+    const ReloadReply reply{
+        .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics};
+    respond(json(outcome.ok ? 200 : 409, common::write_json(reply) + "\n"));
   });
 }
 

@@ -5,11 +5,47 @@
 
 #include <algorithm>
 #include <string_view>
+#include <vector>
 
 #include "proxy/admin/admin_api.h"
-#include "proxy/common/loose_json.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::admin {
+
+namespace {
+
+using AnyObject = common::JsonObject<common::RawJson>;
+
+/// The fields that describe a request of any route.
+struct AuditedRequest {
+  std::string action;
+  std::string name;
+  std::string address;
+  std::string prefix;
+  std::string title;
+  std::string pool;
+  common::RawJson id;
+  bool cancels = false;
+  bool deletes = false;
+
+  JSON_FIELDS(named("do", action), name, address, prefix, title, pool, id, named("cancel", cancels),
+              named("delete", deletes))
+};
+
+/// The fields that tell the outcome in a response of any route.
+struct AuditedResponse {
+  std::string outcome;
+  std::string what;
+  std::vector<std::string> changes;
+  bool partly_done = false;
+  bool old_serves = true;
+  std::string text;
+  std::string problem;
+
+  JSON_FIELDS(outcome, what, changes, partly_done, old_serves, text, problem)
+};
+
+}  // namespace
 
 std::string without_logins(std::string text) {
   constexpr std::string_view kHidden = "(redacted)";
@@ -24,7 +60,6 @@ std::string without_logins(std::string text) {
 }
 
 std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::string& by) {
-  namespace loose = common::loose;
   if (request.path == "/api/v1/reload/check") return std::nullopt;
   const std::string route = request.path.substr(request.path.rfind('/') + 1);
   AuditRecord record{
@@ -33,7 +68,6 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     record.what = "drill report";
     return record;
   }
-  const loose::Json body = loose::parse(request.body);
   const auto append = [&record](const std::string& word, const char* flag = "") {
     if (!word.empty()) record.what.append(record.what.empty() ? "" : " ").append(flag).append(word);
   };
@@ -43,51 +77,49 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     }
     return record;
   }
-  if (!body.is_object()) {
+  if (!common::read_json<AnyObject>(request.body)) {
     record.is_unreadable = route != "upgrade" && request.body.find('{') != std::string::npos;
     return record;
   }
-  if (route == "drill" && loose::text(body, "do") == "alive") return std::nullopt;
+  const auto body = common::read_json_loosely<AuditedRequest>(request.body);
+  if (route == "drill" && body.action == "alive") return std::nullopt;
   if (route == "orphans") {
-    const char* action = body.contains("id") ? "cancel" : "delete";
-    if (!loose::flag(body, action)) return std::nullopt;
-    append(action, "--");
+    const bool has_id = !body.id.text.empty();
+    if (!(has_id ? body.cancels : body.deletes)) return std::nullopt;
+    append(has_id ? "cancel" : "delete", "--");
   }
   if (route == "change") record.what.clear();
-  for (const char* key : {"do", "name", "address", "prefix", "title"}) {
-    const std::string word = loose::text(body, key);
+  for (const std::string& word : {body.action, body.name, body.address, body.prefix, body.title}) {
     // The name of a function is client data. The log has it in the record's detail.
     const bool is_function =
         !word.empty() && record.what == "script allow" &&
         (word.size() != 40 || word.find_first_not_of("0123456789abcdef") != std::string::npos);
     append(is_function ? "(a function)" : word);
   }
-  append(loose::text(body, "pool"), "-p ");
+  append(body.pool, "-p ");
   return record;
 }
 
 std::optional<AuditRecord> audit_response(AuditRecord record, const HttpResponse& response) {
-  namespace loose = common::loose;
-  const loose::Json body = loose::parse(response.body);
-  if (loose::text(body, "outcome") == "planned") return std::nullopt;
+  const auto body = common::read_json_loosely<AuditedResponse>(response.body);
+  if (body.outcome == "planned") return std::nullopt;
   if (response.status == 200) {
     record.outcome = "succeeded";
-    record.detail = fmt::format("{}{}", loose::text(body, "what"),
-                                fmt::join(loose::texts(body, "changes"), "; "));
+    record.detail = fmt::format("{}{}", body.what, fmt::join(body.changes, "; "));
   } else {
-    const bool is_open = response.status == 504 || loose::flag(body, "partly_done") ||
-                         loose::field(body, "old_serves") == false;
+    const bool is_open = response.status == 504 || body.partly_done || !body.old_serves;
     record.outcome = is_open ? "unknown" : "failed";
-    record.detail = loose::text(body, "text") + loose::text(body, "problem");
+    record.detail = body.text + body.problem;
   }
   return record;
 }
 
 std::string with_operator(const std::string& body, const std::string& by) {
-  common::loose::Json json = common::loose::parse(body);
-  if (!json.is_object()) return {};
-  json["by"] = by;
-  return common::loose::dump(json);
+  auto object = common::read_json<AnyObject>(body);
+  if (!object) return {};
+  std::erase_if(object.value(), [](const auto& field) { return field.first == "by"; });
+  object.value().emplace_back("by", common::RawJson{common::write_json(by)});
+  return common::write_json(object.value());
 }
 
 }  // namespace quorate::admin

@@ -2,14 +2,20 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/text.h"
 #include "proxy/admin/query.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::admin {
 
 namespace {
+
+struct RefusalReply {
+  bool ok = false;
+  std::string_view text;
+
+  JSON_FIELDS(ok, text)
+};
 
 HttpResponse drill_json(int status, std::string body) {
   return {.status = status, .content_type = "application/json", .body = std::move(body)};
@@ -18,7 +24,7 @@ HttpResponse drill_json(int status, std::string body) {
 }  // namespace
 
 std::string refusal_json(std::string_view text) {
-  return nlohmann::ordered_json{{"ok", false}, {"text", text}}.dump() + "\n";
+  return common::write_json(RefusalReply{.text = text}) + "\n";
 }
 
 void send_observations(Drills& drills, const HttpRequest& request, const Respond& respond) {

@@ -78,7 +78,7 @@ std::string add_authorization(const client::BlockingSocket& socket, const config
 
 template <class Reply>
 std::string problem_as(const AdminAnswer& answer) {
-  const auto reply = admin::read_reply<Reply>(answer.body);
+  const auto reply = common::read_json<Reply>(answer.text);
   return reply.ok() ? "" : reply.error();
 }
 
@@ -213,9 +213,9 @@ AdminAnswer admin_get_with_token(const std::string& admin, const std::string& pa
 
 AdminAnswer admin_get_status(const std::string& admin, std::ostream& err) {
   AdminAnswer answer = admin_get(admin, "/api/v1/status", err);
-  const nlohmann::ordered_json::json_pointer client("/memory/largest_clients/0");
-  if (answer.status != 200 || (!answer.body.contains(client) &&
-                               answer.text.find("\"client_data_hidden\"") == std::string::npos)) {
+  if (answer.exit_code != kExitOk || answer.status != 200) return answer;
+  if (reply_in<admin::StatusReply>(answer).memory.largest_clients.empty() &&
+      answer.text.find("\"client_data_hidden\"") == std::string::npos) {
     return answer;
   }
   std::ostringstream unheard;

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/base/time.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::cli {
 
@@ -50,9 +51,15 @@ AdminAnswer admin_get_status(const std::string& admin, std::ostream& err);
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration timeout = kAnswerTimeout);
 
-/// Returns kExitOk for a usable reply: admin::read_reply() then succeeds for the type of the page.
+/// Returns kExitOk for a usable reply: reply_in() then succeeds for the type of the page.
 /// Otherwise prints the problem and returns its exit code.
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
+
+/// REQUIRES: problem_with() has returned kExitOk, and `Reply` is the type of the page.
+template <class Reply>
+Reply reply_in(const AdminAnswer& answer) {
+  return common::read_json<Reply>(answer.text).value();
+}
 
 /// Returns a value of a reply as text for a person, or "-" if the value is empty or missing.
 std::string shown(const nlohmann::ordered_json& value);

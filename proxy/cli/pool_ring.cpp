@@ -104,7 +104,7 @@ std::vector<PoolRing> rings_of_proxy(const std::string& admin, int& exit_code, s
   const AdminAnswer answer = admin_get(admin, "/api/v1/ring", err);
   exit_code = problem_with(answer, admin, err);
   if (exit_code != kExitOk) return {};
-  const auto reply = admin::read_reply<admin::RingsReply>(answer.body).value();
+  const auto reply = reply_in<admin::RingsReply>(answer);
   std::vector<PoolRing> rings;
   rings.reserve(reply.pools.size());
   for (const admin::RingReply& pool : reply.pools) rings.push_back(ring_of(pool));

@@ -16,7 +16,7 @@ base::Result<admin::ReloadReply, int> ask_for_reload(const ReloadOptions& option
   if (options.force) flags.append(" ").append(admin::kForcePolicies);
   const AdminAnswer answer = admin_post(options.admin, path, flags, err);
   if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
-  const auto read = admin::read_reply<admin::ReloadReply>(answer.body);
+  const auto read = common::read_json<admin::ReloadReply>(answer.text);
   if (!read.ok()) {
     err << "quorate: " << options.admin << " answered " << answer.status << ": "
         << excerpt_of(answer) << "\n";

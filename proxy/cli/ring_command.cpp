@@ -5,20 +5,18 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/cli/table.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 constexpr size_t kSampledKeys = 100'000;
 
@@ -44,54 +42,88 @@ std::vector<std::string> without(const std::vector<std::string>& names,
   return left;
 }
 
-/// The location of one key, as table cells and as JSON.
+/// A row of `ring where -o json`. A key of a quorum pool has a slot, and any other has a token.
 struct KeyLocation {
-  std::string token = "-";  ///< the ring point or slot that placed the key
-  std::string backends;
-  std::string addresses;
-  Json json;
+  struct Replica {
+    std::string backend;
+    std::string address;
+
+    JSON_FIELDS(backend, address)
+  };
+
+  std::string pool;
+  std::string key;
+  std::optional<std::string> hashed{};  ///< nullopt if the servers place the keys
+  std::string hash{};
+  std::string token{};
+  std::string backend{};
+  std::string address{};
+  std::optional<uint64_t> slot{};
+  std::string owner{};
+  std::vector<Replica> replicas{};
+  std::optional<uint64_t> epoch{};
+  std::string by_rule_of{};
+
+  JSON_FIELDS(pool, key, omit_empty(hashed), omit_empty(hash), only_if(hashed && !slot, token),
+              only_if(hashed && !slot, backend), only_if(hashed && !slot, address),
+              omit_empty(slot), only_if(slot, owner), only_if(slot, replicas), omit_empty(epoch),
+              omit_empty(by_rule_of))
 };
 
-KeyLocation location_of(const PoolRing& ring, const std::string& key,
-                        const ring::Explanation& how) {
-  KeyLocation found;
-  if (how.token) found.token = fmt::format("{:x}", *how.token);
-  if (!ring.slots.empty()) found.token = fmt::format("slot {}", ring.slot_of(key));
-  const std::vector<uint32_t> holders = ring.holders(key);
-  Json all = Json::array();
-  for (const uint32_t node : holders) {
-    const RingServer& server = ring.servers[node];
-    found.backends += (found.backends.empty() ? "" : " ") + server.name;
-    found.addresses += (found.addresses.empty() ? "" : " ") + server.address;
-    all.push_back({{"backend", server.name}, {"address", server.address}});
-  }
-  // A key has no holder if the distribution is random, or if all its replicas are lost.
-  if (holders.empty()) found.backends = found.addresses = ring.slots.empty() ? "any" : "-";
-  if (ring.slots.empty()) {
-    found.json = {
-        {"token", found.token}, {"backend", found.backends}, {"address", found.addresses}};
-  } else {
-    found.json = {{"slot", ring.slot_of(key)},
-                  {"owner", ring.slots[ring.slot_of(key)].owner},
-                  {"replicas", std::move(all)}};
-  }
-  return found;
-}
+/// A row of `ring show -o json`.
+struct NodeShare {
+  std::string pool;
+  std::optional<uint64_t> epoch;
+  std::string place;
+  uint64_t weight;
+  std::string zone;
+  std::string state;
+  bool on_ring;
+  double share;
+  std::string answers;
+  std::string address;
+
+  JSON_FIELDS(pool, epoch, place, weight, zone, state, on_ring, share, answers, address)
+};
+
+/// A row of `ring diff -o json`.
+struct MovedShare {
+  std::string pool;
+  std::string from;
+  std::string to;
+  double share;
+
+  JSON_FIELDS(pool, from, to, share)
+};
 
 /// Adds the line for a key that a client of pool `asked` names, and that `ring` has.
 void add_location(const std::string& asked, const PoolRing& ring, const std::string& key,
-                  Table& table, Json& json) {
+                  Table& table, std::vector<KeyLocation>& rows) {
   const auto how = ring.placement.explain(key);
-  const std::string hash = fmt::format("{}:{:x}", ring::name_of(ring.spec.hash), how.hash);
-  const KeyLocation found = location_of(ring, key, how);
   const bool is_own = asked == ring.name;
-  table.add({is_own ? asked : asked + "->" + ring.name, key, std::string(how.hashed), hash,
-             found.token, found.backends, found.addresses});
-  Json line = {{"pool", ring.name}, {"key", key}, {"hashed", how.hashed}, {"hash", hash}};
-  line.update(found.json);
-  if (ring.epoch) line["epoch"] = *ring.epoch;
-  if (!is_own) line["by_rule_of"] = asked;
-  json.push_back(std::move(line));
+  KeyLocation row{.pool = ring.name,
+                  .key = key,
+                  .hashed = std::string(how.hashed),
+                  .hash = fmt::format("{}:{:x}", ring::name_of(ring.spec.hash), how.hash),
+                  .token = how.token ? fmt::format("{:x}", *how.token) : "-",
+                  .epoch = ring.epoch,
+                  .by_rule_of = is_own ? "" : asked};
+  if (!ring.slots.empty()) {
+    row.slot = ring.slot_of(key);
+    row.token = fmt::format("slot {}", *row.slot);
+    row.owner = ring.slots[*row.slot].owner;
+  }
+  for (const uint32_t node : ring.holders(key)) {
+    const RingServer& server = ring.servers[node];
+    row.backend += (row.backend.empty() ? "" : " ") + server.name;
+    row.address += (row.address.empty() ? "" : " ") + server.address;
+    row.replicas.push_back({server.name, server.address});
+  }
+  // A key has no holder if the distribution is random, or if all its replicas are lost.
+  if (row.replicas.empty()) row.backend = row.address = ring.slots.empty() ? "any" : "-";
+  table.add({is_own ? asked : asked + "->" + ring.name, key, *row.hashed, row.hash, row.token,
+             row.backend, row.address});
+  rows.push_back(std::move(row));
 }
 
 }  // namespace
@@ -100,13 +132,13 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
   int exit_code = kExitOk;
   const auto rings = load_rings(options.source, exit_code, err);
   Table table({"POOL", "KEY", "HASHED-PART", "HASH", "TOKEN", "BACKEND", "ADDRESS"});
-  Json json = Json::array();
+  std::vector<KeyLocation> rows;
   std::vector<PoolRing> all;  // loaded when a rule names another pool
   for (const PoolRing& asked : rings) {
     for (const std::string& key : options.keys) {
       const cluster::PrefixRule* rule = cluster::rule_for(asked.prefixes, key);
       if (rule == nullptr || rule->pool.empty()) {
-        add_location(asked.name, asked, key, table, json);
+        add_location(asked.name, asked, key, table, rows);
         continue;
       }
       if (all.empty()) {
@@ -114,14 +146,14 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
       }
       if (const auto ring = std::ranges::find(all, rule->pool, &PoolRing::name);
           ring != all.end()) {
-        add_location(asked.name, *ring, key, table, json);
+        add_location(asked.name, *ring, key, table, rows);
       } else {  // the servers of a pool with discovery place their keys themselves
         table.add({asked.name + "->" + rule->pool, key, "-", "-", "-", "-", "-"});
-        json.push_back({{"pool", rule->pool}, {"key", key}, {"by_rule_of", asked.name}});
+        rows.push_back({.pool = rule->pool, .key = key, .by_rule_of = asked.name});
       }
     }
   }
-  if (exit_code == kExitOk) write(table, json, options.form, out);
+  if (exit_code == kExitOk) write(table, rows, options.form, out);
   return exit_code;
 }
 
@@ -130,7 +162,7 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
   const auto rings = load_rings(options.source, exit_code, err);
   Table table({"POOL", "EPOCH", "NODE", "WEIGHT", "ZONE", "STATE", "ON-RING", "KEYS-%", "BACKEND",
                "ADDRESS"});
-  Json json = Json::array();
+  std::vector<NodeShare> rows;
   for (const PoolRing& ring : rings) {
     std::vector<size_t> keys(ring.nodes.size(), 0);
     for (size_t i = 0; i < kSampledKeys; ++i) {
@@ -139,23 +171,22 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
     for (size_t i = 0; i < ring.nodes.size(); ++i) {
       const auto& node = ring.nodes[i];
       const RingServer& server = ring.servers[i];
-      const std::string epoch = ring.epoch ? std::to_string(*ring.epoch) : "-";
-      table.add({ring.name, epoch, server.place, std::to_string(node.weight),
-                 node.zone.empty() ? "-" : node.zone, server.state, node.on_ring ? "yes" : "no",
+      table.add({ring.name, cell_of(ring.epoch), server.place, std::to_string(node.weight),
+                 cell_of(node.zone), server.state, node.on_ring ? "yes" : "no",
                  percent(keys[i], kSampledKeys), server.name, server.address});
-      json.push_back({{"pool", ring.name},
-                      {"epoch", ring.epoch ? Json(*ring.epoch) : Json(nullptr)},
-                      {"place", server.place},
-                      {"weight", node.weight},
-                      {"zone", node.zone},
-                      {"state", server.state},
-                      {"on_ring", node.on_ring},
-                      {"share", static_cast<double>(keys[i]) / kSampledKeys},
-                      {"answers", server.name},
-                      {"address", server.address}});
+      rows.push_back({.pool = ring.name,
+                      .epoch = ring.epoch,
+                      .place = server.place,
+                      .weight = node.weight,
+                      .zone = node.zone,
+                      .state = server.state,
+                      .on_ring = node.on_ring,
+                      .share = static_cast<double>(keys[i]) / kSampledKeys,
+                      .answers = server.name,
+                      .address = server.address});
     }
   }
-  if (exit_code == kExitOk) write(table, json, options.form, out);
+  if (exit_code == kExitOk) write(table, rows, options.form, out);
   return exit_code;
 }
 
@@ -167,14 +198,12 @@ int run_ring_diff(const RingOptions& options, std::ostream& out, std::ostream& e
   const auto after = load_rings(other, exit_code, err);
   if (exit_code != kExitOk) return exit_code;
   Table table({"POOL", "FROM", "TO", "KEYS-%"});
-  Json json = Json::array();
+  std::vector<MovedShare> rows;
   const auto add = [&](const std::string& pool, const std::string& from, const std::string& to,
                        size_t count) {
     table.add({pool, from, to, percent(count, kSampledKeys)});
-    json.push_back({{"pool", pool},
-                    {"from", from},
-                    {"to", to},
-                    {"share", static_cast<double>(count) / kSampledKeys}});
+    rows.push_back(
+        {.pool = pool, .from = from, .to = to, .share = static_cast<double>(count) / kSampledKeys});
   };
   for (const PoolRing& ring : after) {
     const auto old = std::ranges::find(before, ring.name, &PoolRing::name);
@@ -196,7 +225,7 @@ int run_ring_diff(const RingOptions& options, std::ostream& out, std::ostream& e
     }
     for (const auto& [way, count] : moved) add(ring.name, way.first, way.second, count);
   }
-  write(table, json, options.form, out);
+  write(table, rows, options.form, out);
   return kExitOk;
 }
 

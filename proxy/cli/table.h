@@ -1,13 +1,16 @@
 // Table: prints rows aligned under a heading, or separated by tabs without a heading.
 #pragma once
 
-#include <iosfwd>
+#include <cstdint>
+#include <optional>
+#include <ostream>
 #include <string>
 #include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
 #include "proxy/cli/output_form.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::cli {
 
@@ -26,5 +29,18 @@ class Table {
 /// Prints `json` for kJson, and otherwise `table`. Both hold the same data.
 void write(const Table& table, const nlohmann::ordered_json& json, OutputForm form,
            std::ostream& out);
+
+/// Prints `rows` for kJson, and otherwise `table`. Both hold the same data.
+template <class Row>
+void write(const Table& table, const std::vector<Row>& rows, OutputForm form, std::ostream& out) {
+  if (form != OutputForm::kJson) return table.write(form, out);
+  out << common::write_json(rows, 2) << "\n";
+}
+
+/// These two return the text of a cell: "-" for a value that is empty or missing.
+inline std::string cell_of(const std::string& text) { return text.empty() ? "-" : text; }
+inline std::string cell_of(std::optional<uint64_t> number) {
+  return number ? std::to_string(*number) : "-";
+}
 
 }  // namespace quorate::cli

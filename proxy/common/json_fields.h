@@ -102,6 +102,7 @@ struct OpenEnum {
       name = to_string(value);
     }
   }
+  explicit OpenEnum(std::string_view any_name) : name(any_name) {}
   bool operator==(const OpenEnum&) const = default;
 };
 
@@ -109,6 +110,7 @@ struct OpenEnum {
 struct JsonRules {
   std::string_view name{};
   bool is_required = true;
+  bool is_written = true;
   bool omits_empty = false;
   JsonBounds bounds{};
 };
@@ -148,6 +150,13 @@ auto defaulted(auto&& member) {
 auto omit_empty(auto&& member) {
   auto field = defaulted(member);
   field.rules.omits_empty = true;
+  return field;
+}
+
+/// The field is left out unless `condition` holds.
+auto only_if(const auto& condition, auto&& member) {
+  auto field = defaulted(member);
+  field.rules.is_written = static_cast<bool>(condition);
   return field;
 }
 
@@ -244,7 +253,8 @@ struct FieldWriter : FieldVisitor<FieldWriter> {
 
   template <class T>
   void field(const T& value, const JsonRules& rules) {
-    if (!rules.omits_empty || !is_empty(value)) write(out.add_field(rules.name), value);
+    if (!rules.is_written || (rules.omits_empty && is_empty(value))) return;
+    write(out.add_field(rules.name), value);
   }
 
   void flat(const auto& value) { write(out, value); }
@@ -275,7 +285,7 @@ struct FieldFinder : FieldVisitor<FieldFinder> {
   template <class T>
   void flat(T& value) {
     if constexpr (Optional<T>) {
-      visit_fields(*this, value.emplace());
+      visit_fields(*this, value.emplace(typename T::value_type{}));
     } else {
       visit_fields(*this, value);
     }
@@ -384,7 +394,7 @@ bool read(const JsonReader& in, T& value, const JsonBounds& bounds) {
     value.reset();
     // Of two optionals, the outer one means absent, and the inner one null.
     if (in.is_null() && !Optional<typename T::value_type>) return true;
-    if (!read(in, value.emplace(), bounds)) value.reset();
+    if (!read(in, value.emplace(typename T::value_type{}), bounds)) value.reset();
     return value.has_value();
   } else if constexpr (std::same_as<T, bool> || std::same_as<T, double> ||
                        std::same_as<T, RawJson>) {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
-#include "proxy/common/loose_json.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/relay/shared/forward.h"
@@ -21,6 +21,26 @@ constexpr cluster::ClusterVersion kVersionOfAuditNotes = 3;
 /// An older member would show the user of a command to everybody.
 constexpr cluster::ClusterVersion kVersionOfCommandNotes = 4;
 
+/// One record, as the members send it to each other. It is an operator's change, or else a client's
+/// `command`. A note from another member may be damaged.
+struct AuditNote {
+  uint64_t time_ms = 0;
+  std::string member{};
+  std::string by{};
+  std::string pool{};
+  std::string command{};
+  std::string user{};
+  std::string from{};
+  std::string what{};
+  std::string outcome{};
+  std::string detail{};
+  uint64_t times = 0;
+
+  JSON_FIELDS(time_ms, member, only_if(command.empty(), by), omit_empty(pool), omit_empty(command),
+              only_if(!command.empty(), user), from, only_if(command.empty(), what),
+              omit_empty(outcome), detail, omit_empty(times))
+};
+
 /// The word stands where a note of CopyAlarms has a serial, and is larger than any.
 const std::string& audit_note_prefix() {
   static const std::string prefix = std::string(relay::kForwardHeaderBytes, '\0') + "audit";
@@ -30,14 +50,14 @@ const std::string& audit_note_prefix() {
 }  // namespace
 
 void AuditLog::add(const admin::AuditRecord& record) {
-  const std::string json = common::loose::dump(
-      {{"time_ms", control::cluster_time_ms(facts_)},
-       {"member", settings_.cluster.member},
-       {"by", record.by},
-       {"from", record.from},
-       {"what", admin::without_logins(record.what).substr(0, kLongestAuditText)},
-       {"outcome", record.outcome},
-       {"detail", admin::without_logins(record.detail).substr(0, kLongestAuditText)}});
+  const std::string json = common::write_json(
+      AuditNote{.time_ms = control::cluster_time_ms(facts_),
+                .member = settings_.cluster.member,
+                .by = record.by,
+                .from = record.from,
+                .what = admin::without_logins(record.what).substr(0, kLongestAuditText),
+                .outcome = record.outcome,
+                .detail = admin::without_logins(record.detail).substr(0, kLongestAuditText)});
   // A drill has events of its own at every proxy, which name the operator.
   write(json, !record.is_of_drill);
   if (!record.is_of_drill) share(json, kVersionOfAuditNotes);
@@ -45,14 +65,15 @@ void AuditLog::add(const admin::AuditRecord& record) {
 
 void AuditLog::add_commands(base::Instant now) {
   for (const relay::AuditedCommands::Record& record : facts_.audited_commands.take(now)) {
-    const std::string json = common::loose::dump({{"time_ms", control::cluster_time_ms(facts_)},
-                                                  {"member", settings_.cluster.member},
-                                                  {"pool", record.pool},
-                                                  {"command", record.command},
-                                                  {"user", record.user},
-                                                  {"from", record.address},
-                                                  {"detail", record.detail},
-                                                  {"times", record.count}});
+    const std::string json =
+        common::write_json(AuditNote{.time_ms = control::cluster_time_ms(facts_),
+                                     .member = settings_.cluster.member,
+                                     .pool = record.pool,
+                                     .command = record.command,
+                                     .user = record.user,
+                                     .from = record.address,
+                                     .detail = record.detail,
+                                     .times = record.count});
     write(json, true);
     share(json, kVersionOfCommandNotes);
   }
@@ -96,38 +117,41 @@ void AuditLog::on_tick(const control::Tick& tick) {
 }
 
 void AuditLog::write(std::string_view json, bool enters_timeline) {
-  const common::loose::Json record = common::loose::parse(json);
-  const auto text = [&record](const char* name) {
-    return config::printable(common::loose::text(record, name, kLongestAuditText));
-  };
-  const bool is_command = !text("command").empty();
-  const uint64_t times = common::loose::count(record, "times");
+  auto note = common::read_json_loosely<AuditNote>(json);
   std::vector<common::LogField> fields;
-  for (const char* name :
-       {"pool", "command", "user", "by", "from", "member", "outcome", "what", "detail"}) {
-    if (!text(name).empty()) fields.emplace_back(name, text(name));
+  for (const auto& [name, text] : {std::pair{"pool", &note.pool},
+                                   {"command", &note.command},
+                                   {"user", &note.user},
+                                   {"by", &note.by},
+                                   {"from", &note.from},
+                                   {"member", &note.member},
+                                   {"outcome", &note.outcome},
+                                   {"what", &note.what},
+                                   {"detail", &note.detail}}) {
+    *text = config::printable(text->substr(0, kLongestAuditText));
+    if (!text->empty()) fields.emplace_back(name, *text);
   }
+  const bool is_command = !note.command.empty();
+  const uint64_t times = note.times;
   if (is_command) fields.emplace_back("times", times);
   common::log_always(is_command ? "client's command" : "operator's change", fields);
   if (!enters_timeline) return;
   // Everybody may read the text, so it has no address, no line of the file and no client data.
   control::TimelineEvent event{
-      .time_ms =
-          std::min(common::loose::count(record, "time_ms"), control::cluster_time_ms(facts_)),
+      .time_ms = std::min(note.time_ms, control::cluster_time_ms(facts_)),
       .kind = is_command ? control::EventKind::kClientCommand : control::EventKind::kOperatorChange,
       .level =
-          text("outcome") == "succeeded" ? control::EventLevel::kInfo : control::EventLevel::kWarn,
-      .pool = text("pool"),
-      .member = text("member"),
+          note.outcome == "succeeded" ? control::EventLevel::kInfo : control::EventLevel::kWarn,
+      .pool = note.pool,
+      .member = note.member,
       .count = times,
-      .client_user = text("user"),
-      .client_address = is_command ? text("from") : ""};
+      .client_user = note.user,
+      .client_address = is_command ? note.from : ""};
   const std::string place = event.member.empty() ? "" : " at " + event.member;
-  event.text = is_command
-                   ? fmt::format("a client{} has sent {} to {}{}", place, text("command"),
-                                 event.pool, times > 1 ? fmt::format(" ({} times)", times) : "")
-                   : fmt::format("change by {}{} ({}): {}", text("by"), place, text("outcome"),
-                                 text("what"));
+  event.text =
+      is_command ? fmt::format("a client{} has sent {} to {}{}", place, note.command, event.pool,
+                               times > 1 ? fmt::format(" ({} times)", times) : "")
+                 : fmt::format("change by {}{} ({}): {}", note.by, place, note.outcome, note.what);
   timeline_.add(std::move(event));
 }
 

@@ -4,11 +4,12 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <map>
 #include <utility>
-
-#include <nlohmann/json.hpp>
+#include <vector>
 
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/units.h"
 #include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
@@ -33,6 +34,16 @@
 namespace quorate::process {
 
 namespace {
+
+/// The content of the ready file.
+struct ReadyAddresses {
+  pid_t pid = 0;
+  uint16_t admin = 0;
+  uint16_t peer = 0;
+  std::map<std::string, std::vector<std::string>> pools{};
+
+  JSON_FIELDS(pid, omit_empty(admin), omit_empty(peer), omit_empty(pools))
+};
 
 constexpr std::chrono::milliseconds kTick{100};
 
@@ -487,13 +498,11 @@ void Process::start_workers() {
 
 std::string Process::write_addresses() const {
   if (options_.ready_file.empty()) return {};
-  nlohmann::ordered_json ready;
-  ready["pid"] = ::getpid();
-  if (admin_port_.port() != 0) ready["admin"] = admin_port_.port();
-  if (const auto* socket = membership_.peer_socket()) ready["peer"] = socket->port();
+  ReadyAddresses ready{.pid = ::getpid(), .admin = admin_port_.port()};
+  if (const auto* socket = membership_.peer_socket()) ready.peer = socket->port();
   for (const Listeners::Bound& bound : listeners_.bound())
-    ready["pools"][bound.pool].push_back(bound.text);
-  return write_ready_file(options_.ready_file, ready.dump() + "\n");
+    ready.pools[bound.pool].push_back(bound.text);
+  return write_ready_file(options_.ready_file, common::write_json(ready) + "\n");
 }
 
 bool Process::report_ready() {

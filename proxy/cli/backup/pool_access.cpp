@@ -88,7 +88,7 @@ bool is_primary(const admin::PoolReply& pool, const admin::BackendReply& backend
 PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   const admin::PoolReply& pool = pool_named(status.pools, options.pool);
   const admin::PoolReply& entrance = entrance_of(status.pools, pool);
-  PoolAccess access{.name = pool.name, .protocol = pool.protocol};
+  PoolAccess access{.name = pool.name, .protocol = pool.protocol.name};
   access.endpoint = {
       .name = "pool " + access.name,
       .address = listener_of(entrance, options.admin),
@@ -103,8 +103,9 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   for (const admin::PrefixReply& rule : entrance.prefixes) {
     access.rules[rule.prefix] = rule.pool.empty() ? access.entrance : rule.pool;
   }
-  access.has_single_copies = !pool.discovery && pool.settings.consistency == "none";
-  access.awaits_replicas = pool.settings.consistency == "all";
+  access.has_single_copies =
+      !pool.discovery && pool.settings.consistency == cluster::Consistency::kNone;
+  access.awaits_replicas = pool.settings.consistency == cluster::Consistency::kAll;
   access.reads_replicas = pool.reads == "replica" || pool.reads == "nearest";
   // A proxy without a cluster does not tell its interval.
   const auto usual_ms =
@@ -125,17 +126,18 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
       throw Error("backend " + address + " is older than memcached 1.6.10");
     }
     versions.insert(version);
-    if (backend.state == "ejected") access.absent_backend = address;
+    if (backend.state == admin::BackendStatus::kEjected) access.absent_backend = address;
     if (!backend.run_id.empty()) access.run_ids[address] = backend.run_id;
-    if (is_primary(pool, backend)) access.primaries[address] = backend.state;
+    if (is_primary(pool, backend)) access.primaries[address] = backend.state.name;
   }
   access.failovers = pool.failovers ? pool.failovers->count : 0;
   access.policies = pool.policies.value_or(admin::PoliciesReply());
-  access.has_rollout = status.cluster.role != "alone" && !pool.discovery;
+  access.has_rollout = !status.cluster.is_alone() && !pool.discovery;
   for (const auto& rule : access.rules) access.policies_by_pool[rule.second] = {};
   for (const admin::PoolReply& one : status.pools) {
     access.policies_by_pool[one.name] = policies_in(one.policies.value_or(admin::PoliciesReply()));
-    if (one.settings.consistency == "byzantine") access.byzantine_pools.insert(one.name);
+    if (one.settings.consistency == cluster::Consistency::kByzantine)
+      access.byzantine_pools.insert(one.name);
   }
   access.endpoint.is_byzantine = access.byzantine_pools.contains(access.name);
   access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;

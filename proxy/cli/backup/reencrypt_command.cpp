@@ -85,8 +85,9 @@ class Reencryption {
   /// Returns the pool, if no proxy writes a former form, and a listing has the keys of all servers.
   PoolAccess settled_pool() const {
     PoolAccess pool = find_pool(options_);
-    const std::string& rollout = pool.policies.rollout_state;
-    if (rollout != "complete" && rollout != "rewritten") {
+    const auto& rollout = pool.policies.rollout_state;
+    if (rollout != cluster::RolloutState::kComplete &&
+        rollout != cluster::RolloutState::kRewritten) {
       throw TransientError("the rollout of pool " + pool.name +
                            " is not complete (quorate status tells why)");
     }
@@ -169,7 +170,7 @@ class Reencryption {
 
   void record(bool is_dry_run) const {
     if (!pool_.has_rollout || policies().has_same_codec({}) ||
-        pool_.policies.rollout_state == "rewritten") {
+        pool_.policies.rollout_state == cluster::RolloutState::kRewritten) {
       return;
     }
     const nlohmann::json request{{"do", "pool reencrypt"},

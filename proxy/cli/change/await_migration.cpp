@@ -19,7 +19,8 @@ constexpr std::chrono::minutes kMaxTimeWithProblem{1};
 constexpr std::chrono::seconds kMaxTimeWithoutStatus{20};
 
 bool deletes_keys(const admin::MigrationReply& migration) {
-  return migration.state == "cleaning" || migration.state == "cancelling";
+  return migration.state == admin::MigrationStatus::kCleaning ||
+         migration.state == admin::MigrationStatus::kCancelling;
 }
 
 int await_goal(const std::string& admin, MigrationWait wait, bool terminal, std::ostream& err) {
@@ -36,7 +37,7 @@ int await_goal(const std::string& admin, MigrationWait wait, bool terminal, std:
 }  // namespace
 
 std::string migration_summary(const admin::MigrationReply& migration) {
-  std::string text = migration.state + ", ";
+  std::string text = migration.state.name + ", ";
   if (deletes_keys(migration))
     return text + base::counted(migration.keys_deleted, "key") + " deleted";
   text += base::counted(migration.keys_copied, "key") + " copied";
@@ -80,7 +81,7 @@ JobStatus MigrationWait::on_end(const std::optional<admin::MigrationReply>& last
                        " has ended, but its result is no longer known; quorate backend list shows "
                        "the ring\n"};
   }
-  const bool is_done = last->state == "done";
+  const bool is_done = last->state == admin::MigrationStatus::kDone;
   const int exit_code = is_done == (goal_ == Goal::kDone) ? kExitOk : kExitFailed;
   const std::string reason = last->problem.empty() ? "" : ": " + config::printable(last->problem);
   if (is_done) {
@@ -101,7 +102,7 @@ std::string MigrationWait::progress_of(const admin::MigrationReply& migration,
   if (migration.keys_scanned >= migration.keys_to_scan) return migration_summary(migration);
   bar_.on_done(migration.keys_scanned, migration.keys_to_scan,
                std::chrono::duration<double>(waited).count());
-  return migration.state + " " + bar_.text(kMigrationBarWidth);
+  return migration.state.name + " " + bar_.text(kMigrationBarWidth);
 }
 
 JobStatus MigrationWait::unless_stuck(std::string progress, const std::string& problem,

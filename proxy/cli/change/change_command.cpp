@@ -15,6 +15,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "consensus/base/error.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
@@ -132,7 +133,10 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
       return {.text = fmt::format("{} is {}, and not up", address, state)};
     }
     for (const Json& shard : pool.value("shards", Json::array())) {
-      if (at(shard, "name") != at(backend, "shard") || !lacks_primary(pool, shard)) continue;
+      if (at(shard, "name") != at(backend, "shard") ||
+          !lacks_primary(admin::read_reply<admin::PoolReply>(pool).value(),
+                         admin::read_reply<admin::ShardReply>(shard).value()))
+        continue;
       return {.text = fmt::format("{} cannot replicate while {} does not answer; backend remove "
                                   "--force gives that primary up",
                                   address, at(shard, "primary"))};

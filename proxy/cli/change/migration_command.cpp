@@ -36,7 +36,7 @@ void write_migration(const admin::PoolReply& pool, std::ostream& out) {
   const auto& newest = pool.migration ? pool.migration : pool.last_migration;
   if (!newest) return line("state", "none: the pool has had no migration");
   const admin::MigrationReply& migration = *newest;
-  line("state", migration.state);
+  line("state", migration.state.name);
   if (pool.migration) {
     line("runner", migration.runner.empty() ? "none" : migration.runner);
     line("change", ring_change_text(migration));
@@ -73,7 +73,8 @@ void show_migrations(const std::vector<admin::PoolReply>& pools, OutputForm form
   for (const admin::PoolReply& pool : pools) {
     const auto& newest = pool.migration ? pool.migration : pool.last_migration;
     rows.push_back({{"pool", pool.name}});
-    rows.back().update(admin::json_of(newest.value_or(admin::MigrationReply{.state = "none"})));
+    rows.back().update(admin::json_of(
+        newest.value_or(admin::MigrationReply{.state = admin::MigrationStatus::kNone})));
     if (form == OutputForm::kJson) continue;
     if (rows.size() > 1) out << "\n";
     write_migration(pool, out);
@@ -110,7 +111,7 @@ int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& 
   }
   if (!options.cancels && !options.max_pause) {
     show_migrations(pools, options.form, out);
-    if (status.cluster.has_leader || status.cluster.role == "alone") return kExitOk;
+    if (status.cluster.has_leader || status.cluster.is_alone()) return kExitOk;
     err << "quorate: no leader answers; showing the last known state\n";
     return kExitNoLeader;
   }

@@ -21,6 +21,7 @@
 
 #include "consensus/base/result.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/load.h"
 #include "proxy/config/print.h"
 #include "proxy/exit_code.h"
@@ -93,15 +94,6 @@ constexpr DebugPart kDebugParts[] = {
     {"limits.txt", "/api/v1/limits", "limits and load of the process and its machine", true},
 };
 
-/// A proxy before release 0.3.0 names clients also without the token.
-void leave_clients_out(nlohmann::ordered_json& status) {
-  const nlohmann::ordered_json::json_pointer clients("/memory/largest_clients");
-  if (!status.contains(clients)) return;
-  for (auto& client : status[clients]) {
-    for (const char* key : {"address", "name", "user"}) client.erase(key);
-  }
-}
-
 DebugText fetch_debug_part(const DebugZipOptions& options, const DebugPart& part) {
   std::ostringstream printed;
   AdminAnswer answer =
@@ -116,9 +108,8 @@ DebugText fetch_debug_part(const DebugZipOptions& options, const DebugPart& part
   if (answer.status != 200 && !is_not_ready) {
     return base::Failure{fmt::format("the proxy answered {}", answer.status)};
   }
-  if (!answer.body.is_object()) return std::move(answer.text);
-  leave_clients_out(answer.body);
-  return answer.body.dump(1) + "\n";
+  if (!answer.text.starts_with('{')) return std::move(answer.text);
+  return common::write_json(common::RawJson{answer.text}, 1) + "\n";
 }
 
 /// Returns the file's settings, or only the places of its errors, whose texts may quote a secret.

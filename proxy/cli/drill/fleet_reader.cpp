@@ -41,17 +41,17 @@ drill::FleetBackend backend_of(const admin::BackendReply& reply) {
                               .zone = reply.zone,
                               .shard = reply.shard,
                               .spare = reply.spare && !reply.stands_in_for};
-  backend.in_use = reply.state == "up" && (backend.spare || reply.in_use);
+  backend.in_use = reply.state == admin::BackendStatus::kUp && (backend.spare || reply.in_use);
   return backend;
 }
 
 drill::FleetPool pool_of(const admin::PoolReply& reply) {
   drill::FleetPool pool{.name = reply.name,
-                        .memcached = reply.protocol == "memcached",
-                        .consistency = reply.settings.consistency,
-                        .on_eject = reply.settings.on_eject,
+                        .memcached = reply.protocol == cluster::Protocol::kMemcached,
+                        .consistency = reply.settings.consistency.name,
+                        .on_eject = reply.settings.on_eject.name,
                         .discovery = reply.discovery ? reply.discovery->kind : "",
-                        .replicas = static_cast<uint32_t>(reply.settings.replicas),
+                        .replicas = static_cast<uint32_t>(reply.settings.replicas.value_or(1)),
                         .min_up = static_cast<uint32_t>(reply.settings.min_up),
                         .ejects = reply.timeouts.eject_ms.has_value(),
                         .healthy = reply.healthy};
@@ -76,7 +76,7 @@ DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, admin::Stat
   status = std::move(answer).value();
   drill::FleetSnapshot fleet;
   for (const admin::PoolReply& pool : status.pools) fleet.pools.push_back(pool_of(pool));
-  if (status.cluster.role == "alone") return fleet;
+  if (status.cluster.is_alone()) return fleet;
   const DrillProblem no_leader{kExitNoLeader, admin + " does not hear a leader of its cluster"};
   if (!status.cluster.has_leader) return base::Failure{no_leader};
   const auto members = reply_at<admin::MembersReply>(admin, "/api/v1/members", timeout);
@@ -133,7 +133,8 @@ void add_groups(drill::FleetPool& pool, const admin::PoolReply& reply,
   std::map<std::string, std::vector<std::string>> replicas;
   for (const admin::ShardReply& shard : reply.shards) {
     for (const admin::ReplicaReply& replica : shard.replicas) {
-      if (replica.stage == "in-sync") replicas[shard.primary].push_back(replica.address);
+      if (replica.stage == cluster::ReplicaStage::kInSync)
+        replicas[shard.primary].push_back(replica.address);
     }
   }
   for (const auto& [nodes, share] : shares_of(*ring)) {

@@ -21,7 +21,7 @@ std::optional<admin::StatusReply> current_status(const std::string& admins) {
     const AdminAnswer answer =
         admin_get(address, "/api/v1/status", ignored, std::chrono::seconds(2));
     if (problem_with(answer, address, ignored) != kExitOk) continue;
-    auto status = admin::read_reply<admin::StatusReply>(answer.body).value();
+    auto status = reply_in<admin::StatusReply>(answer);
     const bool is_current = status.cluster.has_leader && status.cluster.epoch != 0 &&
                             !answer.body.at("cluster").contains("outdated");
     if (is_current) return status;

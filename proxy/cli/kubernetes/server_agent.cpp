@@ -95,7 +95,7 @@ class Agent {
     const auto status = current_status(options_.admin);
     if (!status) return false;
     const admin::BackendReply* server = find_server(*status, options_.address);
-    if (server == nullptr || server->state != "draining") return true;
+    if (server == nullptr || server->state != admin::BackendStatus::kDraining) return true;
     return change("backend ready");
   }
 

@@ -17,19 +17,22 @@ struct PoolServer {
 PoolServer locate(const admin::StatusReply& status, const std::string& address) {
   for (const PoolReply& pool : status.pools) {
     for (const BackendReply& server : pool.backends) {
-      if (server.address == address && server.state != "removed") return {&pool, &server};
+      if (server.address == address && server.state != admin::BackendStatus::kRemoved)
+        return {&pool, &server};
     }
   }
   return {};
 }
 
-bool has_copies(const PoolReply& pool) { return pool.settings.consistency != "none"; }
+bool has_copies(const PoolReply& pool) {
+  return pool.settings.consistency != cluster::Consistency::kNone;
+}
 bool has_shard_data(const BackendReply& server) {
-  return server.role == "primary" || server.role == "in-sync";
+  return server.role == admin::ShardRole::kPrimary || server.role == admin::ShardRole::kInSync;
 }
 
 std::string why_no_copy(const PoolReply& pool, const BackendReply& server) {
-  if (server.state != "up") return server.address + " is " + server.state;
+  if (server.state != admin::BackendStatus::kUp) return server.address + " is " + server.state.name;
   if (pool.replication) {
     const bool has_all = server.slots && server.slots->held >= server.slots->wanted;
     return has_all ? "" : server.address + " lacks some of its slots";
@@ -39,9 +42,10 @@ std::string why_no_copy(const PoolReply& pool, const BackendReply& server) {
 
 /// A restart empties the server, so all others must have their slots.
 StopStep step_in_quorum_pool(const PoolReply& pool, const BackendReply& server) {
-  if (server.state != "up") return {};
+  if (server.state != admin::BackendStatus::kUp) return {};
   for (const BackendReply& other : pool.backends) {
-    if (&other == &server || other.drained || other.state == "removed") continue;
+    if (&other == &server || other.drained || other.state == admin::BackendStatus::kRemoved)
+      continue;
     if (std::string why = why_no_copy(pool, other); !why.empty())
       return {StopStep::Action::kWait, std::move(why)};
   }
@@ -50,11 +54,14 @@ StopStep step_in_quorum_pool(const PoolReply& pool, const BackendReply& server) 
 
 StopStep step_in_shard(const PoolReply& pool, const BackendReply& server) {
   if (server.drained) return {};
-  if (server.state == "draining") return {StopStep::Action::kWait, "the drain has not ended"};
-  if (server.state == "ejected" || !has_shard_data(server)) return {};
+  if (server.state == admin::BackendStatus::kDraining)
+    return {StopStep::Action::kWait, "the drain has not ended"};
+  if (server.state == admin::BackendStatus::kEjected || !has_shard_data(server)) return {};
   bool is_alone = true;
   for (const BackendReply& other : pool.backends) {
-    if (&other == &server || other.shard != server.shard || other.state == "removed") continue;
+    if (&other == &server || other.shard != server.shard ||
+        other.state == admin::BackendStatus::kRemoved)
+      continue;
     if (why_no_copy(pool, other).empty()) return {StopStep::Action::kDrain};
     is_alone = false;
   }

@@ -7,14 +7,13 @@
 #include <cstddef>
 #include <cstdlib>
 #include <deque>
+#include <optional>
 #include <ostream>
 #include <sstream>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
-
-#include <nlohmann/json.hpp>
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/playground/controller.h"
@@ -23,6 +22,7 @@
 #include "proxy/cli/playground/terminal.h"
 #include "proxy/cli/playground/tour.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/ready_file.h"
 
@@ -52,33 +52,63 @@ std::vector<Hint> hints_for(const LocalCluster& local_cluster, size_t zone,
        ""}};
 }
 
+struct ProxyAddresses {
+  std::string sessions;
+  std::string redis;
+  std::string memcached;
+  std::string admin;
+  std::string config;
+
+  JSON_FIELDS(sessions, redis, memcached, admin, config)
+};
+
+struct ProcessAddresses {
+  std::string name;
+  int64_t pid;
+  std::string zone{};
+  std::optional<ProxyAddresses> proxy{};
+  std::string address{};  ///< of a server
+
+  JSON_FIELDS(name, pid, omit_empty(zone), flatten(proxy), omit_empty(address))
+};
+
+struct PlaygroundAddresses {
+  ProxyAddresses first_proxy;
+  std::vector<ProcessAddresses> sessions_servers{};
+  std::vector<ProcessAddresses> proxies{};
+  std::vector<ProcessAddresses> redis_servers{};
+  std::vector<ProcessAddresses> memcached_servers{};
+
+  JSON_FIELDS(flatten(first_proxy), sessions_servers, proxies, redis_servers, memcached_servers)
+};
+
 /// REQUIRES: the local cluster has started.
 std::string addresses_json(const LocalCluster& local_cluster) {
   const auto endpoints = [](const LocalCluster::Proxy& proxy) {
-    return nlohmann::ordered_json{{"sessions", loopback(proxy.sessions)},
-                                  {"redis", loopback(proxy.cache)},
-                                  {"memcached", loopback(proxy.pages)},
-                                  {"admin", "http://" + loopback(proxy.admin)},
-                                  {"config", proxy.config_file}};
+    return ProxyAddresses{.sessions = loopback(proxy.sessions),
+                          .redis = loopback(proxy.cache),
+                          .memcached = loopback(proxy.pages),
+                          .admin = "http://" + loopback(proxy.admin),
+                          .config = proxy.config_file};
   };
-  nlohmann::ordered_json json = endpoints(local_cluster.proxies().front());
+  PlaygroundAddresses all{endpoints(local_cluster.proxies().front())};
   for (const LocalCluster::Process& process : local_cluster.processes()) {
     const bool is_proxy = process.role == LocalCluster::Role::kProxy;
-    nlohmann::ordered_json one = {{"name", process.name}, {"pid", process.child->pid()}};
+    ProcessAddresses one{process.name, process.child->pid()};
     if (is_proxy || process.role == LocalCluster::Role::kSessions)
-      one["zone"] = zone_name(process.zone);
+      one.zone = zone_name(process.zone);
     if (is_proxy) {
-      one.update(endpoints(local_cluster.proxies()[process.zone]));
+      one.proxy = endpoints(local_cluster.proxies()[process.zone]);
     } else {
-      one["address"] = loopback(process.port);
+      one.address = loopback(process.port);
     }
-    json[is_proxy                                        ? "proxies"
-         : process.role == LocalCluster::Role::kSessions ? "sessions_servers"
-         : process.role == LocalCluster::Role::kCache    ? "redis_servers"
-                                                         : "memcached_servers"]
-        .push_back(std::move(one));
+    auto& list = is_proxy                                        ? all.proxies
+                 : process.role == LocalCluster::Role::kSessions ? all.sessions_servers
+                 : process.role == LocalCluster::Role::kCache    ? all.redis_servers
+                                                                 : all.memcached_servers;
+    list.push_back(std::move(one));
   }
-  return json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  return common::write_json(all, 2) + "\n";
 }
 
 constexpr base::Duration kStartTimeout = 120s;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "proxy/cli/admin_client.h"
-#include "proxy/common/loose_json.h"
 
 namespace quorate::cli::playground {
 
@@ -51,7 +50,7 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
                                               .is_in_service = false});
     if (!instance.is_proxy || !instance.runs) continue;
     auto reply =
-        admin::read_reply<admin::StatusReply>(ask_quietly(process.port, "/api/v1/status").body);
+        common::read_json<admin::StatusReply>(ask_quietly(process.port, "/api/v1/status").text);
     if (!reply.ok()) continue;
     admin::StatusReply& status = reply.value();
     instance.is_in_service = status.cluster.has_leader;
@@ -64,10 +63,10 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
       source = instance.zone;
     }
   }
-  if (!status_shown || !status_shown->incidents) return scene;
+  if (!status_shown) return scene;
   source_ = source;
-  scene.headline = status_shown->incidents->headline;
-  scene.state = status_shown->incidents->state;
+  scene.headline = status_shown->incidents.headline;
+  scene.state = status_shown->incidents.state.name;
   scene.has_drill = status_shown->drill.has_value();
   read_sessions(*status_shown, scene);
   return scene;
@@ -75,19 +74,19 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
 
 std::vector<PolledEvent> StatusPoller::recent_events() {
   const std::string since = std::to_string(std::max<int64_t>(asked_ms_ - kOverlapMs, 0));
-  const auto timeline =
+  const auto timeline = common::read_json<admin::TimelineReply>(
       ask_quietly(local_cluster_.proxies()[source_].admin, "/api/v1/timeline?since_ms=" + since)
-          .body;
-  if (!timeline.contains("now_ms")) return {};
-  asked_ms_ = common::loose::time(timeline, "now_ms");
+          .text);
+  if (!timeline) return {};
+  asked_ms_ = static_cast<int64_t>(timeline.value().now_ms);
   std::vector<PolledEvent> all;
-  for (const auto& event : common::loose::list(timeline, "events")) {
-    all.push_back({.time_ms = common::loose::time(event, "time_ms"),
-                   .kind = common::loose::text(event, "kind"),
-                   .backend = common::loose::text(event, "backend"),
-                   .member = common::loose::text(event, "member"),
-                   .seen_by = common::loose::texts(event, "seen_by"),
-                   .text = common::loose::text(event, "text")});
+  for (const admin::EventReply& event : timeline.value().events) {
+    all.push_back({.time_ms = static_cast<int64_t>(event.time_ms),
+                   .kind = event.kind,
+                   .backend = event.backend,
+                   .member = event.member,
+                   .seen_by = event.seen_by,
+                   .text = event.text});
   }
   return all;
 }

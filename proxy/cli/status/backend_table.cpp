@@ -5,16 +5,14 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/format.h"
-#include "proxy/cli/admin_client.h"
 #include "proxy/cli/status/incident_text.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/incidents/phrases.h"
@@ -27,128 +25,118 @@ using Cells = std::vector<std::string>;
 
 /// A backend with what its columns need.
 struct BackendRow {
-  const nlohmann::ordered_json& pool;
-  const nlohmann::ordered_json& backend;
+  const admin::PoolReply& pool;
+  const admin::BackendReply& backend;
   uint64_t now_ms;
 };
 
 /// Only a server that is in use is "up".
 std::string state_cell(const BackendRow& row) {
-  const nlohmann::ordered_json& backend = row.backend;
-  std::string state = at(backend, "state");
-  if (state == "up" && !backend.value("in_use", true)) {
-    state = backend.value("connected", true) ? "connected" : "failing";
-  }
-  if (backend.value("drained", false)) state = "drained (safe to stop)";
-  if (backend.value("spare", false)) state += " (spare)";
-  if (backend.value("off_ring", false)) state += " (off the ring)";
-  if (backend.contains("damage"))
-    state += backend.contains("evidence") ? " (faulty)" : " (damaged)";
-  if (backend.contains("stands_in_for")) state += " for " + at(backend, "stands_in_for");
-  if (backend.value("by_operator", false)) state += " by operator";
+  const admin::BackendReply& backend = row.backend;
+  std::string state = cell_of(backend.state.name);
+  if (backend.state == admin::BackendStatus::kUp && !backend.in_use)
+    state = backend.connected ? "connected" : "failing";
+  if (backend.drained) state = "drained (safe to stop)";
+  if (backend.spare) state += " (spare)";
+  if (backend.off_ring) state += " (off the ring)";
+  if (!backend.damage.empty()) state += backend.evidence ? " (faulty)" : " (damaged)";
+  if (backend.stands_in_for) state += " for " + *backend.stands_in_for;
+  if (backend.by_operator) state += " by operator";
   return state;
 }
 
 /// Returns "1024", or "300/1024" while slots move.
 std::string slots_cell(const BackendRow& row) {
-  if (!row.backend.contains("slots")) return "-";
-  const std::string held = at(row.backend.at("slots"), "held");
-  const std::string wanted = at(row.backend.at("slots"), "wanted");
-  return held == wanted ? held : held + "/" + wanted;
+  const std::optional<admin::SlotsReply>& slots = row.backend.slots;
+  if (!slots) return "-";
+  return slots->held == slots->wanted ? std::to_string(slots->held)
+                                      : fmt::format("{}/{}", slots->held, slots->wanted);
 }
 
 std::string since_cell(const BackendRow& row) {
-  if (!row.backend.contains("since_ms")) return "-";
-  return base::format_duration_ms(control::elapsed_ms(row.backend.at("since_ms"), row.now_ms));
+  if (!row.backend.since_ms) return "-";
+  return base::format_duration_ms(control::elapsed_ms(*row.backend.since_ms, row.now_ms));
 }
 
-const nlohmann::ordered_json* stat_of(const BackendRow& row, const char* key) {
-  const auto stats = row.backend.find("stats");
-  if (stats == row.backend.end() || !stats->contains(key)) return nullptr;
-  return stats->at(key).is_number() ? &stats->at(key) : nullptr;
+std::string own_name_cell(const BackendRow& row) {
+  return row.backend.name == row.backend.address ? "-" : cell_of(row.backend.name);
 }
 
-std::string rate_cell(const BackendRow& row, const char* key) {
-  const auto* stat = stat_of(row, key);
-  return stat != nullptr ? control::rate_text(stat->get<double>()) : "-";
+template <auto kMember>
+std::string member_cell(const BackendRow& row) {
+  return cell_of(row.backend.*kMember);
 }
 
-std::string latency_cell(const BackendRow& row, const char* key) {
-  const auto* stat = stat_of(row, key);
-  return stat != nullptr ? control::latency_text(stat->get<double>()) : "-";
+template <auto kMember>
+std::string rate_cell(const BackendRow& row) {
+  return control::rate_text(row.backend.stats.*kMember);
+}
+
+template <auto kMember>
+std::string latency_cell(const BackendRow& row) {
+  const std::optional<uint64_t>& us = row.backend.stats.*kMember;
+  return us ? control::latency_text(static_cast<double>(*us)) : "-";
 }
 
 struct Column {
   const char* heading;
-  const char* key;  ///< of the backend's object, unless there is a `cell`
-  std::string (*cell)(const BackendRow&) = nullptr;
+  std::string (*cell)(const BackendRow&);
 
-  std::string of(const BackendRow& row) const {
-    return config::printable(cell != nullptr ? cell(row) : at(row.backend, key));
-  }
+  std::string of(const BackendRow& row) const { return config::printable(cell(row)); }
 };
 
-constexpr Column kPool{"POOL", "", [](const BackendRow& row) { return at(row.pool, "name"); }};
-constexpr Column kEpoch{"EPOCH", "", [](const BackendRow& row) { return at(row.pool, "epoch"); }};
-constexpr Column kOwnName{"NAME", "", [](const BackendRow& row) {
-                            const std::string name = at(row.backend, "name");
-                            return name == at(row.backend, "address") ? "-" : name;
-                          }};
-constexpr Column kState{"STATE", "", state_cell};
-constexpr Column kSlots{"SLOTS", "", slots_cell};
-constexpr Column kSince{"SINCE", "", since_cell};
-constexpr Column kRate{"REQ/S", "", [](const BackendRow& row) { return rate_cell(row, "rate"); }};
-constexpr Column kErrors{"ERR/S", "",
-                         [](const BackendRow& row) { return rate_cell(row, "error_rate"); }};
-constexpr Column kMedian{"P50", "",
-                         [](const BackendRow& row) { return latency_cell(row, "p50_us"); }};
-constexpr Column kTail{"P99", "",
-                       [](const BackendRow& row) { return latency_cell(row, "p99_us"); }};
+constexpr Column kPool{"POOL", [](const BackendRow& row) { return row.pool.name; }};
+constexpr Column kEpoch{"EPOCH", [](const BackendRow& row) { return cell_of(row.pool.epoch); }};
+constexpr Column kAddress{"ADDRESS", member_cell<&admin::BackendReply::address>};
+constexpr Column kState{"STATE", state_cell};
+constexpr Column kZone{"ZONE", member_cell<&admin::BackendReply::zone>};
+constexpr Column kRole{"ROLE",
+                       [](const BackendRow& row) { return cell_of(row.backend.role.name); }};
+constexpr Column kLag{"LAG-MS", member_cell<&admin::BackendReply::lag_ms>};
+constexpr Column kSlots{"SLOTS", slots_cell};
+constexpr Column kSince{"SINCE", since_cell};
+constexpr Column kRate{"REQ/S", rate_cell<&admin::StatsReply::rate>};
+constexpr Column kErrors{"ERR/S", rate_cell<&admin::StatsReply::error_rate>};
+constexpr Column kMedian{"P50", latency_cell<&admin::StatsReply::p50_us>};
+constexpr Column kTail{"P99", latency_cell<&admin::StatsReply::p99_us>};
 
 constexpr Column kWideColumns[] = {kPool,
-                                   {"NAME", "name"},
-                                   {"ADDRESS", "address"},
+                                   {"NAME", member_cell<&admin::BackendReply::name>},
+                                   kAddress,
                                    kState,
-                                   {"WEIGHT", "weight"},
-                                   {"ZONE", "zone"},
+                                   {"WEIGHT", member_cell<&admin::BackendReply::weight>},
+                                   kZone,
                                    kEpoch,
-                                   {"CONNECTIONS", "connections"},
+                                   {"CONNECTIONS", member_cell<&admin::BackendReply::connections>},
                                    kSlots,
-                                   {"VERSION", "version"},
-                                   {"SHARD", "shard"},
-                                   {"ROLE", "role"},
-                                   {"LAG-BYTES", "lag_bytes"},
-                                   {"LAG-MS", "lag_ms"},
+                                   {"VERSION", member_cell<&admin::BackendReply::version>},
+                                   {"SHARD", member_cell<&admin::BackendReply::shard>},
+                                   kRole,
+                                   {"LAG-BYTES", member_cell<&admin::BackendReply::lag_bytes>},
+                                   kLag,
                                    kRate,
                                    kErrors,
                                    kMedian,
                                    kTail,
                                    kSince,
-                                   {"REASON", "reason"}};
-constexpr Column kNarrowColumns[] = {kPool,
-                                     kOwnName,
-                                     {"ADDRESS", "address"},
-                                     kState,
-                                     {"ZONE", "zone"},
-                                     {"ROLE", "role"},
-                                     {"LAG-MS", "lag_ms"},
-                                     kSlots,
-                                     kRate,
-                                     kErrors,
-                                     kMedian,
-                                     kTail,
+                                   {"REASON", member_cell<&admin::BackendReply::reason>}};
+constexpr Column kNarrowColumns[] = {kPool,    {"NAME", own_name_cell},
+                                     kAddress, kState,
+                                     kZone,    kRole,
+                                     kLag,     kSlots,
+                                     kRate,    kErrors,
+                                     kMedian,  kTail,
                                      kSince};
 /// These columns leave in this order while the table is too wide.
 constexpr std::array<std::string_view, 6> kDispensable = {"P50",   "LAG-MS", "ZONE",
                                                           "SLOTS", "NAME",   "ROLE"};
 constexpr std::string_view kReasonHeading = "REASON";
 
-std::vector<BackendRow> backend_rows(const nlohmann::ordered_json& status) {
-  const uint64_t now_ms =
-      status.contains("incidents") ? status.at("incidents").at("now_ms").get<uint64_t>() : 0;
+std::vector<BackendRow> backend_rows(const admin::StatusReply& status) {
   std::vector<BackendRow> rows;
-  for (const auto& pool : status.at("pools")) {
-    for (const auto& backend : pool.at("backends")) rows.push_back({pool, backend, now_ms});
+  for (const auto& pool : status.pools) {
+    for (const auto& backend : pool.backends)
+      rows.push_back({pool, backend, status.incidents.now_ms});
   }
   return rows;
 }
@@ -182,7 +170,7 @@ std::vector<Cells> narrow_columns(const std::vector<BackendRow>& rows) {
 
 }  // namespace
 
-Table wide_backend_table(const nlohmann::ordered_json& status) {
+Table wide_backend_table(const admin::StatusReply& status) {
   Cells headings;
   for (const Column& column : kWideColumns) headings.emplace_back(column.heading);
   Table table(std::move(headings));
@@ -194,7 +182,7 @@ Table wide_backend_table(const nlohmann::ordered_json& status) {
   return table;
 }
 
-void write_backend_table(const nlohmann::ordered_json& status, std::ostream& out) {
+void write_backend_table(const admin::StatusReply& status, std::ostream& out) {
   constexpr std::string_view kIndent = "    ";
   const std::vector<BackendRow> rows = backend_rows(status);
   const std::vector<Cells> columns = narrow_columns(rows);
@@ -208,7 +196,7 @@ void write_backend_table(const nlohmann::ordered_json& status, std::ostream& out
     }
     const std::string reason = number == 0
                                    ? std::string(kReasonHeading)
-                                   : config::printable(at(rows[number - 1].backend, "reason"));
+                                   : config::printable(cell_of(rows[number - 1].backend.reason));
     if (line.size() + reason.size() <= kColumns || reason.size() <= kReasonHeading.size()) {
       out << line << reason << "\n";
       continue;

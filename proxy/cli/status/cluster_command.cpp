@@ -4,13 +4,14 @@
 
 #include <algorithm>
 #include <iosfwd>
+#include <optional>
 #include <ostream>
 #include <sstream>
-
-#include <nlohmann/json.hpp>
+#include <vector>
 
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/migration_command.h"
 #include "proxy/cli/output_form.h"
@@ -28,15 +29,74 @@ namespace quorate::cli {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+/// A row of `backend list -o json`.
+struct ListedBackend {
+  admin::BackendReply backend;
+  std::string pool;
+  uint64_t epoch;
 
-/// Prints a table of the "prefixes" of `pools`, if there are any. JSON output has them already.
-void write_prefixes(const nlohmann::ordered_json& pools, OutputForm form, std::ostream& out) {
+  JSON_FIELDS(flatten(backend), pool, epoch)
+};
+
+/// A row of `pool list -o json`.
+struct ListedPool {
+  std::string name;
+  std::string protocol;
+  std::optional<admin::PoolSettingsReply> settings{};
+  uint64_t up = 0;
+  uint64_t backends = 0;
+  uint64_t epoch = 0;
+  std::vector<admin::PrefixReply> prefixes{};
+  uint64_t shards = 0;
+  uint64_t fewest_copies = 0;  ///< that a shard has now
+  uint64_t most_copies = 0;
+
+  JSON_FIELDS(name, protocol, flatten(settings), up, backends, epoch, omit_empty(prefixes),
+              omit_empty(shards), only_if(shards, fewest_copies), only_if(shards, most_copies))
+};
+
+ListedPool listed_pool(const admin::PoolReply& pool) {
+  ListedPool row{.name = pool.name,
+                 .protocol = pool.protocol.name,
+                 .backends = pool.backends.size(),
+                 .epoch = pool.epoch,
+                 .prefixes = pool.prefixes,
+                 .shards = pool.shards.size()};
+  if (pool.settings.are_agreed()) row.settings = pool.settings;
+  for (const auto& backend : pool.backends)
+    row.up += backend.state == admin::BackendStatus::kUp ? 1 : 0;
+  if (pool.shards.empty()) return row;
+  row.fewest_copies = std::ranges::min(pool.shards, {}, &admin::ShardReply::copies).copies;
+  row.most_copies = std::ranges::max(pool.shards, {}, &admin::ShardReply::copies).copies;
+  return row;
+}
+
+std::vector<std::string> pool_cells(const ListedPool& row) {
+  const admin::PoolSettingsReply settings = row.settings.value_or(admin::PoolSettingsReply{});
+  const auto agreed = [&row](const std::string& cell) { return row.settings ? cell : "-"; };
+  std::string replicas = row.shards != 0 ? cell_of(row.fewest_copies) : cell_of(settings.replicas);
+  if (row.most_copies != row.fewest_copies) replicas += "-" + cell_of(row.most_copies);
+  return {row.name,
+          row.protocol,
+          agreed(settings.consistency.name),
+          replicas,
+          fmt::format("{}/{}", row.up, row.backends),
+          agreed(cell_of(settings.min_up)),
+          agreed(settings.on_eject.name),
+          agreed(cell_of(settings.probe_interval_ms) + "ms"),
+          agreed(cell_of(settings.probe_timeout_ms) + "ms"),
+          agreed(cell_of(settings.probe_failures)),
+          agreed(cell_of(settings.readmit_after)),
+          cell_of(row.epoch)};
+}
+
+/// Prints a table of the pools' prefixes, if there are any. JSON output has them already.
+void write_prefixes(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "PREFIX", "CONSISTENCY", "TO-POOL"});
   bool has_any = false;
-  for (const auto& pool : pools) {
-    for (const auto& rule : pool.value("prefixes", nlohmann::ordered_json::array())) {
-      table.add({at(pool, "name"), at(rule, "prefix"), at(rule, "consistency"), at(rule, "pool")});
+  for (const admin::PoolReply& pool : status.pools) {
+    for (const admin::PrefixReply& rule : pool.prefixes) {
+      table.add({pool.name, cell_of(rule.prefix), cell_of(rule.consistency), cell_of(rule.pool)});
       has_any = true;
     }
   }
@@ -45,63 +105,58 @@ void write_prefixes(const nlohmann::ordered_json& pools, OutputForm form, std::o
   table.write(form, out);
 }
 
-void write_warnings(const Json& owner, std::ostream& err) {
-  for (const Json& line : owner.value("warnings", Json::array())) {
-    err << "warning: " << shown(line) << "\n";
-  }
+void write_warnings(const std::vector<std::string>& lines, std::ostream& err) {
+  for (const std::string& line : lines) err << "warning: " << line << "\n";
 }
 
 /// Warns of problems with the copies of keys in quorum pools.
-void write_replica_warnings(const Json& status, std::ostream& err) {
-  for (const Json& pool : status.at("pools")) {
-    if (pool.contains("replication")) write_warnings(pool.at("replication"), err);
-    for (const Json& backend : pool.at("backends")) {
-      if (!backend.contains("client_data")) continue;
-      err << "note: "
-          << config::printable(at(backend, "address") + ": " + at(backend, "client_data")) << "\n";
+void write_replica_warnings(const admin::StatusReply& status, std::ostream& err) {
+  for (const admin::PoolReply& pool : status.pools) {
+    if (pool.replication) write_warnings(pool.replication->warnings, err);
+    for (const admin::BackendReply& backend : pool.backends) {
+      if (backend.client_data.empty()) continue;
+      err << "note: " << config::printable(backend.address + ": " + backend.client_data) << "\n";
     }
   }
 }
 
 /// Names the proxies that keep the cluster version from rising. Only the leader knows them.
-void write_version_note(const Json& from_leader, std::ostream& err) {
-  const Json proxies = from_leader.value("version_waits_for", Json::array());
-  for (const Json& proxy : proxies) {
-    err << "note: the cluster stays at version " << at(from_leader, "cluster_version")
-        << " because of " << shown(proxy) << "\n";
+void write_version_note(std::optional<uint64_t> version, const std::vector<std::string>& proxies,
+                        std::ostream& err) {
+  for (const std::string& proxy : proxies) {
+    err << "note: the cluster stays at version " << cell_of(version) << " because of " << proxy
+        << "\n";
   }
   if (!proxies.empty())
     err << "note: an old release or max_cluster_version keeps a proxy at an older cluster "
            "version\n";
 }
 
-void write_differences(const Json& status, std::ostream& err) {
-  const Json& cluster = status.at("cluster");
-  if (!cluster.contains("differences")) return;
-  for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
-  if (!status.contains("config_file")) return;
+void write_differences(const admin::StatusReply& status, std::ostream& err) {
+  if (status.cluster.differences.empty()) return;
+  write_warnings(status.cluster.differences, err);
   err << "note: the running pools apply until `quorate apply` changes them; `quorate pool export` "
          "prints what to write into "
-      << at(status, "config_file") << " on the host of this proxy\n";
+      << cell_of(status.config_file) << " on the host of this proxy\n";
 }
 
 /// Writes the proxy's memory, and the clients that hold most of it.
-void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
-  const auto size = [](const Json& bytes) {
-    return fmt::format("{:.1f}MiB", bytes.get<double>() / limits::kMiB);
+void write_memory(const admin::MemoryReply& memory, OutputForm form, std::ostream& out) {
+  const auto size = [](uint64_t bytes) {
+    return fmt::format("{:.1f}MiB", static_cast<double>(bytes) / limits::kMiB);
   };
   Table totals({"MEMORY", "RESERVED", "MAX-MEMORY"});
-  totals.add({size(memory.at("resident_bytes")), size(memory.at("reserved_bytes")),
-              size(memory.at("max_bytes"))});
+  totals.add({size(memory.resident_bytes), size(memory.reserved_bytes), size(memory.max_bytes)});
   out << "\n";
   totals.write(form, out);
-  if (memory.at("largest_clients").empty()) return;
+  if (memory.largest_clients.empty()) return;
   Table clients({"POOL", "CLIENT", "ID", "NAME", "USER", "MEMORY", "MOSTLY-FOR"});
-  for (const Json& client : memory.at("largest_clients")) {
-    const Json& kinds = client.at("by_kind");
-    clients.add({at(client, "pool"), at(client, "address"), at(client, "id"), at(client, "name"),
-                 at(client, "user"), size(client.at("bytes")),
-                 kinds.empty() ? "-" : std::max_element(kinds.begin(), kinds.end()).key()});
+  for (const admin::MemoryReply::Client& one : memory.largest_clients) {
+    const admin::ClientReply client = one.client.value_or(admin::ClientReply{});
+    const auto most =
+        std::ranges::max_element(one.by_kind, {}, [](const auto& kind) { return kind.second; });
+    clients.add({one.pool, cell_of(client.address), cell_of(one.id), cell_of(client.name),
+                 cell_of(client.user), size(one.bytes), one.by_kind.empty() ? "-" : most->first});
   }
   out << "\n";
   clients.write(form, out);
@@ -131,14 +186,13 @@ void write_replication(const admin::StatusReply& status, OutputForm form, std::o
 }
 
 /// Returns kExitNoLeader and prints the reason if the proxy has no leader.
-int check_leader(const Json& status, std::ostream& err) {
-  const Json& cluster = status.at("cluster");
-  if (at(cluster, "role") == "alone" || cluster.value("has_leader", false)) return kExitOk;
-  if (cluster.contains("outdated")) {
-    err << "quorate: " << at(cluster, "outdated") << "; showing the last known state\n";
+int check_leader(const admin::ClusterReply& cluster, std::ostream& err) {
+  if (cluster.is_alone() || cluster.has_leader) return kExitOk;
+  if (!cluster.outdated.empty()) {
+    err << "quorate: " << cluster.outdated << "; showing the last known state\n";
     return kExitNoLeader;
   }
-  err << (at(cluster, "role") == "removed"
+  err << (cluster.role == admin::ProxyRole::kRemoved
               ? "quorate: this member was removed from its cluster and "
                 "gets no more updates; stop this proxy\n"
               : "quorate: no leader answers (majority lost, or this "
@@ -146,17 +200,14 @@ int check_leader(const Json& status, std::ostream& err) {
   return kExitNoLeader;
 }
 
-int exit_code_of(const Json& status, const admin::StatusReply& reply, bool is_strict,
-                 std::ostream& err) {
-  if (const int quorum = check_leader(status, err); quorum != kExitOk) return quorum;
-  // A proxy of an older release has no incident list.
-  return reply.incidents && is_failure(*reply.incidents, is_strict) ? kExitFailed : kExitOk;
+int exit_code_of(const admin::StatusReply& status, bool is_strict, std::ostream& err) {
+  if (const int quorum = check_leader(status.cluster, err); quorum != kExitOk) return quorum;
+  return is_failure(status.incidents, is_strict) ? kExitFailed : kExitOk;
 }
 
-std::string member_state(const Json& row) {
-  if (!row.contains("down_seconds")) return at(row, "state");
-  return "down " + base::format_duration_ms(
-                       static_cast<uint64_t>(row.at("down_seconds").get<double>() * 1000));
+std::string member_state(const admin::MemberReply& row) {
+  if (!row.down_seconds) return row.state;
+  return "down " + base::format_duration_ms(static_cast<uint64_t>(*row.down_seconds * 1000));
 }
 
 }  // namespace
@@ -166,42 +217,40 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }
-  const Json& status = answer.body;
-  const admin::StatusReply reply = admin::read_reply<admin::StatusReply>(status).value();
-  const Json& cluster = status.at("cluster");
+  const auto status = reply_in<admin::StatusReply>(answer);
+  const admin::ClusterReply& cluster = status.cluster;
   if (options.form == OutputForm::kJson) {
-    out << status.dump(2) << "\n";
-    return exit_code_of(status, reply, options.is_strict, err);
+    // The reply of a newer release keeps the fields that this one does not know.
+    out << common::write_json(common::RawJson{answer.text}, 2) << "\n";
+    return exit_code_of(status, options.is_strict, err);
   }
-  if (reply.incidents) {
-    write_incidents(*reply.incidents, options.has_colour, out);
-    write_expiring(reply, options.has_colour, out);
-    write_migrations(reply, out);
-    write_rollouts(reply, out);
-    if (reply.drill) write_running_drill(*reply.drill, options.has_colour, out);
-    out << "\n";
-  }
+  write_incidents(status.incidents, options.has_colour, out);
+  write_expiring(status, options.has_colour, out);
+  write_migrations(status, out);
+  write_rollouts(status, out);
+  if (status.drill) write_running_drill(*status.drill, options.has_colour, out);
+  out << "\n";
   // The status is for people, also in a pipe.
   constexpr OutputForm kForm = OutputForm::kTable;
   Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
                "CLUSTER-VERSION"});
-  table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
-             cluster.value("is_leader", false) ? "this one" : at(cluster, "leader"),
-             at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
-             at(cluster, "epoch"), at(status, "version"), at(cluster, "cluster_version")});
+  table.add({cell_of(cluster.name), cell_of(cluster.member), cluster.role.name,
+             cluster.is_leader ? "this one" : cell_of(cluster.leader), cell_of(cluster.term),
+             cell_of(cluster.applied), cell_of(cluster.behind), cell_of(cluster.epoch),
+             status.version, cell_of(cluster.cluster_version)});
   table.write(kForm, out);
   out << "\n";
-  if (status.contains("fleet")) write_traffic(status.at("fleet"), out);
+  write_traffic(status.fleet, out);
   write_backend_table(status, out);
-  write_shards(reply, kForm, out);
-  write_replication(reply, kForm, out);
-  write_listed_prefixes(reply, out);
-  write_counts_tables(status.at("pools"), out);
-  if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
+  write_shards(status, kForm, out);
+  write_replication(status, kForm, out);
+  write_listed_prefixes(status, out);
+  write_counts_tables(status, out);
+  write_memory(status.memory, kForm, out);
   write_replica_warnings(status, err);
-  write_version_note(cluster, err);
+  write_version_note(cluster.cluster_version, cluster.version_waits_for, err);
   write_differences(status, err);
-  return exit_code_of(status, reply, options.is_strict, err);
+  return exit_code_of(status, options.is_strict, err);
 }
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -209,25 +258,22 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }
-  Json rows = Json::array();
-  for (const Json& pool : answer.body.at("pools")) {
-    for (Json backend : pool.at("backends")) {
-      backend["pool"] = pool.at("name");
-      backend["epoch"] = pool.at("epoch");
-      rows.push_back(std::move(backend));
-    }
+  const auto status = reply_in<admin::StatusReply>(answer);
+  std::vector<ListedBackend> rows;
+  for (const admin::PoolReply& pool : status.pools) {
+    for (const auto& backend : pool.backends) rows.push_back({backend, pool.name, pool.epoch});
   }
   if (options.form == OutputForm::kTable && !options.is_wide) {
-    write_backend_table(answer.body, out);
+    write_backend_table(status, out);
   } else {
-    write(wide_backend_table(answer.body), rows,
+    write(wide_backend_table(status), rows,
           options.is_wide && options.form == OutputForm::kLines ? OutputForm::kTable : options.form,
           out);
   }
-  write_migrations(admin::read_reply<admin::StatusReply>(answer.body).value(), err);
-  for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
-  write_replica_warnings(answer.body, err);
-  return check_leader(answer.body, err);
+  write_migrations(status, err);
+  for (const admin::PoolReply& pool : status.pools) write_warnings(pool.warnings, err);
+  write_replica_warnings(status, err);
+  return check_leader(status.cluster, err);
 }
 
 int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -237,33 +283,15 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
   }
   Table table({"POOL", "PROTOCOL", "CONSISTENCY", "REPLICAS", "UP", "MIN-UP", "ON-EJECT",
                "PROBE-INTERVAL", "TIMEOUT", "EJECT-AFTER", "READMIT-AFTER", "EPOCH"});
-  Json rows = Json::array();
-  for (const Json& pool : answer.body.at("pools")) {
-    const Json& backends = pool.at("backends");
-    const auto up = std::ranges::count_if(
-        backends, [](const Json& backend) { return at(backend, "state") == "up"; });
-    const Json settings = pool.value("settings", Json::object());
-    const auto time = [&](const char* key) {
-      return settings.contains(key) ? at(settings, key) + "ms" : "-";
-    };
-    Json row = {{"name", pool.at("name")}, {"protocol", pool.at("protocol")}};
-    row.update(settings);
-    row["up"] = up;
-    row["backends"] = backends.size();
-    row["epoch"] = pool.at("epoch");
-    if (pool.contains("prefixes")) row["prefixes"] = pool.at("prefixes");
-    const std::string replicas =
-        pool.contains("shards") ? add_copies(pool, row) : at(settings, "replicas");
-    table.add({at(pool, "name"), at(pool, "protocol"), at(settings, "consistency"), replicas,
-               fmt::format("{}/{}", up, backends.size()), at(settings, "min_up"),
-               at(settings, "on_eject"), time("probe_interval_ms"), time("probe_timeout_ms"),
-               at(settings, "probe_failures"), at(settings, "readmit_after"), at(pool, "epoch")});
-    rows.push_back(std::move(row));
-  }
+  const auto status = reply_in<admin::StatusReply>(answer);
+  std::vector<ListedPool> rows;
+  rows.reserve(status.pools.size());
+  for (const admin::PoolReply& pool : status.pools)
+    table.add(pool_cells(rows.emplace_back(listed_pool(pool))));
   write(table, rows, options.form, out);
-  write_prefixes(rows, options.form, out);
-  for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
-  return check_leader(answer.body, err);
+  write_prefixes(status, options.form, out);
+  for (const admin::PoolReply& pool : status.pools) write_warnings(pool.warnings, err);
+  return check_leader(status.cluster, err);
 }
 
 int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -274,7 +302,7 @@ int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostre
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool, err);
   if (answer.status != 200) return problem_with(answer, options.admin, err);
   out << answer.text;
-  return check_leader(status.body, err);
+  return check_leader(reply_in<admin::StatusReply>(status).cluster, err);
 }
 
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -282,23 +310,22 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }
-  const Json& rows = answer.body.at("members");
-  if (rows.empty()) {
+  const auto reply = reply_in<admin::MembersReply>(answer);
+  if (reply.members.empty()) {
     err << "quorate: no leader answers\n";
     return kExitNoLeader;
   }
   Table table({"NAME", "ID", "ADDRESS", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT",
                "RELEASE", "MAX-CLUSTER-VERSION", "ZONE"});
-  for (const Json& row : rows) {
-    const Json& contact = row.at("last_contact");
-    table.add({at(row, "name"), at(row, "id"), at(row, "address"), member_state(row),
-               at(answer.body, "term"), at(row, "applied"), at(row, "behind"),
-               contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-",
-               at(row, "release"), at(row, "known_cluster_version"),
-               row.value("zone", "").empty() ? "-" : at(row, "zone")});
+  for (const admin::MemberReply& row : reply.members) {
+    table.add({cell_of(row.name), cell_of(row.id), cell_of(row.address), member_state(row),
+               cell_of(reply.term), cell_of(row.applied), cell_of(row.behind),
+               row.last_contact ? fmt::format("{:.3f}s", *row.last_contact) : "-",
+               cell_of(row.release.value_or("")), cell_of(row.known_cluster_version),
+               cell_of(row.zone)});
   }
-  write(table, rows, options.form, out);
-  write_version_note(answer.body, err);
+  write(table, reply.members, options.form, out);
+  write_version_note(reply.cluster_version, reply.version_waits_for, err);
   return kExitOk;
 }
 

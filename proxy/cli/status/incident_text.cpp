@@ -25,7 +25,7 @@ std::string painted(const std::string& text, const char* colour, bool has_colour
 
 void write_incident(const admin::IncidentReply& incident, uint64_t now_ms, size_t indent,
                     bool has_colour, std::ostream& out) {
-  const bool is_down = incident.severity == "down";
+  const bool is_down = incident.severity == admin::ServiceState::kDown;
   const std::string head = fmt::format("{:{}}{:10}", config::printable(incident.subject) + "  ",
                                        indent, is_down ? "DOWN" : "DEGRADED");
   const std::string length =
@@ -68,7 +68,8 @@ void write_incidents(const admin::IncidentsReply& incidents, bool has_colour, st
 }
 
 void write_expiring(const admin::StatusReply& status, bool has_colour, std::ostream& out) {
-  for (const auto& one : status.certificates) {
+  if (!status.certificates) return;
+  for (const auto& one : *status.certificates) {
     if (one.warning.empty() || one.seconds_left < 0) continue;
     out << painted("Renew soon", kYellow, has_colour) << ": " << config::printable(one.warning)
         << "\n";
@@ -88,7 +89,7 @@ void write_running_drill(const admin::RunningDrillReply& drill, bool has_colour,
 
 bool is_failure(const admin::IncidentsReply& incidents, bool is_strict) {
   return std::ranges::any_of(incidents.active, [is_strict](const auto& incident) {
-    return is_strict || incident.severity == "down";
+    return is_strict || incident.severity == admin::ServiceState::kDown;
   });
 }
 

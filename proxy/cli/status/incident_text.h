@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/admin/replies.h"
+#include "proxy/admin/status_reply.h"
 
 namespace quorate::cli {
 

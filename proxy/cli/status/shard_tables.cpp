@@ -9,20 +9,16 @@
 #include <vector>
 
 #include "consensus/base/format.h"
-#include "proxy/admin/replies.h"
-#include "proxy/cli/admin_client.h"
 #include "proxy/cli/table.h"
 
 namespace quorate::cli {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-
 std::string replicas_text(const admin::ShardReply& shard) {
   std::string text;
   for (const admin::ReplicaReply& replica : shard.replicas) {
-    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", replica.address, replica.stage);
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", replica.address, replica.stage.name);
   }
   return text.empty() ? "-" : text;
 }
@@ -41,26 +37,14 @@ std::string failover_date(const admin::FailoverReply& failover) {
 
 }  // namespace
 
-bool lacks_primary(const Json& pool, const Json& shard) {
-  for (const Json& replica : shard.at("replicas")) {
-    if (at(replica, "stage") == "in-sync") return false;
+bool lacks_primary(const admin::PoolReply& pool, const admin::ShardReply& shard) {
+  for (const admin::ReplicaReply& replica : shard.replicas) {
+    if (replica.stage == cluster::ReplicaStage::kInSync) return false;
   }
-  for (const Json& backend : pool.at("backends")) {
-    if (backend.at("address") != shard.at("primary")) continue;
-    return at(backend, "state") == "failing" || at(backend, "state") == "ejected";
-  }
-  return false;
-}
-
-std::string add_copies(const Json& pool, Json& row) {
-  std::vector<uint32_t> copies;
-  for (const Json& shard : pool.at("shards")) copies.push_back(shard.at("copies"));
-  if (copies.empty()) return "-";
-  const auto [fewest, max] = std::ranges::minmax(copies);
-  row["shards"] = copies.size();
-  row["fewest_copies"] = fewest;
-  row["most_copies"] = max;
-  return fewest == max ? std::to_string(max) : fmt::format("{}-{}", fewest, max);
+  const auto primary =
+      std::ranges::find(pool.backends, shard.primary, &admin::BackendReply::address);
+  return primary != pool.backends.end() && (primary->state == admin::BackendStatus::kFailing ||
+                                            primary->state == admin::BackendStatus::kEjected);
 }
 
 void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
@@ -78,7 +62,7 @@ void write_shards(const admin::StatusReply& status, OutputForm form, std::ostrea
     for (const admin::FailoverReply& one : pool.failovers->newest) {
       has_failovers = true;
       failovers.add({pool.name, std::to_string(one.number), failover_date(one), one.shard,
-                     one.cause, shown(one.from), shown(one.to), shown(one.lost)});
+                     one.cause, cell_of(one.from), cell_of(one.to), cell_of(one.lost)});
     }
   }
   out << "\n";

@@ -5,8 +5,7 @@
 #include <algorithm>
 #include <ostream>
 
-#include <nlohmann/json.hpp>
-
+#include "backends/link/counters.h"
 #include "consensus/base/limits.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
@@ -33,54 +32,50 @@ std::string key_ids_cell(const admin::PoliciesReply& policies) {
 }
 
 std::vector<std::string> value_counts_row(const std::string& pool,
-                                          const nlohmann::ordered_json& values) {
-  const auto input = values.at("compression_input_bytes").get<double>();
+                                          const admin::ValuesReply& values) {
+  const auto input = static_cast<double>(values.compression_input_bytes);
   // A value that begins with the codec's header grows a little.
-  const double saved = std::max(0.0, input - values.at("compression_output_bytes").get<double>());
+  const double saved = std::max(0.0, input - static_cast<double>(values.compression_output_bytes));
   std::string errors;
-  for (const auto& one : values.at("decode_errors").items()) {
-    if (const auto count = one.value().get<uint64_t>(); count != 0)
-      errors += fmt::format("{}{} {}", errors.empty() ? "" : ", ", count, one.key());
+  for (const auto& [reason, count] : values.decode_errors) {
+    if (count != 0) errors += fmt::format("{}{} {}", errors.empty() ? "" : ", ", count, reason);
   }
   return {pool, input == 0 ? "-" : rounded_size(input),
           input == 0 ? "-" : fmt::format("{} ({:.0f}%)", rounded_size(saved), 100 * saved / input),
           errors.empty() ? "0" : config::printable(errors)};
 }
 
-std::vector<std::string> leases_row(const std::string& pool, const nlohmann::ordered_json& leases) {
-  std::vector<std::string> row = {pool, std::to_string(leases.at("waits").get<uint64_t>())};
-  for (const char* outcome : {"stored", "dropped", "short", "unleased"})
-    row.push_back(std::to_string(leases.at("fills").at(outcome).get<uint64_t>()));
+std::vector<std::string> leases_row(const std::string& pool, const admin::LeasesReply& leases) {
+  std::vector<std::string> row = {pool, std::to_string(leases.waits)};
+  for (const std::string_view outcome : link::kFillOutcomeNames) {
+    const auto fills =
+        std::ranges::find(leases.fills, outcome, &std::pair<std::string, uint64_t>::first);
+    row.push_back(fills != leases.fills.end() ? std::to_string(fills->second) : "-");
+  }
   return row;
 }
 
 std::vector<std::string> near_cache_row(const std::string& pool,
-                                        const nlohmann::ordered_json& cache) {
+                                        const admin::NearCacheReply& cache) {
   const auto percent = [](double share) { return fmt::format("{:.1f}%", 100 * share); };
-  const auto& recent = cache.at("hit_rate");
-  const auto hits = cache.at("hits").get<double>();
-  const double reads = hits + cache.at("misses").get<double>();
-  return {pool, recent.is_null() ? "-" : percent(recent.get<double>()),
-          reads == 0 ? "-" : percent(hits / reads),
-          std::to_string(cache.at("entries").get<uint64_t>()),
-          rounded_size(cache.at("bytes").get<double>())};
+  const auto hits = static_cast<double>(cache.hits);
+  const double reads = hits + static_cast<double>(cache.misses);
+  return {pool, cache.hit_rate ? percent(*cache.hit_rate) : "-",
+          reads == 0 ? "-" : percent(hits / reads), std::to_string(cache.entries),
+          rounded_size(static_cast<double>(cache.bytes))};
 }
 
 }  // namespace
 
-std::vector<CountsTable> counts_tables(const nlohmann::ordered_json& pools) {
-  CountsTable values{{"POOL", "WRITTEN-SINCE-START", "SAVED-BY-COMPRESSION", "DECODE-ERRORS"}};
-  CountsTable leases{
-      {"POOL", "LEASE-WAITS-SINCE-START", "FILLS-STORED", "DROPPED", "SHORT", "UNLEASED"}};
-  CountsTable near_cache{{"POOL", "NEAR-CACHE-HIT-RATE", "SINCE-START", "ENTRIES", "MEMORY"}};
-  for (const auto& pool : pools) {
-    const std::string name = config::printable(pool.at("name").get<std::string>());
-    if (pool.contains("values")) values.rows.push_back(value_counts_row(name, pool.at("values")));
-    if (pool.contains("leases")) leases.rows.push_back(leases_row(name, pool.at("leases")));
-    if (pool.contains("near_cache"))
-      near_cache.rows.push_back(near_cache_row(name, pool.at("near_cache")));
-  }
-  std::vector<CountsTable> tables = {values, leases, near_cache};
+void PolicyTables::add(const std::string& pool, const admin::PolicyCountsReply& counts) {
+  const std::string name = config::printable(pool);
+  if (counts.values) values_.rows.push_back(value_counts_row(name, *counts.values));
+  if (counts.leases) leases_.rows.push_back(leases_row(name, *counts.leases));
+  if (counts.near_cache) near_cache_.rows.push_back(near_cache_row(name, *counts.near_cache));
+}
+
+std::vector<CountsTable> PolicyTables::with_rows() const {
+  std::vector<CountsTable> tables = {values_, leases_, near_cache_};
   std::erase_if(tables, [](const CountsTable& table) { return table.rows.empty(); });
   return tables;
 }
@@ -88,11 +83,13 @@ std::vector<CountsTable> counts_tables(const nlohmann::ordered_json& pools) {
 void write_rollouts(const admin::StatusReply& status, std::ostream& out) {
   for (const admin::PoolReply& pool : status.pools) {
     if (!pool.policies) continue;
-    const std::string& state = pool.policies->rollout_state;
-    if (state != "adopting" && state != "fencing") continue;
+    const auto& state = pool.policies->rollout_state;
+    if (state != cluster::RolloutState::kAdopting && state != cluster::RolloutState::kFencing)
+      continue;
     out << "Pool " << config::printable(pool.name) << " rolls out a change of its key policies: "
-        << (state == "adopting" ? "the proxies adopt it\n"
-                                : "the servers are fenced against proxies that lack it\n");
+        << (state == cluster::RolloutState::kAdopting
+                ? "the proxies adopt it\n"
+                : "the servers are fenced against proxies that lack it\n");
   }
 }
 
@@ -119,8 +116,10 @@ void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out) 
   table.write(OutputForm::kTable, out);
 }
 
-void write_counts_tables(const nlohmann::ordered_json& pools, std::ostream& out) {
-  for (const CountsTable& counts : counts_tables(pools)) {
+void write_counts_tables(const admin::StatusReply& status, std::ostream& out) {
+  PolicyTables tables;
+  for (const admin::PoolReply& pool : status.pools) tables.add(pool.name, pool.counts);
+  for (const CountsTable& counts : tables.with_rows()) {
     Table table(counts.heading);
     for (const std::vector<std::string>& row : counts.rows) table.add(row);
     out << "\n";

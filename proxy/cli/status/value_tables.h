@@ -5,9 +5,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
-#include "proxy/admin/replies.h"
+#include "proxy/admin/status_reply.h"
 
 namespace quorate::cli {
 
@@ -16,14 +14,23 @@ struct CountsTable {
   std::vector<std::vector<std::string>> rows{};
 };
 
-/// Returns the tables of the codec, the leases and the near cache, as far as they have rows.
-/// `pools` is that of /api/v1/status or /api/v1/top.
-std::vector<CountsTable> counts_tables(const nlohmann::ordered_json& pools);
+/// The tables of the codec, the leases and the near cache.
+class PolicyTables {
+ public:
+  void add(const std::string& pool, const admin::PolicyCountsReply& counts);
+  std::vector<CountsTable> with_rows() const;
+
+ private:
+  CountsTable values_{{"POOL", "WRITTEN-SINCE-START", "SAVED-BY-COMPRESSION", "DECODE-ERRORS"}};
+  CountsTable leases_{
+      {"POOL", "LEASE-WAITS-SINCE-START", "FILLS-STORED", "DROPPED", "SHORT", "UNLEASED"}};
+  CountsTable near_cache_{{"POOL", "NEAR-CACHE-HIT-RATE", "SINCE-START", "ENTRIES", "MEMORY"}};
+};
 
 /// Writes a line for each rollout that is not complete.
 void write_rollouts(const admin::StatusReply& status, std::ostream& out);
 /// These two write nothing if no pool has a list of prefixes.
 void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out);
-void write_counts_tables(const nlohmann::ordered_json& pools, std::ostream& out);
+void write_counts_tables(const admin::StatusReply& status, std::ostream& out);
 
 }  // namespace quorate::cli

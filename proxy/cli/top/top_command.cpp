@@ -31,16 +31,6 @@ AdminAnswer ask_for_top(const TopOptions& options, bool& may_have_token, std::os
   return answer;
 }
 
-/// Returns false if the answer has no such pool. Drops the other pools.
-bool keep_only_pool(nlohmann::ordered_json& top, const std::string& name) {
-  nlohmann::ordered_json kept = nlohmann::ordered_json::array();
-  for (const auto& pool : top.at("pools")) {
-    if (pool.at("name") == name) kept.push_back(pool);
-  }
-  top["pools"] = kept;
-  return !kept.empty();
-}
-
 winsize terminal_size() {
   winsize size{};
   if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0 || size.ws_col == 0) {
@@ -64,22 +54,25 @@ void draw_screen(const std::string& text, std::ostream& out) {
 /// Returns the exit code. Writes one frame to `out`, which has `rows` lines; 0 for any number.
 int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std::ostream& out,
               std::ostream& err) {
-  AdminAnswer answer = ask_for_top(options, may_have_token, err);
+  const AdminAnswer answer = ask_for_top(options, may_have_token, err);
   if (const int problem = problem_with(answer, options.admin, err)) return problem;
-  try {
-    if (!options.pool.empty() && !keep_only_pool(answer.body, options.pool)) {
+  auto read = common::read_json<admin::TopReply>(answer.text);
+  if (!read) {
+    err << "quorate: " << options.admin << " gave an answer that `quorate top` cannot read\n";
+    return kExitFailed;
+  }
+  admin::TopReply& top = read.value();
+  if (!options.pool.empty()) {
+    std::erase_if(top.pools, [&](const auto& pool) { return pool.name != options.pool; });
+    if (top.pools.empty()) {
       err << "quorate: there is no pool \"" << config::printable(options.pool) << "\"\n";
       return kExitFailed;
     }
-    const std::string frame = top_frame(answer.body, rows);  // also checks the reply
-    if (options.form != OutputForm::kJson) {
-      out << frame;
-    } else {
-      out << answer.body.dump(options.count.value_or(1) == 1 ? 2 : -1) << "\n";
-    }
-  } catch (const nlohmann::json::exception&) {
-    err << "quorate: " << options.admin << " gave an answer that `quorate top` cannot read\n";
-    return kExitFailed;
+  }
+  if (options.form != OutputForm::kJson) {
+    out << top_frame(top, rows);
+  } else {
+    out << common::write_json(top, options.count.value_or(1) == 1 ? 2 : -1) << "\n";
   }
   return kExitOk;
 }

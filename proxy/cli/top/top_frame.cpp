@@ -9,8 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
@@ -21,12 +19,10 @@ namespace quorate::cli {
 
 namespace {
 
-using TopJson = nlohmann::ordered_json;
-
 /// One table. The rows with the highest rank come first, because the rest may be cut off.
 struct TopSection {
   struct Row {
-    std::tuple<double, double> rank;
+    std::tuple<double, uint64_t> rank;
     std::vector<std::string> cells;
   };
 
@@ -35,51 +31,41 @@ struct TopSection {
   size_t shown = 0;
 };
 
-std::string name_in(const TopJson& object, const char* key) {
-  return config::printable(object.at(key).get<std::string>());
-}
-
-double number_in(const TopJson& object, const char* key) {
-  return object.at(key).is_null() ? 0 : object.at(key).get<double>();
-}
-
-std::vector<TopSection> sections_of(const TopJson& top) {
+std::vector<TopSection> sections_of(const admin::TopReply& top) {
   TopSection pools{with_stat_headings({"POOL"})};
   TopSection backends{with_stat_headings({"BACKEND", "POOL"})};
   TopSection commands{with_stat_headings({"COMMAND", "POOL"})};
   TopSection hot{{"POOL", "RATE", "SHARE", "BACKEND", "HOT-KEY"}};
   TopSection large{{"POOL", "BYTES", "COMMAND", "LARGE-KEY"}};
-  for (const TopJson& pool : top.at("pools")) {
-    const std::string name = name_in(pool, "name");
-    pools.rows.push_back({{}, with_stats({name}, pool.at("stats"))});
-    for (const TopJson& backend : pool.at("backends")) {
-      const TopJson& stats = backend.at("stats");
-      backends.rows.push_back({{number_in(stats, "error_rate"), number_in(stats, "p50_us")},
-                               with_stats({name_in(backend, "address"), name}, stats)});
+  PolicyTables policies;
+  for (const admin::TopPoolReply& pool : top.pools) {
+    const std::string name = config::printable(pool.name);
+    pools.rows.push_back({{}, with_stats({name}, pool.stats)});
+    policies.add(pool.name, pool.counts);
+    for (const auto& [address, stats] : pool.backends) {
+      backends.rows.push_back({{stats.error_rate, stats.p50_us.value_or(0)},
+                               with_stats({config::printable(address), name}, stats)});
     }
-    for (const TopJson& command : pool.at("commands")) {
-      const TopJson& stats = command.at("stats");
-      commands.rows.push_back(
-          {{number_in(stats, "rate"), 0}, with_stats({name_in(command, "name"), name}, stats)});
+    for (const auto& command : pool.commands) {
+      commands.rows.push_back({{command.stats.rate, 0},
+                               with_stats({config::printable(command.name), name}, command.stats)});
     }
-    for (const TopJson& key : pool.value("hot_keys", TopJson::array())) {
-      const double rate = number_in(key, "rate");
-      const std::string share = fmt::format("{:.1f}%", 100 * number_in(key, "share"));
-      const bool has_backend = key.contains("backend") && !key.at("backend").is_null();
-      hot.rows.push_back({{rate, 0},
-                          {name, control::rate_text(rate), share,
-                           has_backend ? name_in(key, "backend") : "-", name_in(key, "key")}});
+    if (!pool.keys) continue;
+    for (const auto& key : pool.keys->hot_keys) {
+      hot.rows.push_back(
+          {{key.rate, 0},
+           {name, control::rate_text(key.rate), fmt::format("{:.1f}%", 100 * key.share),
+            config::printable(key.backend.value_or("-")), config::printable(key.key)}});
     }
-    for (const TopJson& key : pool.value("large_keys", TopJson::array())) {
-      const double bytes = number_in(key, "bytes");
-      large.rows.push_back(
-          {{bytes, 0},
-           {name, fmt::format("{:.0f}", bytes), name_in(key, "command"), name_in(key, "key")}});
+    for (const auto& key : pool.keys->large_keys) {
+      large.rows.push_back({{0, key.bytes},
+                            {name, std::to_string(key.bytes), config::printable(key.command),
+                             config::printable(key.key)}});
     }
   }
   std::vector<TopSection> sections = {pools};
-  std::vector<CountsTable> tables = counts_tables(top.at("pools"));
-  if (top.contains("fleet")) tables.insert(tables.begin(), proxy_table(top.at("fleet")));
+  std::vector<CountsTable> tables = policies.with_rows();
+  tables.insert(tables.begin(), proxy_table(top.fleet));
   for (const CountsTable& counts : tables) {
     TopSection& section = sections.emplace_back(TopSection{counts.heading});
     for (const std::vector<std::string>& row : counts.rows) section.rows.push_back({{}, row});
@@ -90,16 +76,17 @@ std::vector<TopSection> sections_of(const TopJson& top) {
 }
 
 /// Returns the lines below the tables.
-std::string footer_of(const TopJson& top) {
-  if (!top.at("keys_shown").get<bool>())
+std::string footer_of(const admin::TopReply& top) {
+  if (!top.keys_shown)
     return "Keys are shown only to operators, and to the proxy's user on its host.\n";
   std::string lines;
-  for (const TopJson& pool : top.at("pools")) {
-    for (const TopJson& advice : pool.value("near_cache_advice", TopJson::array())) {
+  for (const admin::TopPoolReply& pool : top.pools) {
+    for (const auto& advice : pool.near_cache_advice) {
       lines += fmt::format(
           "The proxy can answer hot keys that are seldom written. In [pool.{}]:\n"
           "{}\n{}\n",
-          name_in(advice, "pool"), name_in(advice, "line"), name_in(advice, "price"));
+          config::printable(advice.pool), config::printable(advice.line),
+          config::printable(advice.price));
     }
   }
   return lines;
@@ -122,9 +109,8 @@ void share_rows(std::vector<TopSection>& sections, size_t rows) {
 
 }  // namespace
 
-std::string top_frame(const TopJson& top, size_t rows) {
-  // A proxy of an older release tells only its own traffic.
-  const std::string heading = top.contains("fleet") ? traffic_heading(top.at("fleet")) : "";
+std::string top_frame(const admin::TopReply& top, size_t rows) {
+  const std::string heading = traffic_heading(top.fleet);
   const std::string footer = footer_of(top);
   const auto text_rows = static_cast<size_t>(std::ranges::count(heading + footer, '\n'));
   std::vector<TopSection> sections = sections_of(top);

@@ -4,12 +4,11 @@
 #include <cstddef>
 #include <string>
 
-#include <nlohmann/json_fwd.hpp>
+#include "proxy/admin/traffic_replies.h"
 
 namespace quorate::cli {
 
-/// `top` is the answer of /api/v1/top; another shape throws nlohmann's exception. The tables are
-/// cut to fit into `rows` lines, unless `rows` is 0.
-std::string top_frame(const nlohmann::ordered_json& top, size_t rows);
+/// The tables are cut to fit into `rows` lines, unless `rows` is 0.
+std::string top_frame(const admin::TopReply& top, size_t rows);
 
 }  // namespace quorate::cli

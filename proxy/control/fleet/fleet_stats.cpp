@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/control/fleet/slow_pools.h"
 
 namespace quorate::control {
@@ -19,29 +17,23 @@ ProxyStats proxy_stats_of(std::string name, const Traffic& traffic) {
   return proxy;
 }
 
-nlohmann::ordered_json json_of(const FleetStats& fleet) {
-  using Json = nlohmann::ordered_json;
-  Json json = {{"proxies", Json::array()}, {"missing", Json::array()}, {"pools", Json::array()}};
+admin::FleetReply reply_of(const FleetStats& fleet) {
+  admin::FleetReply reply;
   for (const ProxyStats& proxy : fleet.proxies) {
     if (proxy.has_ended) continue;
     Stats stats = proxy.counts.stats();
     stats.p50_us = proxy.p50_us;
     stats.p99_us = proxy.p99_us;
-    json["proxies"].push_back(
-        {{"name", proxy.name},
-         {"observer", proxy.is_observer},
-         {"slow_pool", proxy.slow_pool.empty() ? Json() : Json(proxy.slow_pool)},
-         {"clients", proxy.counts.clients},
-         {"stats", json_of(stats)}});
+    reply.proxies.push_back({.name = proxy.name,
+                             .observer = proxy.is_observer,
+                             .clients = proxy.counts.clients,
+                             .stats = reply_of(stats)});
+    if (!proxy.slow_pool.empty()) reply.proxies.back().slow_pool = proxy.slow_pool;
   }
-  for (const auto& [name, why] : fleet.missing)
-    json["missing"].push_back({{"name", name}, {"why", why}});
-  for (const auto* pool : fleet.traffic.all(Traffic::Kind::kPool)) {
-    json["pools"].push_back({{"name", pool->first.pool},
-                             {"clients", pool->second.clients},
-                             {"stats", json_of(pool->second.stats())}});
-  }
-  return json;
+  for (const auto& [name, why] : fleet.missing) reply.missing.push_back({name, why});
+  for (const auto* pool : fleet.traffic.all(Traffic::Kind::kPool))
+    reply.pools.push_back({pool->first.pool, pool->second.clients, reply_of(pool->second.stats())});
+  return reply;
 }
 
 }  // namespace quorate::control

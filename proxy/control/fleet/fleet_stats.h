@@ -7,8 +7,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/traffic_replies.h"
 #include "proxy/control/metrics/traffic.h"
 
 namespace quorate::control {
@@ -38,7 +37,6 @@ struct FleetStats {
 /// `traffic` is that of one proxy.
 ProxyStats proxy_stats_of(std::string name, const Traffic& traffic);
 
-/// Returns "fleet" of /api/v1/status and /api/v1/top: "proxies", "missing" and "pools".
-nlohmann::ordered_json json_of(const FleetStats& fleet);
+admin::FleetReply reply_of(const FleetStats& fleet);
 
 }  // namespace quorate::control

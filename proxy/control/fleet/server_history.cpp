@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/info.h"
 #include "consensus/base/format.h"
@@ -120,35 +118,24 @@ void ServerHistory::add_reading(ServerReading reading, uint64_t now_ms) {
 }
 
 void ServerHistory::add_traffic(const Stats& stats, size_t missing, uint64_t now_ms) {
-  keep_server_point(traffic_, {now_ms, stats.rate, stats.error_rate, stats.p99_us, missing});
+  keep_server_point(traffic_, {now_ms, rounded_rate(stats.rate), rounded_rate(stats.error_rate),
+                               stats.p99_us, missing});
 }
 
+struct ServerHistory::Reply {
+  uint64_t now_ms;
+  std::optional<uint64_t> read_ms;
+  const std::string& problem;
+  const ServerInfo& info;
+  const std::deque<InfoPoint>& readings;
+  const std::deque<TrafficPoint>& traffic;
+
+  JSON_FIELDS(now_ms, read_ms, problem, info, readings, traffic)
+};
+
 std::string ServerHistory::json(uint64_t now_ms) const {
-  using Json = nlohmann::ordered_json;
-  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
-  Json body = {{"now_ms", now_ms},          {"read_ms", read_ms_ != 0 ? Json(read_ms_) : Json()},
-               {"problem", problem_},       {"info", Json::object()},
-               {"readings", Json::array()}, {"traffic", Json::array()}};
-  for (const auto& [name, number] : info_.numbers) body["info"][std::string(name)] = number;
-  for (const auto& [name, text] : info_.texts) body["info"][std::string(name)] = text;
-  for (const ServerInfo::Replica& one : info_.replicas) {
-    body["info"]["replicas"].push_back(
-        {{"address", one.address}, {"state", one.state}, {"lag_bytes", one.lag_bytes}});
-  }
-  for (const InfoPoint& point : readings_) {
-    body["readings"].push_back({{"time_ms", point.time_ms},
-                                {"memory_bytes", or_null(point.memory_bytes)},
-                                {"keys", or_null(point.keys)},
-                                {"eviction_rate", or_null(point.eviction_rate)}});
-  }
-  for (const TrafficPoint& point : traffic_) {
-    body["traffic"].push_back({{"time_ms", point.time_ms},
-                               {"rate", rounded_rate(point.rate)},
-                               {"error_rate", rounded_rate(point.error_rate)},
-                               {"p99_us", or_null(point.p99_us)},
-                               {"missing", point.missing}});
-  }
-  return body.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+  const auto read_ms = read_ms_ != 0 ? std::optional(read_ms_) : std::nullopt;
+  return common::write_json(Reply{now_ms, read_ms, problem_, info_, readings_, traffic_}) + "\n";
 }
 
 }  // namespace quorate::control

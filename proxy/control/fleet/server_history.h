@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/control/metrics/stats.h"
 
 namespace quorate::control {
@@ -21,11 +22,15 @@ struct ServerInfo {
     std::string address;
     std::string state;
     uint64_t lag_bytes = 0;
+
+    JSON_FIELDS(address, state, lag_bytes)
   };
 
   std::map<std::string_view, uint64_t> numbers;
   std::map<std::string_view, std::string> texts;
   std::vector<Replica> replicas;
+
+  JSON_FIELDS(flatten(numbers), flatten(texts), omit_empty(replicas))
 };
 
 /// The server's answer, or why there is none.
@@ -50,6 +55,8 @@ class ServerHistory {
     std::optional<uint64_t> memory_bytes{};
     std::optional<uint64_t> keys{};
     std::optional<double> eviction_rate{};
+
+    JSON_FIELDS(time_ms, memory_bytes, keys, eviction_rate)
   };
   struct TrafficPoint {
     uint64_t time_ms;
@@ -57,7 +64,10 @@ class ServerHistory {
     double error_rate;
     std::optional<uint64_t> p99_us;
     size_t missing;
+
+    JSON_FIELDS(time_ms, rate, error_rate, p99_us, missing)
   };
+  struct Reply;
 
   ServerInfo info_;
   uint64_t read_ms_ = 0;  ///< of `info_`; 0 before the first answer

@@ -2,12 +2,34 @@
 
 #include <algorithm>
 #include <utility>
-
-#include <nlohmann/json.hpp>
+#include <vector>
 
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::control {
+
+namespace {
+
+/// Each list has one value for each step, the oldest first.
+struct HistoryReply {
+  struct Pool {
+    std::vector<double> requests;
+    std::vector<double> errors;
+    std::vector<std::optional<uint64_t>> p99_us;
+
+    JSON_FIELDS(requests, errors, p99_us)
+  };
+
+  int64_t step_ms;
+  int64_t end_ms;
+  std::deque<size_t> missing;
+  std::map<std::string, Pool> pools{};
+
+  JSON_FIELDS(step_ms, end_ms, missing, pools)
+};
+
+}  // namespace
 
 void TrafficHistory::add(const FleetStats& fleet, base::Instant now) {
   // A late call fills several steps, so that the steps stay on the clock.
@@ -30,26 +52,19 @@ void TrafficHistory::add(const FleetStats& fleet, base::Instant now) {
 }
 
 std::string TrafficHistory::json(base::Instant now, uint64_t now_ms) const {
-  using Json = nlohmann::ordered_json;
   const auto age = std::chrono::floor<std::chrono::milliseconds>(now - end_.value_or(now));
-  Json body = {{"step_ms", kStep.count()},
-               {"end_ms", static_cast<int64_t>(now_ms) - age.count()},
-               {"missing", missing_},
-               {"pools", Json::object()}};
+  HistoryReply reply{.step_ms = kStep.count(),
+                     .end_ms = static_cast<int64_t>(now_ms) - age.count(),
+                     .missing = missing_};
   for (const auto& [name, points] : pools_) {
-    Json requests = Json::array();
-    Json errors = Json::array();
-    Json p99_us = Json::array();
+    HistoryReply::Pool& pool = reply.pools[name];
     for (const Point& point : points) {
-      requests.push_back(rounded_rate(point.rate));
-      errors.push_back(rounded_rate(point.error_rate));
-      p99_us.push_back(point.p99_us ? Json(*point.p99_us) : Json());
+      pool.requests.push_back(rounded_rate(point.rate));
+      pool.errors.push_back(rounded_rate(point.error_rate));
+      pool.p99_us.push_back(point.p99_us);
     }
-    body["pools"][name] = {{"requests", std::move(requests)},
-                           {"errors", std::move(errors)},
-                           {"p99_us", std::move(p99_us)}};
   }
-  return body.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+  return common::write_json(reply) + "\n";
 }
 
 }  // namespace quorate::control

@@ -6,8 +6,6 @@
 #include <cmath>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/control/metrics/metrics_page.h"
 
 namespace quorate::control {
@@ -88,21 +86,24 @@ CacheCounts cache_counts_of(const std::vector<relay::WorkerReport>& reports, clu
 }
 
 void add_cache_counts(const relay::PoolPlan& pool, const CacheCounts& counts,
-                      std::optional<double> recent_hit_rate, nlohmann::ordered_json& json) {
+                      std::optional<double> recent_hit_rate, admin::PolicyCountsReply& reply) {
   if (pool.has_leases()) {
-    json["leases"]["waits"] = counts.lease_waits;
+    reply.leases = {.waits = counts.lease_waits};
     for (size_t i = 0; i < link::kFillOutcomeNames.size(); ++i) {
       uint64_t sum = 0;
       for (const auto& [prefix, fills] : counts.lease_fills) sum += fills[i];
-      json["leases"]["fills"][std::string(link::kFillOutcomeNames[i])] = sum;
+      reply.leases->fills.emplace_back(link::kFillOutcomeNames[i], sum);
     }
   }
   if (!pool.has_near_cache()) return;
-  nlohmann::ordered_json& near_cache = json["near_cache"];
-  near_cache["hit_rate"] = nullptr;
-  if (recent_hit_rate) near_cache["hit_rate"] = std::round(*recent_hit_rate * 1e4) / 1e4;
-  for (const NearCacheMetric& metric : kNearCacheMetrics)
-    near_cache[metric.name] = counts.near_cache.*metric.count;
+  const NearCacheCounters& cache = counts.near_cache;
+  reply.near_cache = {.hits = cache.hits,
+                      .misses = cache.misses,
+                      .invalidations = cache.invalidations,
+                      .evictions = cache.evictions,
+                      .entries = cache.entries,
+                      .bytes = cache.bytes};
+  if (recent_hit_rate) reply.near_cache->hit_rate = std::round(*recent_hit_rate * 1e4) / 1e4;
 }
 
 std::string render_cache_metrics(const relay::ServingPlan& plan,

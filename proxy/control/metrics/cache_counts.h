@@ -8,8 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/traffic_replies.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
@@ -25,9 +24,9 @@ struct CacheCounts {
 };
 
 CacheCounts cache_counts_of(const std::vector<relay::WorkerReport>& reports, cluster::PoolId pool);
-/// Adds the fields "leases" and "near_cache" to the JSON of a pool that has these lists.
+/// Sets `leases` and `near_cache` in the reply for a pool that has these lists.
 void add_cache_counts(const relay::PoolPlan& pool, const CacheCounts& counts,
-                      std::optional<double> recent_hit_rate, nlohmann::ordered_json& json);
+                      std::optional<double> recent_hit_rate, admin::PolicyCountsReply& reply);
 std::string render_cache_metrics(const relay::ServingPlan& plan,
                                  const std::vector<relay::WorkerReport>& reports);
 

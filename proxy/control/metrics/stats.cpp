@@ -2,8 +2,6 @@
 
 #include <cmath>
 
-#include <nlohmann/json.hpp>
-
 namespace quorate::control {
 
 bool is_clients_fault(link::ErrorCode code) {
@@ -20,13 +18,12 @@ bool is_servers_fault(link::ErrorCode code) {
 
 double rounded_rate(double rate) { return std::round(rate * 100) / 100; }
 
-nlohmann::ordered_json json_of(const Stats& stats) {
-  using Json = nlohmann::ordered_json;
-  return {{"rate", rounded_rate(stats.rate)},
-          {"error_rate", rounded_rate(stats.error_rate)},
-          {"client_error_rate", rounded_rate(stats.client_error_rate)},
-          {"p50_us", stats.p50_us ? Json(*stats.p50_us) : Json()},
-          {"p99_us", stats.p99_us ? Json(*stats.p99_us) : Json()}};
+admin::StatsReply reply_of(const Stats& stats) {
+  return {.rate = rounded_rate(stats.rate),
+          .error_rate = rounded_rate(stats.error_rate),
+          .client_error_rate = rounded_rate(stats.client_error_rate),
+          .p50_us = stats.p50_us,
+          .p99_us = stats.p99_us};
 }
 
 }  // namespace quorate::control

@@ -4,9 +4,8 @@
 #include <cstdint>
 #include <optional>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "backends/link/counters.h"
+#include "proxy/admin/traffic_replies.h"
 
 namespace quorate::control {
 
@@ -34,6 +33,7 @@ bool is_servers_fault(link::ErrorCode code);
 /// Returns `rate` with at most two decimals.
 double rounded_rate(double rate);
 
-nlohmann::ordered_json json_of(const Stats& stats);
+/// Returns the stats with rounded rates.
+admin::StatsReply reply_of(const Stats& stats);
 
 }  // namespace quorate::control

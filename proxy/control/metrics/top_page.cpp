@@ -5,41 +5,37 @@
 #include <utility>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/control/metrics/hot_keys.h"
 
 namespace quorate::control {
 
 namespace {
 
-using TopJson = nlohmann::ordered_json;
-
-void add_keys(const relay::ServingPlan& plan, const std::string& pool, const Traffic& traffic,
-              TopJson& json) {
+admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::string& pool,
+                                   const Traffic& traffic) {
   const relay::PoolPlan* served = plan.pool_named(pool);
   const double all_uses = traffic.of({Traffic::Kind::kAllKeys, pool}).rate();
-  json["hot_keys"] = TopJson::array();
+  admin::TopPoolReply::Keys keys;
   for (const auto* hot : traffic.top_keys(Traffic::Kind::kHotKey, pool, Top::kShownKeys)) {
     const auto& [key, counts] = *hot;
     const double share = counts.rate() < all_uses ? counts.rate() / all_uses : 1;
     const auto backend = served != nullptr && !key.detail.empty()
                              ? backend_of_hot_key(plan, *served, key.detail)
                              : std::nullopt;
-    json["hot_keys"].push_back({{"key", key.name},
-                                {"rate", rounded_rate(counts.rate())},
-                                {"share", std::round(share * 1e4) / 1e4},
-                                {"backend", backend ? TopJson(*backend) : TopJson()}});
+    keys.hot_keys.push_back({.key = key.name,
+                             .rate = rounded_rate(counts.rate()),
+                             .share = std::round(share * 1e4) / 1e4,
+                             .backend = backend});
   }
-  json["large_keys"] = TopJson::array();
   for (const auto* large : traffic.top_keys(Traffic::Kind::kLargeKey, pool, Top::kShownKeys)) {
     const TrafficKey& key = large->first;
-    json["large_keys"].push_back(
-        {{"key", key.name}, {"bytes", key.number}, {"command", key.detail}});
+    keys.large_keys.push_back({.key = key.name, .bytes = key.number, .command = key.detail});
   }
+  return keys;
 }
 
-TopJson top_commands_json(const std::string& pool, const Traffic& traffic) {
+std::vector<admin::TopPoolReply::Command> top_commands(const std::string& pool,
+                                                       const Traffic& traffic) {
   std::vector<std::pair<TrafficKey, TrafficCounts>> commands;
   for (const auto* command : traffic.all(Traffic::Kind::kCommand, pool)) {
     // A command such as XREAD may block at one proxy and not at another.
@@ -51,24 +47,22 @@ TopJson top_commands_json(const std::string& pool, const Traffic& traffic) {
   }
   std::ranges::stable_sort(commands, std::greater(),
                            [](const auto& command) { return command.second.commands; });
-  TopJson json = TopJson::array();
+  std::vector<admin::TopPoolReply::Command> replies;
+  replies.reserve(commands.size());
   for (const auto& [key, counts] : commands) {
-    json.push_back({{"name", key.name},
-                    {"class", link::kCommandClassNames.at(key.number)},
-                    {"stats", json_of(counts.stats())}});
+    replies.push_back(
+        {key.name, std::string(link::kCommandClassNames.at(key.number)), reply_of(counts.stats())});
   }
-  return json;
+  return replies;
 }
 
-TopJson top_pool_json(const relay::ServingPlan& plan, const std::string& pool,
-                      const Traffic& traffic, bool with_keys) {
-  TopJson json = {{"name", pool},
-                  {"stats", json_of(traffic.of_pool(pool))},
-                  {"backends", TopJson::array()},
-                  {"commands", top_commands_json(pool, traffic)}};
+admin::TopPoolReply top_pool(const relay::ServingPlan& plan, const std::string& pool,
+                             const Traffic& traffic, bool with_keys) {
+  admin::TopPoolReply reply{.name = pool,
+                            .stats = reply_of(traffic.of_pool(pool)),
+                            .commands = top_commands(pool, traffic)};
   const auto add_backend = [&](const std::string& name, const std::string& address) {
-    json["backends"].push_back(
-        {{"address", address}, {"stats", json_of(traffic.of_backend(pool, name, address))}});
+    reply.backends.push_back({address, reply_of(traffic.of_backend(pool, name, address))});
   };
   if (const relay::PoolPlan* served = plan.pool_named(pool)) {
     for (const auto& backend : plan.backends) {
@@ -79,30 +73,30 @@ TopJson top_pool_json(const relay::ServingPlan& plan, const std::string& pool,
     for (const auto* backend : traffic.all(Traffic::Kind::kBackend, pool))
       add_backend(backend->first.name, backend->first.detail);
   }
-  if (with_keys) add_keys(plan, pool, traffic, json);
-  return json;
+  if (with_keys) reply.keys = top_keys(plan, pool, traffic);
+  return reply;
 }
 
 }  // namespace
 
-TopJson top_pools_json(const relay::ServingPlan& plan, const Traffic& traffic,
-                       const RecentStats& recent, const Top& top, bool with_keys) {
-  TopJson pools = TopJson::array();
+std::vector<admin::TopPoolReply> top_pools(const relay::ServingPlan& plan, const Traffic& traffic,
+                                           const RecentStats& recent, const Top& top,
+                                           bool with_keys) {
+  std::vector<admin::TopPoolReply> pools;
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
-    TopJson& json = pools.emplace_back(top_pool_json(plan, pool->name, traffic, with_keys));
-    if (pool->has_codec()) json["values"] = json_of(recent.values_of(pool->name));
+    admin::TopPoolReply& reply = pools.emplace_back(top_pool(plan, pool->name, traffic, with_keys));
+    if (pool->has_codec()) reply.counts.values = reply_of(recent.values_of(pool->name));
     add_cache_counts(*pool, recent.cache_counts_of_pool(pool->name), recent.hit_rate_of(pool->name),
-                     json);
+                     reply.counts);
     if (!with_keys) continue;
     for (const NearCacheAdvice& one : advise_on_near_cache(plan, *pool, top.hot_keys(pool->id))) {
-      json["near_cache_advice"].push_back(
-          {{"pool", one.pool}, {"line", one.line}, {"price", one.price}});
+      reply.near_cache_advice.push_back({one.pool, one.line, one.price});
     }
   }
   for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
     if (plan.pool_named(pool->first.pool) == nullptr)
-      pools.push_back(top_pool_json(plan, pool->first.pool, traffic, with_keys));
+      pools.push_back(top_pool(plan, pool->first.pool, traffic, with_keys));
   }
   return pools;
 }

@@ -1,8 +1,9 @@
 // Formats the pools of /api/v1/top. Pure.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
+#include <vector>
 
+#include "proxy/admin/traffic_replies.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/metrics/top.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -12,7 +13,8 @@ namespace quorate::control {
 /// Returns the pools of the plan, and then those that only other proxies in `traffic` serve. The
 /// counts since the start and the advice come from `recent` and `top`, which are this proxy's. The
 /// names of keys are left out unless `with_keys` is set.
-nlohmann::ordered_json top_pools_json(const relay::ServingPlan& plan, const Traffic& traffic,
-                                      const RecentStats& recent, const Top& top, bool with_keys);
+std::vector<admin::TopPoolReply> top_pools(const relay::ServingPlan& plan, const Traffic& traffic,
+                                           const RecentStats& recent, const Top& top,
+                                           bool with_keys);
 
 }  // namespace quorate::control

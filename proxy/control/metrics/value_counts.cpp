@@ -4,8 +4,6 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/control/metrics/metrics_page.h"
 
 namespace quorate::control {
@@ -25,13 +23,11 @@ ValueCounts value_counts_of(const std::vector<relay::WorkerReport>& reports, clu
   return sum;
 }
 
-nlohmann::ordered_json json_of(const ValueCounts& counts) {
-  nlohmann::ordered_json json = {{"compression_input_bytes", counts.compression_input_bytes},
-                                 {"compression_output_bytes", counts.compression_output_bytes}};
-  for (size_t i = 0; i < counts.decode_errors.size(); ++i) {
-    json["decode_errors"][std::string(link::kDecodeErrorNames[i])] = counts.decode_errors[i];
-  }
-  return json;
+admin::ValuesReply reply_of(const ValueCounts& counts) {
+  admin::ValuesReply reply{counts.compression_input_bytes, counts.compression_output_bytes};
+  for (size_t i = 0; i < counts.decode_errors.size(); ++i)
+    reply.decode_errors.emplace_back(link::kDecodeErrorNames[i], counts.decode_errors[i]);
+  return reply;
 }
 
 std::string render_value_metrics(const relay::ServingPlan& plan,

@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/traffic_replies.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
@@ -21,7 +20,7 @@ struct ValueCounts {
 };
 
 ValueCounts value_counts_of(const std::vector<relay::WorkerReport>& reports, cluster::PoolId pool);
-nlohmann::ordered_json json_of(const ValueCounts& counts);
+admin::ValuesReply reply_of(const ValueCounts& counts);
 std::string render_value_metrics(const relay::ServingPlan& plan,
                                  const std::vector<relay::WorkerReport>& reports);
 

@@ -12,10 +12,11 @@ namespace quorate::control {
 
 namespace {
 
-admin::MigrationReply reply_with_progress(uint64_t id, const char* state,
+admin::MigrationReply reply_with_progress(uint64_t id,
+                                          common::OpenEnum<admin::MigrationStatus> state,
                                           const cluster::MigrationProgress& progress) {
   return {.id = id,
-          .state = state,
+          .state = std::move(state),
           .keys_to_scan = progress.keys_to_scan,
           .keys_scanned = progress.keys_scanned,
           .keys_copied = progress.keys_copied,
@@ -48,8 +49,9 @@ std::optional<admin::MigrationReply> running_migration(const cluster::ClusterMap
                                                        const cluster::Pool& pool) {
   if (!pool.migration) return std::nullopt;
   const cluster::Migration& migration = *pool.migration;
-  admin::MigrationReply reply =
-      reply_with_progress(migration.id, to_string(migration.state), migration.progress);
+  admin::MigrationReply reply = reply_with_progress(
+      migration.id, common::OpenEnum<admin::MigrationStatus>(to_string(migration.state)),
+      migration.progress);
   if (const auto runner = map.sessions.find(migration.runner); runner != map.sessions.end())
     reply.runner = runner->second.name;
   reply.max_pause_ms = migration.max_pause_ms;
@@ -72,7 +74,9 @@ std::optional<admin::MigrationReply> running_migration(const cluster::ClusterMap
 std::optional<admin::MigrationReply> last_migration(const cluster::Pool& pool) {
   const cluster::EndedMigration& ended = pool.last_migration;
   if (ended.id == 0) return std::nullopt;
-  return reply_with_progress(ended.id, ended.is_done ? "done" : "cancelled", ended.progress);
+  return reply_with_progress(
+      ended.id, ended.is_done ? admin::MigrationStatus::kDone : admin::MigrationStatus::kCancelled,
+      ended.progress);
 }
 
 bool is_off_ring(const cluster::ClusterMap& map, const cluster::Backend& backend) {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/admin/replies.h"
+#include "proxy/admin/status_reply.h"
 
 namespace quorate::control {
 

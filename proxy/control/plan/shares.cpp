@@ -2,17 +2,32 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/random.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::control {
 
 namespace {
 
 constexpr uint32_t kSampledKeys = 100'000;
+
+struct SharesReply {
+  struct Place {
+    std::string name;
+    std::string address;
+    double share;
+
+    JSON_FIELDS(name, address, share)
+  };
+
+  std::string pool;
+  uint64_t epoch;
+  std::vector<Place> places{};
+
+  JSON_FIELDS(pool, epoch, places)
+};
 
 /// Returns the share of the slots that each backend of the table holds.
 std::vector<double> shares_of_slots(const cluster::ReplicaTable& table) {
@@ -45,13 +60,12 @@ const std::vector<double>& Shares::sample(const cluster::ClusterMap& map,
 
 std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
                          const relay::PoolPlan& pool) {
-  using Places = nlohmann::ordered_json;
-  Places places = Places::array();
+  SharesReply reply{pool.name, pool.epoch};
   if (pool.replica_table != nullptr) {
     const std::vector<double> shares = shares_of_slots(*pool.replica_table);
     for (size_t i = 0; i < shares.size(); ++i) {
       const cluster::ReplicaBackend& server = pool.replica_table->backends()[i];
-      places.push_back({{"name", server.name}, {"address", server.address}, {"share", shares[i]}});
+      reply.places.push_back({server.name, server.address, shares[i]});
     }
   } else {
     const std::vector<double>& shares = sample(map, pool);
@@ -66,11 +80,10 @@ std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterM
         const auto replaced = map.backends.find(agreed->second.stands_in_for);
         if (replaced != map.backends.end()) name = replaced->second.spec.name;
       }
-      places.push_back({{"name", name}, {"address", address}, {"share", shares[i]}});
+      reply.places.push_back({name, address, shares[i]});
     }
   }
-  const Places body = {{"pool", pool.name}, {"epoch", pool.epoch}, {"places", std::move(places)}};
-  return body.dump(-1, ' ', false, Places::error_handler_t::replace) + "\n";
+  return common::write_json(reply) + "\n";
 }
 
 }  // namespace quorate::control

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "backends/tls/tally.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/common/clock.h"
@@ -263,12 +261,12 @@ void AdminPages::top(bool with_keys, bool is_local, std::function<void(std::stri
   if (with_keys) from_.fleet.refresh_keys();
   from_.fleet.refresh([this, with_keys, is_local, answer = std::move(answer)] {
     const control::FleetStats& shown = is_local ? from_.fleet.own() : from_.fleet.fleet();
-    const nlohmann::ordered_json body = {
-        {"keys_shown", with_keys},
-        {"fleet", control::json_of(shown)},
-        {"pools", control::top_pools_json(from_.topology.plan(), shown.traffic,
-                                          from_.stats.recent(), from_.stats.top(), with_keys)}};
-    answer(body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+    const admin::TopReply reply{
+        .keys_shown = with_keys,
+        .fleet = control::reply_of(shown),
+        .pools = control::top_pools(from_.topology.plan(), shown.traffic, from_.stats.recent(),
+                                    from_.stats.top(), with_keys)};
+    answer(common::write_json(reply) + "\n");
   });
 }
 

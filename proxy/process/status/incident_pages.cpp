@@ -3,75 +3,63 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
+#include "proxy/admin/replies.h"
 #include "proxy/control/incidents/phrases.h"
 
 namespace quorate::process {
 
 namespace {
 
-nlohmann::ordered_json incident_json(const control::Incident& incident, bool shows_client_data) {
-  nlohmann::ordered_json json = {{"id", incident.id()},
-                                 {"kind", names_of(incident.kind).name},
-                                 {"severity", to_string(incident.severity)},
-                                 {"subject", incident.subject()},
-                                 {"pool", incident.pool},
-                                 {"backend", incident.backend},
-                                 {"member", incident.member},
-                                 {"what", incident.what},
-                                 {"why", incident.why},
-                                 {"since_ms", incident.since_ms},
-                                 {"next", incident.next()},
-                                 {"command", incident.command},
-                                 {"details", incident.details}};
-  add_client_data(json, incident.client_data, shows_client_data);
-  if (incident.drill != 0) json["drill"] = incident.drill;
-  return json;
+admin::IncidentReply incident_reply(const control::Incident& incident, bool shows_client_data) {
+  admin::IncidentReply reply{
+      .id = incident.id(),
+      .kind = std::string(names_of(incident.kind).name),
+      .severity = common::OpenEnum<admin::ServiceState>(to_string(incident.severity)),
+      .subject = incident.subject(),
+      .pool = incident.pool,
+      .backend = incident.backend,
+      .member = incident.member,
+      .what = incident.what,
+      .why = incident.why,
+      .since_ms = incident.since_ms,
+      .next = incident.next(),
+      .command = incident.command,
+      .details = incident.details,
+      .drill = incident.drill};
+  set_client_data(reply, incident.client_data, shows_client_data);
+  return reply;
 }
 
-nlohmann::ordered_json timeline_event_json(const control::TimelineEvent& event) {
-  nlohmann::ordered_json json = {{"time_ms", event.time_ms},
-                                 {"kind", to_string(event.kind)},
-                                 {"level", to_string(event.level)},
-                                 {"pool", event.pool},
-                                 {"backend", event.backend},
-                                 {"member", event.member},
-                                 {"seen_by", event.seen_by},
-                                 {"epoch", event.epoch},
-                                 {"text", event.text}};
+admin::EventReply event_reply(const control::TimelineEvent& event) {
+  admin::EventReply reply{.time_ms = event.time_ms,
+                          .kind = to_string(event.kind),
+                          .level = to_string(event.level),
+                          .pool = event.pool,
+                          .backend = event.backend,
+                          .member = event.member,
+                          .seen_by = event.seen_by,
+                          .epoch = event.epoch,
+                          .text = event.text};
   if (event.kind == control::EventKind::kClientCommand) {
-    json["count"] = event.count;
-    json["client"] = {{"user", event.client_user}, {"address", event.client_address}};
+    reply.count = event.count;
+    reply.client = {.user = event.client_user, .address = event.client_address};
+  } else if (event.kind == control::EventKind::kWritesLost) {
+    reply.count = event.count;
+    reply.loss = {
+        .number = event.number, .exact = event.is_exact, .keys = event.keys, .file = event.file};
   }
-  if (event.kind != control::EventKind::kWritesLost) return json;
-  json["number"] = event.number;
-  json["count"] = event.count;
-  json["exact"] = event.is_exact;
-  json["keys"] = event.keys;
-  json["file"] = event.file;
-  return json;
+  return reply;
 }
 
 }  // namespace
 
-void add_client_data(nlohmann::ordered_json& json, const std::string& data, bool is_shown) {
-  if (data.empty()) return;
-  if (is_shown) {
-    json["client_data"] = data;
-  } else {
-    json["client_data_hidden"] = true;
-  }
-}
-
-nlohmann::ordered_json IncidentPages::json(bool shows_client_data) const {
-  auto active = nlohmann::ordered_json::array();
+admin::IncidentsReply IncidentPages::list(bool shows_client_data) const {
+  admin::IncidentsReply reply{.headline = incidents.headline(now_ms),
+                              .now_ms = now_ms,
+                              .state = common::OpenEnum<admin::ServiceState>(incidents.state())};
   for (const control::Incident& one : incidents.active)
-    active.push_back(incident_json(one, shows_client_data));
-  return {{"state", incidents.state()},
-          {"headline", incidents.headline(now_ms)},
-          {"now_ms", now_ms},
-          {"active", std::move(active)}};
+    reply.active.push_back(incident_reply(one, shows_client_data));
+  return reply;
 }
 
 bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
@@ -93,7 +81,7 @@ bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
          });
 }
 
-void IncidentPages::describe(cluster::BackendId backend, nlohmann::ordered_json& json) const {
+void IncidentPages::describe(cluster::BackendId backend, admin::BackendReply& reply) const {
   const control::BackendCondition* condition = backends.find(backend);
   if (condition == nullptr) return;
   std::string reason = condition->reason();
@@ -111,10 +99,10 @@ void IncidentPages::describe(cluster::BackendId backend, nlohmann::ordered_json&
     reason = streak->backends.at(backend);
     since_ms = streak->since_ms;
   }
-  json["in_use"] = condition->in_use;
-  json["connected"] = condition->reach == control::Reachability::kAnswers;
-  json["reason"] = std::move(reason);
-  json["since_ms"] = since_ms;
+  reply.in_use = condition->in_use;
+  reply.connected = condition->reach == control::Reachability::kAnswers;
+  reply.reason = std::move(reason);
+  reply.since_ms = since_ms;
 }
 
 void mark_members_down(const control::IncidentList& incidents, uint64_t now_ms,
@@ -133,12 +121,9 @@ void mark_members_down(const control::IncidentList& incidents, uint64_t now_ms,
 }
 
 std::string timeline_json(const control::Timeline& timeline, uint64_t since_ms, uint64_t now_ms) {
-  auto events = nlohmann::ordered_json::array();
-  for (const auto& event : timeline.since(since_ms)) events.push_back(timeline_event_json(event));
-  const nlohmann::ordered_json page = {{"now_ms", now_ms},
-                                       {"forgotten_until_ms", timeline.forgotten_until_ms()},
-                                       {"events", std::move(events)}};
-  return page.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  admin::TimelineReply reply{.now_ms = now_ms, .forgotten_until_ms = timeline.forgotten_until_ms()};
+  for (const auto& event : timeline.since(since_ms)) reply.events.push_back(event_reply(event));
+  return common::write_json(reply) + "\n";
 }
 
 }  // namespace quorate::process

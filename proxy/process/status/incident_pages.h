@@ -1,11 +1,10 @@
-// The incident list and the timeline as JSON, for the admin port. Pure.
+// The incident list and the timeline, for the admin port. Pure.
 #pragma once
 
 #include <cstdint>
 #include <string>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/status_reply.h"
 #include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/incident.h"
@@ -15,8 +14,11 @@
 
 namespace quorate::process {
 
-/// Adds "client_data", or else "client_data_hidden". Adds nothing if `data` is empty.
-void add_client_data(nlohmann::ordered_json& json, const std::string& data, bool is_shown);
+/// Sets `client_data` of an incident or a backend, or else `client_data_hidden` if there is any.
+void set_client_data(auto& reply, const std::string& data, bool is_shown) {
+  reply.client_data = is_shown ? data : "";
+  reply.client_data_hidden = !is_shown && !data.empty();
+}
 
 /// The parts of the status page that speak from the incident list.
 struct IncidentPages {
@@ -26,11 +28,11 @@ struct IncidentPages {
   const control::ErrorRateMonitor& failures;
   uint64_t now_ms;
 
-  nlohmann::ordered_json json(bool shows_client_data) const;
+  admin::IncidentsReply list(bool shows_client_data) const;
   /// Returns true if every backend of the pool is in use, and every copy is in place.
   bool is_healthy(const relay::PoolPlan& pool) const;
-  /// Adds "in_use", "reason" and "since_ms" to the object of a backend.
-  void describe(cluster::BackendId backend, nlohmann::ordered_json& json) const;
+  /// Sets `in_use`, `connected`, `reason` and `since_ms`.
+  void describe(cluster::BackendId backend, admin::BackendReply& reply) const;
 };
 
 /// Sets `down_seconds` in the rows of the members that the incident list names as down.

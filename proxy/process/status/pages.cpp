@@ -3,12 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdint>
-
-#include <nlohmann/json.hpp>
-#include <nlohmann/json_fwd.hpp>
 
 #include "consensus/cluster/shard_name.h"
 #include "proxy/admin/replies.h"
@@ -28,11 +24,6 @@ namespace quorate::process {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-// The settings of a pool that say how it meets a failure, for /api/v1/status. The plan of a drill
-// needs them.
-
 /// Returns about how long the health checks take to eject a dead backend, or 0 if they never do.
 int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
   const cluster::Pool* agreed = page.map.find_pool(pool.name);
@@ -47,206 +38,175 @@ int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
          std::chrono::milliseconds(1);
 }
 
-/// Adds "timeouts" to the pool's `json`; also "reads" and "discovery", unless they are the default.
+/// Sets `timeouts`; also `reads` and `discovery`, unless they are the default.
 void describe_timeouts(const StatusPage& page, const relay::PoolPlan& pool,
-                       nlohmann::ordered_json& json) {
-  const auto or_null = [](int64_t ms) {
-    return ms != 0 ? nlohmann::ordered_json(ms) : nlohmann::ordered_json();
-  };
+                       admin::PoolReply& reply) {
   const std::chrono::milliseconds unit(1);
-  json["timeouts"] = {{"busy_ms", pool.limits.busy_timeout / unit},
-                      {"request_ms", or_null(pool.limits.request_timeout / unit)},
-                      {"eject_ms", or_null(ms_to_eject(page, pool))}};
-  if (pool.reads_from_replicas) json["reads"] = pool.read_zone.empty() ? "replica" : "nearest";
-  if (pool.reads_early) json["reads"] = "early";
+  reply.timeouts.busy_ms = pool.limits.busy_timeout / unit;
+  if (const int64_t ms = pool.limits.request_timeout / unit) reply.timeouts.request_ms = ms;
+  if (const int64_t ms = ms_to_eject(page, pool)) reply.timeouts.eject_ms = ms;
+  if (pool.reads_from_replicas) reply.reads = pool.read_zone.empty() ? "replica" : "nearest";
+  if (pool.reads_early) reply.reads = "early";
   if (!pool.follows_servers) return;
-  nlohmann::ordered_json primaries = nlohmann::ordered_json::array();
+  reply.discovery = {.kind = pool.by_slot ? "cluster" : "sentinel"};
   for (const cluster::BackendId id : pool.nodes) {
     const auto& backend = page.plan.backends[id];
     const bool has_keys = std::ranges::find(pool.without_slots, id) == pool.without_slots.end();
     if (has_keys && backend != nullptr && !backend->is_placeholder())
-      primaries.push_back(backend->label);
+      reply.discovery->primaries.push_back(backend->label);
   }
-  json["discovery"] = {{"kind", pool.by_slot ? "cluster" : "sentinel"},
-                       {"primaries", std::move(primaries)}};
 }
 
-std::string text_of(const Json& json) {
-  return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
-}
-
-Json memory_json(const StatusPage& page) {
-  Json clients = Json::array();
+admin::MemoryReply memory_reply(const StatusPage& page) {
+  const relay::MemoryBudget& budget = page.facts.memory;
+  admin::MemoryReply reply{.max_bytes = budget.limit,
+                           .resident_bytes = budget.resident,
+                           .reserved_bytes = budget.reserved};
   for (const relay::WorkerReport::Client& client : relay::largest_clients(page.reports)) {
     if (client.pool >= page.plan.pools.size() || page.plan.pools[client.pool] == nullptr) continue;
-    Json json = {{"pool", page.plan.pools[client.pool]->name},
-                 {"id", client.id},
-                 {"bytes", client.client_memory.total()}};
-    if (page.shows_client_data) {
-      json.update({{"address", client.address}, {"name", client.name}, {"user", client.user}});
-    }
-    for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds) {
-      json["by_kind"][kind.name] = client.client_memory.*kind.bytes;
-    }
-    clients.push_back(std::move(json));
+    admin::MemoryReply::Client one{.pool = page.plan.pools[client.pool]->name,
+                                   .id = client.id,
+                                   .bytes = client.client_memory.total()};
+    if (page.shows_client_data) one.client = {client.address, client.name, client.user};
+    for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds)
+      one.by_kind.emplace_back(kind.name, client.client_memory.*kind.bytes);
+    reply.largest_clients.push_back(std::move(one));
   }
-  const relay::MemoryBudget& budget = page.facts.memory;
-  return {{"max_bytes", budget.limit.load()},
-          {"resident_bytes", budget.resident.load()},
-          {"reserved_bytes", budget.reserved.load()},
-          {"largest_clients", std::move(clients)}};
+  return reply;
 }
 
-Json group_json(const StatusPage& page) {
-  const member::MemberStatus& member_status = page.member_status;
-  Json group;
-  group["role"] = member_status.role;
-  if (member_status.role != "alone") {
-    group["name"] = member_status.cluster;
-    group["member"] = member_status.member;
-    group["id"] = member_status.id;
-    group["leader"] = member_status.leader;
-    if (!member_status.voter.empty()) group["voter"] = member_status.voter;
-    if (!member_status.problem.empty()) group["problem"] = member_status.problem;
-    group["has_leader"] = member_status.has_leader;
-    if (!member_status.stopped.empty()) group["stopped"] = member_status.stopped;
-    if (!member_status.outdated.empty()) group["outdated"] = member_status.outdated;
-  }
-  group["is_leader"] = member_status.leads;
-  group["term"] = member_status.term != 0 ? Json(member_status.term) : Json();
-  group["generation"] = page.map.generation;
-  group["applied"] = member_status.applied;
-  group["behind"] = member_status.behind ? Json(*member_status.behind) : Json();
-  group["epoch"] = page.map.epoch;
+admin::ClusterReply cluster_reply(const StatusPage& page) {
+  const member::MemberStatus& self = page.member_status;
+  admin::ClusterReply reply{.role = common::OpenEnum<admin::ProxyRole>(self.role),
+                            .name = self.cluster,
+                            .member = self.member,
+                            .id = self.id,
+                            .leader = self.leader,
+                            .voter = self.voter,
+                            .problem = self.problem,
+                            .has_leader = self.has_leader,
+                            .stopped = self.stopped,
+                            .outdated = self.outdated,
+                            .is_leader = self.leads,
+                            .generation = page.map.generation,
+                            .applied = self.applied,
+                            .behind = self.behind,
+                            .epoch = page.map.epoch,
+                            .known_cluster_version = self.known_cluster_version,
+                            .version_waits_for = self.version_waits_for,
+                            .differences = page.differences};
+  if (self.term != 0) reply.term = self.term;
   // A proxy without a map, or with an old map, does not know the cluster version.
-  group["cluster_version"] =
-      page.map.cluster && member_status.outdated.empty() ? Json(page.map.cluster_version) : Json();
-  group["known_cluster_version"] = member_status.known_cluster_version;
-  if (!member_status.version_waits_for.empty())
-    group["version_waits_for"] = member_status.version_waits_for;
-  if (!page.differences.empty()) group["differences"] = page.differences;
-  return group;
+  if (page.map.cluster && self.outdated.empty()) reply.cluster_version = page.map.cluster_version;
+  return reply;
 }
 
-Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
-  Json json;
-  const auto agreed = page.map.backends.find(plan.serial);
-  json["address"] = agreed != page.map.backends.end() ? agreed->second.spec.address : plan.label;
-  json["name"] = plan.name;
-  const bool serves = plan.state == cluster::BackendState::kUp;
-  json["state"] = !serves                            ? to_string(plan.state)
-                  : !page.health.was_probed(plan.id) ? "unknown"
-                  : page.health.answers(plan.id)     ? "up"
-                                                     : "failing";
-  page.incidents.describe(plan.id, json);
-  if (agreed != page.map.backends.end()) {
-    const cluster::Backend& backend = agreed->second;
-    json["weight"] = backend.spec.weight;
-    if (!backend.spec.zone.empty()) json["zone"] = backend.spec.zone;
-    if (backend.spec.spare) json["spare"] = true;
-    if (control::is_drained(page.map, backend)) json["drained"] = true;
-    if (control::is_off_ring(page.map, backend)) json["off_ring"] = true;
-    if (backend.by_operator) json["by_operator"] = true;
-    if (const auto motion = page.motions.find(backend.pool); motion != page.motions.end()) {
-      json["admitted"] = static_cast<bool>(backend.incarnation);
-      if (const auto slots = motion->second.backends.find(plan.serial);
-          slots != motion->second.backends.end()) {
-        json["slots"] = {{"held", slots->second.held},
-                         {"arriving", slots->second.arriving},
-                         {"wanted", slots->second.wanted}};
-      }
-      std::string client_data;
-      if (backend.is_faulty()) {
-        const cluster::FaultEvidence& evidence = backend.evidence;
-        json["evidence"] = {{"what", evidence.what},
-                            {"seen_by", evidence.seen_by},
-                            {"time_ms", evidence.unix_seconds * 1000}};
-        json["damage"] = json["reason"] = control::evidence_text(evidence);
-        if (page.shows_client_data) json["evidence"]["key"] = evidence.key;
-        client_data = control::damaged_key_text(evidence.key);
-      } else if (const auto* damage = relay::find_damage(page.reports, plan.serial)) {
-        json["damage"] = control::damage_text(*damage);
-        client_data = control::damaged_key_text(damage->key);
-      }
-      if (const base::Problem failure = page.copies.failure_at(plan.serial); !failure.empty()) {
-        json["copy_failure"] = failure.text;
-        client_data = failure.client_data;
-      }
-      add_client_data(json, client_data, page.shows_client_data);
-      const auto refusal = page.refusals.find(plan.serial);
-      if (refusal != page.refusals.end() && !refusal->second.empty()) {
-        json["refusal"] = refusal->second;
-      }
-    }
-    page.shards.describe(backend, json);
-    if (!backend.run_id.empty()) json["run_id"] = backend.run_id;
-    const auto place = page.map.backends.find(backend.stands_in_for);
-    if (place != page.map.backends.end()) json["stands_in_for"] = place->second.spec.name;
+/// Sets what only a server of a quorum pool has.
+void describe_replica(const StatusPage& page, const cluster::Backend& backend,
+                      admin::BackendReply& reply) {
+  const auto motion = page.motions.find(backend.pool);
+  if (motion == page.motions.end()) return;
+  reply.admitted = static_cast<bool>(backend.incarnation);
+  if (const auto slots = motion->second.backends.find(backend.serial);
+      slots != motion->second.backends.end()) {
+    reply.slots = {.held = slots->second.held,
+                   .wanted = slots->second.wanted,
+                   .arriving = slots->second.arriving};
   }
-  uint64_t connections = 0;
-  uint64_t requests = 0;
+  std::string client_data;
+  if (backend.is_faulty()) {
+    const cluster::FaultEvidence& evidence = backend.evidence;
+    reply.evidence = {.what = evidence.what,
+                      .seen_by = evidence.seen_by,
+                      .time_ms = evidence.unix_seconds * 1000};
+    reply.damage = reply.reason = control::evidence_text(evidence);
+    if (page.shows_client_data) reply.evidence->key = evidence.key;
+    client_data = control::damaged_key_text(evidence.key);
+  } else if (const auto* damage = relay::find_damage(page.reports, backend.serial)) {
+    reply.damage = control::damage_text(*damage);
+    client_data = control::damaged_key_text(damage->key);
+  }
+  if (const base::Problem failure = page.copies.failure_at(backend.serial); !failure.empty()) {
+    reply.copy_failure = failure.text;
+    client_data = failure.client_data;
+  }
+  set_client_data(reply, client_data, page.shows_client_data);
+  if (const auto refusal = page.refusals.find(backend.serial); refusal != page.refusals.end())
+    reply.refusal = refusal->second;
+}
+
+admin::BackendReply backend_reply(const StatusPage& page, const relay::BackendPlan& plan) {
+  admin::BackendReply reply{.name = plan.name, .address = plan.label};
+  if (plan.state != cluster::BackendState::kUp) {
+    reply.state.name = to_string(plan.state);
+  } else {
+    reply.state = !page.health.was_probed(plan.id) ? admin::BackendStatus::kUnknown
+                  : page.health.answers(plan.id)   ? admin::BackendStatus::kUp
+                                                   : admin::BackendStatus::kFailing;
+  }
+  page.incidents.describe(plan.id, reply);
+  if (const auto agreed = page.map.backends.find(plan.serial); agreed != page.map.backends.end()) {
+    const cluster::Backend& backend = agreed->second;
+    reply.address = backend.spec.address;
+    reply.weight = backend.spec.weight;
+    reply.zone = backend.spec.zone;
+    reply.spare = backend.spec.spare;
+    reply.drained = control::is_drained(page.map, backend);
+    reply.off_ring = control::is_off_ring(page.map, backend);
+    reply.by_operator = backend.by_operator;
+    reply.run_id = backend.run_id;
+    describe_replica(page, backend, reply);
+    page.shards.describe(backend, reply);
+    const auto place = page.map.backends.find(backend.stands_in_for);
+    if (place != page.map.backends.end()) reply.stands_in_for = place->second.spec.name;
+  }
   for (const auto& report : page.reports) {
     for (const auto& one : report.backends) {
       if (one.id != plan.id) continue;
-      connections += one.counters.connected;
-      requests += one.counters.requests;
-      const bool is_current = one.counters.connected > 0 || !json.contains("version");
-      if (is_current && !one.server_version.empty()) json["version"] = one.server_version;
-      if (!one.last_refusal.empty()) json["last_refusal"] = one.last_refusal;
+      reply.connections += one.counters.connected;
+      reply.requests += one.counters.requests;
+      const bool is_current = one.counters.connected > 0 || reply.version.empty();
+      if (is_current && !one.server_version.empty()) reply.version = one.server_version;
+      if (!one.last_refusal.empty()) reply.last_refusal = one.last_refusal;
     }
   }
-  json["connections"] = connections;
-  json["requests"] = requests;
-  json["stats"] = control::json_of(
+  reply.stats = control::reply_of(
       page.fleet.traffic.of_backend(page.plan.pools[plan.pool]->name, plan.name, plan.label));
-  return json;
+  return reply;
 }
 
-/// Returns the agreed state of a quorum pool, and this proxy's counters for the pool.
-Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster::PoolId id) {
+admin::ReplicationReply replication_reply(const StatusPage& page, const cluster::Pool& pool,
+                                          cluster::PoolId id) {
   const cluster::RebalanceStatus& motion = page.motions.at(pool.serial);
-  Json json;
-  json["consistency"] = to_string(pool.spec.consistency);
-  json["replicas"] = pool.spec.replicas;
-  json["warnings"] = page.copies.warnings(page.map, pool);
-  json["slots"] = admin::json_of(admin::SlotCountsReply{.total = cluster::kSlots,
-                                                        .in_place = motion.slots.in_place,
-                                                        .moving = motion.slots.moving,
-                                                        .waiting = motion.slots.waiting,
-                                                        .held = motion.slots.held,
-                                                        .frozen = motion.slots.frozen,
-                                                        .unserved = motion.unserved});
-  uint32_t owned = 0;
-  uint32_t unowned = 0;
-  quorum::SweepProgress sweep;
+  admin::ReplicationReply reply{.consistency = pool.spec.consistency,
+                                .replicas = pool.spec.replicas,
+                                .warnings = page.copies.warnings(page.map, pool),
+                                .slots = {.total = cluster::kSlots,
+                                          .in_place = motion.slots.in_place,
+                                          .moving = motion.slots.moving,
+                                          .waiting = motion.slots.waiting,
+                                          .held = motion.slots.held,
+                                          .frozen = motion.slots.frozen,
+                                          .unserved = motion.unserved}};
   quorum::Counters sum;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {
       if (one.id != id) continue;
-      owned += one.owned_slots;
-      unowned += one.alarms.unowned_slots;
-      sweep.slots += one.sweep.slots;
-      sweep.slots_in_sync += one.sweep.slots_in_sync;
-      sweep.slots_joint += one.sweep.slots_joint;
-      sweep.slots_moved += one.sweep.slots_moved;
-      sweep.is_under_way = sweep.is_under_way || one.sweep.is_under_way;
+      reply.owned_slots += one.owned_slots;
+      reply.unowned_slots += one.alarms.unowned_slots;
+      reply.sweep.slots += one.sweep.slots;
+      reply.sweep.in_sync += one.sweep.slots_in_sync;
+      reply.sweep.moving += one.sweep.slots_joint;
+      reply.sweep.copied += one.sweep.slots_moved;
+      reply.sweep.under_way = reply.sweep.under_way || one.sweep.is_under_way;
       for (const auto& metric : control::kQuorumCounters) {
         sum.*metric.counter += one.replication.*metric.counter;
       }
     }
   }
-  json["owned_slots"] = owned;
-  json["unowned_slots"] = unowned;
-  json["sweep"] = {{"slots", sweep.slots},
-                   {"in_sync", sweep.slots_in_sync},
-                   {"moving", sweep.slots_joint},
-                   {"copied", sweep.slots_moved},
-                   {"under_way", sweep.is_under_way}};
-  json["counts"] = Json::object();
-  for (const auto& metric : control::kQuorumCounters) {
-    json["counts"][metric.name] = sum.*metric.counter;
-  }
-  return json;
+  for (const auto& metric : control::kQuorumCounters)
+    reply.counts.emplace_back(metric.name, sum.*metric.counter);
+  return reply;
 }
 
 admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
@@ -255,9 +215,8 @@ admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
 }
 
 admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
-  constexpr std::array kStates = {"adopting", "fencing", "complete", "rewritten"};
   admin::PoliciesReply reply{.rollout_epoch = pool.rollout.epoch,
-                             .rollout_state = kStates.at(static_cast<size_t>(pool.rollout.state)),
+                             .rollout_state = pool.rollout.state,
                              .codec_epoch = pool.rollout.codec_epoch,
                              .lease_prefixes = pool.policies.lease_prefixes,
                              .near_cache_prefixes = pool.policies.near_cache_prefixes};
@@ -273,24 +232,25 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
 
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
-Json settings_json(const cluster::PoolSpec& spec, const config::Settings& settings) {
-  Json json = {{"consistency", to_string(spec.consistency)},
-               {"replicas", spec.replicas},
-               {"on_eject", to_string(spec.on_eject)},
-               {"min_up", spec.min_up}};
+admin::PoolSettingsReply settings_reply(const cluster::PoolSpec& spec,
+                                        const config::Settings& settings) {
+  admin::PoolSettingsReply reply{.consistency = spec.consistency,
+                                 .replicas = spec.replicas,
+                                 .on_eject = spec.on_eject,
+                                 .min_up = spec.min_up};
   const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
   if (!settings.cluster.grouped() && own != settings.pools.end()) {
-    json["probe_interval_ms"] = own->probe_interval / std::chrono::milliseconds(1);
-    json["probe_timeout_ms"] = own->probe_timeout / std::chrono::milliseconds(1);
-    json["probe_failures"] = own->eject_after;
-    json["readmit_after"] = own->readmit_after;
-    return json;
+    reply.probe_interval_ms = own->probe_interval / std::chrono::milliseconds(1);
+    reply.probe_timeout_ms = own->probe_timeout / std::chrono::milliseconds(1);
+    reply.probe_failures = own->eject_after;
+    reply.readmit_after = own->readmit_after;
+    return reply;
   }
-  json["probe_interval_ms"] = spec.detection.interval_ms;
-  json["probe_timeout_ms"] = spec.detection.deadline_ms;
-  json["probe_failures"] = spec.detection.count;
-  json["readmit_after"] = spec.detection.readmit_count;
-  return json;
+  reply.probe_interval_ms = spec.detection.interval_ms;
+  reply.probe_timeout_ms = spec.detection.deadline_ms;
+  reply.probe_failures = spec.detection.count;
+  reply.readmit_after = spec.detection.readmit_count;
+  return reply;
 }
 
 bool are_slots_in_place(const StatusPage& page, const relay::PoolPlan& pool) {
@@ -299,46 +259,40 @@ bool are_slots_in_place(const StatusPage& page, const relay::PoolPlan& pool) {
   return motion == page.motions.end() || motion->second.slots.left() == 0;
 }
 
-Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
-  Json json;
-  json["name"] = pool.name;
-  json["protocol"] = pool.protocol == cluster::Protocol::kRedis ? "redis" : "memcached";
-  json["epoch"] = pool.epoch;
-  json["healthy"] = page.incidents.is_healthy(pool) && are_slots_in_place(page, pool);
+admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool) {
+  admin::PoolReply reply{
+      .name = pool.name,
+      .protocol = pool.protocol,
+      .epoch = pool.epoch,
+      .healthy = page.incidents.is_healthy(pool) && are_slots_in_place(page, pool),
+      .stats = control::reply_of(page.fleet.traffic.of_pool(pool.name))};
   if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
-    json["listen"] = listen->second.all;
-    if (!listen->second.with_tls.empty()) json["listen_tls"] = listen->second.with_tls;
+    reply.listen = listen->second.all;
+    reply.listen_tls = listen->second.with_tls;
   }
-  uint64_t clients = 0;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {
-      if (one.id == pool.id) clients += one.counters.clients;
+      if (one.id == pool.id) reply.clients += one.counters.clients;
     }
   }
-  json["clients"] = clients;
-  describe_timeouts(page, pool, json);
-  json["stats"] = control::json_of(page.fleet.traffic.of_pool(pool.name));
+  describe_timeouts(page, pool, reply);
   if (pool.has_codec())
-    json["values"] = control::json_of(control::value_counts_of(page.reports, pool.id));
+    reply.counts.values = control::reply_of(control::value_counts_of(page.reports, pool.id));
   control::add_cache_counts(pool, control::cache_counts_of(page.reports, pool.id),
-                            page.recent.hit_rate_of(pool.name), json);
-  for (const relay::PrefixPlan& rule : pool.prefixes) {
-    json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
-  }
+                            page.recent.hit_rate_of(pool.name), reply.counts);
+  for (const relay::PrefixPlan& rule : pool.prefixes) reply.prefixes.push_back(prefix_reply(rule));
   if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
-    json["policies"] = admin::json_of(policies_reply(pool));
+    reply.policies = policies_reply(pool);
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
-    json["settings"] = settings_json(agreed->spec, page.settings);
+    reply.settings = settings_reply(agreed->spec, page.settings);
     if (page.motions.contains(agreed->serial)) {
-      json["replication"] = replication_json(page, *agreed, pool.id);
+      reply.replication = replication_reply(page, *agreed, pool.id);
     }
     // The number of copies is not a rule of a pool with shards.
-    if (!agreed->shards.empty()) json["settings"].erase("replicas");
-    page.shards.describe(*agreed, json);
-    if (auto running = control::running_migration(page.map, *agreed))
-      json["migration"] = admin::json_of(std::move(*running));
-    if (auto ended = control::last_migration(*agreed))
-      json["last_migration"] = admin::json_of(std::move(*ended));
+    if (!agreed->shards.empty()) reply.settings.replicas.reset();
+    page.shards.describe(*agreed, reply);
+    reply.migration = control::running_migration(page.map, *agreed);
+    reply.last_migration = control::last_migration(*agreed);
   }
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : page.plan.backends) {
@@ -347,24 +301,22 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     }
   }
   std::ranges::sort(backends, {}, &relay::BackendPlan::serial);
-  json["backends"] = Json::array();
   for (const relay::BackendPlan* backend : backends) {
-    json["backends"].push_back(backend_json(page, *backend));
+    reply.backends.push_back(backend_reply(page, *backend));
   }
-  return json;
+  return reply;
 }
 
-Json certificates_json(const config::Settings& settings) {
+std::vector<admin::CertificateReply> certificate_replies(const config::Settings& settings) {
   const auto now = common::calendar_now();
-  Json all = Json::array();
+  std::vector<admin::CertificateReply> all;
   for (const config::TlsSettings& profile : settings.tls) {
     for (const config::Expiry& expiry : config::expiries_of(profile, now)) {
-      Json one = {{"profile", expiry.profile},
-                  {"file", expiry.file},
-                  {"subject", expiry.subject},
-                  {"seconds_left", (expiry.not_after - now).count()}};
-      if (expiry.is_near(now)) one["warning"] = expiry.line(now);
-      all.push_back(std::move(one));
+      all.push_back({.profile = expiry.profile,
+                     .file = std::string(expiry.file),
+                     .subject = expiry.subject,
+                     .seconds_left = (expiry.not_after - now).count(),
+                     .warning = expiry.is_near(now) ? expiry.line(now) : ""});
     }
   }
   return all;
@@ -373,24 +325,23 @@ Json certificates_json(const config::Settings& settings) {
 }  // namespace
 
 std::string StatusPage::json() const {
-  Json body;
-  body["incidents"] = incidents.json(shows_client_data);
-  body["version"] = facts.version;
-  body["pid"] = facts.process_id;
-  body["config_file"] = config_file;
-  body["workers"] = facts.workers;
-  body["uptime_seconds"] = (common::wall_now() - facts.started).count() / 1'000'000;
-  body["phase"] = phase;
-  body["memory"] = memory_json(*this);
-  body["cluster"] = group_json(*this);
-  body["fleet"] = control::json_of(fleet);
-  if (!settings.tls.empty()) body["certificates"] = certificates_json(settings);
-  drills.describe(body);
-  body["pools"] = Json::array();
+  admin::StatusReply reply{
+      .version = std::string(facts.version),
+      .cluster = cluster_reply(*this),
+      .incidents = incidents.list(shows_client_data),
+      .pid = static_cast<uint64_t>(facts.process_id),
+      .config_file = config_file,
+      .workers = facts.workers,
+      .uptime_seconds = (common::wall_now() - facts.started).count() / 1'000'000,
+      .phase = phase,
+      .memory = memory_reply(*this),
+      .fleet = control::reply_of(fleet)};
+  if (!settings.tls.empty()) reply.certificates = certificate_replies(settings);
+  drills.describe(reply);
   for (const auto& pool : plan.pools) {
-    if (pool != nullptr) body["pools"].push_back(pool_json(*this, *pool));
+    if (pool != nullptr) reply.pools.push_back(pool_reply(*this, *pool));
   }
-  return text_of(body);
+  return common::write_json(reply, 2) + "\n";
 }
 
 namespace {
@@ -451,7 +402,7 @@ std::string ring_json(const cluster::ClusterMap& map) {
     }
     reply.pools.push_back(std::move(ring));
   }
-  return text_of(admin::json_of(std::move(reply)));
+  return common::write_json(reply, 2) + "\n";
 }
 
 std::string cluster_line(const member::MemberStatus& member_status, bool known) {

@@ -2,17 +2,12 @@
 
 #include <chrono>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/cluster/shard_name.h"
-#include "proxy/admin/replies.h"
 #include "proxy/control/shards/shard_report.h"
 
 namespace quorate::process {
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 uint64_t lag_ms_of(base::Duration time) {
   return static_cast<uint64_t>(std::chrono::round<std::chrono::milliseconds>(time).count());
@@ -31,8 +26,7 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
                           .only_one_copy = control::has_only_one_copy(pool, copies),
                           .fencing = shard.is_fencing && has_shard_replicas(pool.spec.consistency)};
   for (const cluster::ShardReplica& replica : shard.replicas) {
-    admin::ReplicaReply one{.address = address_of(replica.server.backend),
-                            .stage = to_string(replica.stage)};
+    admin::ReplicaReply one{.address = address_of(replica.server.backend), .stage = replica.stage};
     if (const auto lag = pages.progress.lag_of(shard, replica.server.backend)) {
       one.lag_bytes = lag->bytes;
       one.lag_ms = lag_ms_of(lag->time);
@@ -47,17 +41,6 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
   return reply;
 }
 
-const char* loss_stage_word(cluster::LossStage stage) {
-  switch (stage) {
-    case cluster::LossStage::kNew: return "new";
-    case cluster::LossStage::kUnread: return "unread";
-    case cluster::LossStage::kEstimated: return "estimated";
-    case cluster::LossStage::kCounted: return "counted";
-    case cluster::LossStage::kHarmless: return "harmless";
-  }
-  return "?";
-}
-
 admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Loss& loss) {
   const cluster::LossFindings& found = loss.findings;
   admin::FailoverReply reply{.number = loss.number,
@@ -65,7 +48,7 @@ admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Lo
                              .cause = std::string(control::cause_text(loss.cause)),
                              .from = loss.former_address,
                              .to = loss.successor_address,
-                             .stage = loss_stage_word(found.stage),
+                             .stage = found.stage,
                              .lost = control::loss_text(pool, loss),
                              .keys = found.keys};
   if (found.unix_seconds != 0) reply.time = found.unix_seconds;
@@ -82,10 +65,10 @@ admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Lo
 
 }  // namespace
 
-void ShardPages::describe(const cluster::Pool& pool, Json& json) const {
+void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) const {
   if (pool.shards.empty()) return;
   for (const cluster::Shard& shard : pool.shards) {
-    json["shards"].push_back(admin::json_of(shard_reply(*this, pool, shard)));
+    reply.shards.push_back(shard_reply(*this, pool, shard));
   }
   admin::FailoversReply failovers{.count = pool.losses.count,
                                   .counted_writes = pool.losses.counted_writes,
@@ -93,26 +76,26 @@ void ShardPages::describe(const cluster::Pool& pool, Json& json) const {
   for (const cluster::Loss& loss : pool.losses.records) {
     failovers.newest.push_back(failover_reply(pool, loss));
   }
-  json["failovers"] = admin::json_of(std::move(failovers));
-  json["warnings"] = control::shard_warnings(map, failing, pool, unix_seconds);
+  reply.failovers = std::move(failovers);
+  reply.warnings = control::shard_warnings(map, failing, pool, unix_seconds);
 }
 
-void ShardPages::describe(const cluster::Backend& backend, Json& json) const {
+void ShardPages::describe(const cluster::Backend& backend, admin::BackendReply& reply) const {
   const cluster::Shard* shard = shard_of(map, backend);
   if (shard == nullptr) return;
-  json["shard"] = cluster::shown_shard_name(shard->name);
-  json["role"] = control::role_in(*shard, backend.serial);
+  reply.shard = cluster::shown_shard_name(shard->name);
+  reply.role.name = control::role_in(*shard, backend.serial);
   if (const auto lag = progress.lag_of(*shard, backend.serial)) {
-    json["lag_bytes"] = lag->bytes;
-    json["lag_ms"] = lag_ms_of(lag->time);
+    reply.lag_bytes = lag->bytes;
+    reply.lag_ms = lag_ms_of(lag->time);
   }
   const cluster::JoinRefusal& join_refusal = backend.join_refusal;
   if (!join_refusal.text.empty())
-    json["refusal"] = control::join_refusal_text(join_refusal, unix_seconds);
-  if (!join_refusal.warning.empty()) json["warning"] = join_refusal.warning;
-  if (join_refusal.failed_joins != 0) json["failed_joins"] = join_refusal.failed_joins;
+    reply.refusal = control::join_refusal_text(join_refusal, unix_seconds);
+  reply.warning = join_refusal.warning;
+  reply.failed_joins = join_refusal.failed_joins;
   if (join_refusal.next_attempt > unix_seconds) {
-    json["next_attempt_seconds"] = join_refusal.next_attempt - unix_seconds;
+    reply.next_attempt_seconds = join_refusal.next_attempt - unix_seconds;
   }
 }
 

@@ -3,9 +3,8 @@
 
 #include <cstdint>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/admin/status_reply.h"
 #include "proxy/control/shards/shard_report.h"
 
 namespace quorate::process {
@@ -16,10 +15,10 @@ struct ShardPages {
   const control::ProgressTable& progress;
   uint64_t unix_seconds;
 
-  /// Adds "shards", "failovers" and "warnings" to the object of a pool that has shards.
-  void describe(const cluster::Pool& pool, nlohmann::ordered_json& json) const;
-  /// Adds "shard", "role", the lag and the refusal to the object of a server of a shard.
-  void describe(const cluster::Backend& backend, nlohmann::ordered_json& json) const;
+  /// Sets the shards, the failovers and the warnings of a pool that has shards.
+  void describe(const cluster::Pool& pool, admin::PoolReply& reply) const;
+  /// Sets the shard, the role, the lag and the refusal of a server of a shard.
+  void describe(const cluster::Backend& backend, admin::BackendReply& reply) const;
 };
 
 }  // namespace quorate::process

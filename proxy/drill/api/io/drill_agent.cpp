@@ -6,8 +6,6 @@
 #include <chrono>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/control/metrics/metrics_page.h"
@@ -210,28 +208,22 @@ std::vector<control::KnownProxy> DrillAgent::proxies() const {
   return all;
 }
 
-void DrillAgent::describe(nlohmann::ordered_json& status) const {
-  using Page = nlohmann::ordered_json;
-  Page rows = Page::array();
-  for (const control::KnownProxy& one : proxies()) {
-    rows.push_back({{"name", one.name}, {"zone", one.zone}, {"role", one.role}});
-  }
-  status["cluster"]["zone"] = faults_.self().zone;
-  status["cluster"]["proxies"] = std::move(rows);
-  status["drill"] = nullptr;
+void DrillAgent::describe(admin::StatusReply& status) const {
+  for (const control::KnownProxy& one : proxies())
+    status.cluster.proxies.push_back(
+        {one.name, one.zone, common::OpenEnum<admin::ProxyRole>(one.role)});
+  status.cluster.zone = faults_.self().zone;
   const std::optional<control::RunningDrill>& running = drill_state_.running();
   if (!running) return;
-  Page active = Page::array();
+  status.drill = {.number = running->number,
+                  .title = running->title,
+                  .by = running->by,
+                  .began_ms = running->began_ms};
   for (const control::ActiveFault& one : faults_.active().all()) {
     const int64_t left_ms = (one.ends - common::monotonic_now()) / std::chrono::milliseconds(1);
-    active.push_back(
-        {{"text", control::describe(one.fault)}, {"left_ms", std::max<int64_t>(left_ms, 0)}});
+    status.drill->faults.push_back(
+        {control::describe(one.fault), static_cast<uint64_t>(std::max<int64_t>(left_ms, 0))});
   }
-  status["drill"] = {{"number", running->number},
-                     {"title", running->title},
-                     {"by", running->by},
-                     {"began_ms", running->began_ms},
-                     {"faults", std::move(active)}};
 }
 
 std::string DrillAgent::metrics() const {

@@ -19,8 +19,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/status_reply.h"
 #include "proxy/control/faults/io/fault_tracker.h"
 #include "proxy/control/incidents/timeline.h"
 #include "proxy/control/plan/io/topology.h"
@@ -54,8 +53,8 @@ class DrillAgent {
   const control::FaultTracker& faults() const { return faults_; }
   /// Returns the proxies that the map knows, and this one.
   std::vector<control::KnownProxy> proxies() const;
-  /// Adds "drill", and the zone and the proxies of "cluster", to the page /api/v1/status.
-  void describe(nlohmann::ordered_json& status) const;
+  /// Sets the drill, and the zone and the proxies of the cluster.
+  void describe(admin::StatusReply& status) const;
   std::string metrics() const;
 
  private:

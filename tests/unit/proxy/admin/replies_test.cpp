@@ -2,20 +2,26 @@
 
 #include <doctest/doctest.h>
 
-#include <nlohmann/json.hpp>
+#include <string>
+
+#include "consensus/cluster/cluster_map.h"
 
 namespace quorate::admin {
 
-TEST_CASE("a reply is written as it was read, and the reader names a field that is wrong") {
-  auto json = nlohmann::ordered_json::parse(R"({"index": 7, "pools": [{"name": "p", "epoch": 2,
-      "hash": "md5", "distribution": "ring", "hash_tag": "", "points": 160,
-      "prefixes": [{"prefix": "a:", "pool": "q"}], "members": []}]})");
-  CHECK(json_of(read_reply<RingsReply>(json).value()).dump() == json.dump());
-  json["of_a_newer_release"] = true;
-  json.erase("index");
-  CHECK(read_reply<RingsReply>(json).ok());
-  json["pools"][0]["epoch"] = -1;
-  CHECK(read_reply<RingsReply>(json).error() == ".pools[].epoch is not a whole number");
+TEST_CASE("a reply is written as it was read") {
+  const std::string json =
+      R"({"index":7,"pools":[{"name":"p","epoch":2,"hash":"md5","distribution":"ring",)"
+      R"("hash_tag":"","points":160,"prefixes":[{"prefix":"a:","pool":"q"}],"members":[]}]})";
+  CHECK(common::write_json(common::read_json<RingsReply>(json).value()) == json);
+}
+
+TEST_CASE("the states of the replies have the names of the map's states") {
+  for (uint8_t i = 0; i <= static_cast<uint8_t>(cluster::BackendState::kRemoved); ++i)
+    CHECK(common::json_name(BackendStatus{i}) == to_string(cluster::BackendState{i}));
+  for (uint8_t i = 0; i <= static_cast<uint8_t>(cluster::MigrationState::kCancelling); ++i)
+    CHECK(common::json_name(MigrationStatus{i}) == to_string(cluster::MigrationState{i}));
+  for (uint8_t i = 0; i <= static_cast<uint8_t>(cluster::ReplicaStage::kInSync); ++i)
+    CHECK(common::from_json_name<ShardRole>(to_string(cluster::ReplicaStage{i})).has_value());
 }
 
 }  // namespace quorate::admin

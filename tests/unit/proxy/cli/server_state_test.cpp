@@ -9,13 +9,20 @@ using Action = StopStep::Action;
 
 /// Servers a and b are one shard, and c is another one.
 struct PodScene {
-  admin::StatusReply status{
-      .pools = {
-          {.backends =
-               {{.address = "a", .state = "up", .shard = "1", .role = "primary"},
-                {.address = "b", .state = "up", .shard = "1", .role = "in-sync", .run_id = "old"},
-                {.address = "c", .state = "up", .shard = "2", .role = "primary"}},
-           .settings = {.consistency = "all"}}}};
+  admin::StatusReply status{.pools = {{.backends = {{.address = "a",
+                                                     .state = admin::BackendStatus::kUp,
+                                                     .shard = "1",
+                                                     .role = admin::ShardRole::kPrimary},
+                                                    {.address = "b",
+                                                     .state = admin::BackendStatus::kUp,
+                                                     .shard = "1",
+                                                     .role = admin::ShardRole::kInSync,
+                                                     .run_id = "old"},
+                                                    {.address = "c",
+                                                     .state = admin::BackendStatus::kUp,
+                                                     .shard = "2",
+                                                     .role = admin::ShardRole::kPrimary}},
+                                       .settings = {.consistency = cluster::Consistency::kAll}}}};
   admin::PoolReply& pool = status.pools[0];
   admin::BackendReply& a = pool.backends[0];
   admin::BackendReply& b = pool.backends[1];
@@ -27,14 +34,14 @@ TEST_CASE_FIXTURE(PodScene, "a pod is ready when its running process is in sync,
   CHECK(why_unready(status, "b", "old").empty());
   CHECK(why_unready(status, "d", "new").empty());
   CHECK(why_unready(status, "b", "new") == "the cluster has not noticed that b has restarted");
-  b.role = "awaited";
+  b.role = admin::ShardRole::kAwaited;
   CHECK(why_any_unready(status) == "b is not in sync");
 }
 
 TEST_CASE_FIXTURE(PodScene, "a server stops when it is drained, and the last copy waits") {
   CHECK(step("a") == Action::kDrain);
   CHECK(step("b") == Action::kDrain);
-  a.state = "draining";
+  a.state = admin::BackendStatus::kDraining;
   CHECK(step("a") == Action::kWait);
   CHECK(step("b") == Action::kWait);
   a.drained = true;
@@ -44,15 +51,15 @@ TEST_CASE_FIXTURE(PodScene, "a server stops when it is drained, and the last cop
 TEST_CASE_FIXTURE(PodScene, "a server stops at once if no wait can help") {
   CHECK(step("c") == Action::kStop);
   CHECK(step("d") == Action::kStop);
-  b.role = "joining";
+  b.role = admin::ShardRole::kJoining;
   CHECK(step("a") == Action::kWait);
   CHECK(step("b") == Action::kStop);
-  pool.settings.consistency = "none";
+  pool.settings.consistency = cluster::Consistency::kNone;
   CHECK(step("a") == Action::kStop);
 }
 
 TEST_CASE_FIXTURE(PodScene, "a server of a quorum pool stops when all others have their slots") {
-  pool.settings.consistency = "quorum";
+  pool.settings.consistency = cluster::Consistency::kQuorum;
   pool.replication.emplace();
   for (admin::BackendReply& server : pool.backends) server.slots = admin::SlotsReply{4096, 4096};
   CHECK(step("a") == Action::kStop);

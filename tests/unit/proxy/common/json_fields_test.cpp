@@ -21,8 +21,9 @@ enum class LampId : uint32_t {};
 struct Place {
   int32_t floor = 0;
   std::string room{};
+  bool has_lift = false;
 };
-JSON_FIELDS_OF(Place, self.floor, omit_empty(self.room))
+JSON_FIELDS_OF(Place, self.floor, omit_empty(self.room), only_if(self.floor > 0, self.has_lift))
 
 struct Device {
   LampId id{};
@@ -64,6 +65,7 @@ TEST_CASE("a message is written in the order of its fields, and as it was read")
        {R"({"lamps":[]})", R"({"lamps":[{"id":7,"color":"green","watts":null}]})",
         R"({"lamps":[{"id":7,"color":"red","next":"red","watts":1.5,"floor":-1,"is_on":null}]})",
         R"({"lamps":[{"id":7,"color":"red","watts":null,"is_on":false,"extra":{"z":[1],"a":2}}]})",
+        R"({"lamps":[{"id":7,"color":"red","watts":null,"floor":1,"has_lift":false}]})",
         R"({"lamps":[],"keys":["a","b"],"counts":{"a":9},"times":{"z":-1,"a":2}})"}) {
     CHECK(write_json(read_json<House>(text).value()) == text);
   }

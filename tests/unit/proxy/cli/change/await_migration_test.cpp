@@ -18,7 +18,8 @@ struct WaitScene {
   admin::StatusReply status{
       .cluster = {.has_leader = true, .epoch = 7},
       .pools = {{.name = "p",
-                 .migration = admin::MigrationReply{.id = 7, .state = "copying", .runner = "a"}}}};
+                 .migration = admin::MigrationReply{
+                     .id = 7, .state = admin::MigrationStatus::kCopying, .runner = "a"}}}};
   MigrationWait wait;
 };
 
@@ -36,16 +37,18 @@ TEST_CASE("the rate of a migration counts only the keys since the first status")
 TEST_CASE("the wait for a migration ends with its result, also if the next one runs already") {
   WaitScene scene;
   scene.pool().migration->id = 12;
-  scene.pool().last_migration = {.id = 7, .state = "done", .keys_copied = 1200, .pause_ms = 12};
+  scene.pool().last_migration = {
+      .id = 7, .state = admin::MigrationStatus::kDone, .keys_copied = 1200, .pause_ms = 12};
   CHECK(scene.at(1).exit_code == kExitOk);
   CHECK(scene.at(1).message == "pool p uses the new ring (1,200 keys copied, paused for 12 ms)\n");
-  scene.pool().last_migration = {.id = 7, .state = "cancelled", .problem = "no room"};
+  scene.pool().last_migration = {
+      .id = 7, .state = admin::MigrationStatus::kCancelled, .problem = "no room"};
   CHECK(scene.at(1).exit_code == kExitFailed);
   CHECK(scene.at(1).message.ends_with("was cancelled: no room\n"));
   WaitScene cancelling(MigrationWait::Goal::kCancelled);
   cancelling.status = scene.status;
   CHECK(cancelling.at(1).exit_code == kExitOk);
-  scene.pool().last_migration = {.id = 9, .state = "done"};
+  scene.pool().last_migration = {.id = 9, .state = admin::MigrationStatus::kDone};
   CHECK(scene.at(1).exit_code == kExitFailed);
 }
 

@@ -120,7 +120,7 @@ TEST_CASE("fleet: a damaged report leaves nothing in the sum, and the sum stays 
     table.on_report(1, std::get<StatsReport>(*message), {});
     const FleetStats fleet = fleet_at(table, 0);
     CHECK(decode_stats(encode_stats(fleet)).has_value());
-    CHECK(json_of(fleet).contains("pools"));
+    CHECK(common::read_json<admin::FleetReply>(common::write_json(reply_of(fleet))).ok());
     table.expire(fleet_ms(3000));
     CHECK(table.with_observers({}).traffic.entries.empty());
   }
