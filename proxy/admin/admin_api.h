@@ -26,7 +26,7 @@
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/drill     begins, feeds and ends a drill (drill/api/io/drill_api.h)
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/observations (drill_routes.h)
-//   POST /api/v1/orphans   counts or deletes orphaned keys (control/changes/io/orphan_job.h)
+//   POST /api/v1/orphans   counts or deletes orphaned keys (control/api/io/orphan_job.h)
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names

@@ -27,6 +27,18 @@ struct Machine {
   uint32_t default_workers(uint64_t max_memory) const;
 };
 
+/// Resource usage of the whole process.
+struct ProcessUsage {
+  double cpu_seconds = 0;
+  double start_time_seconds = 0;
+  double clock_skew_seconds = 0;
+  uint64_t resident_bytes = 0;
+  uint64_t reserved_bytes = 0;  ///< see relay/shared/memory_budget.h
+  uint64_t max_memory = 0;
+  uint64_t open_descriptors = 0;
+  uint64_t max_descriptors = 0;
+};
+
 /// Returns the text of the file, or an empty string if it cannot be read.
 using ReadFile = std::function<std::string(const std::string& path)>;
 

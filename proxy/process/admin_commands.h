@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "proxy/admin/admin_api.h"
-#include "proxy/control/changes/io/change_api.h"
+#include "proxy/control/api/io/change_api.h"
 #include "proxy/drill/api/io/drill_service.h"
 #include "proxy/process/audit_log.h"
 #include "proxy/process/reloader.h"

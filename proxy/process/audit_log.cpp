@@ -9,7 +9,7 @@
 #include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/control/timeline/io/cluster_time.h"
 #include "proxy/relay/shared/forward.h"
 
 namespace quorate::process {

@@ -13,9 +13,9 @@
 #include <string_view>
 
 #include "proxy/admin/audit.h"
-#include "proxy/control/incidents/timeline.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/plan/io/topology.h"
+#include "proxy/control/timeline/timeline.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::process {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <functional>
 #include <map>
 #include <utility>
 #include <vector>
@@ -11,14 +12,14 @@
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/units.h"
-#include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
 #include "proxy/control/descriptors.h"
-#include "proxy/control/faults/running_drill.h"
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/io/process_usage.h"
+#include "proxy/control/orphans/io/orphan_counter.h"
 #include "proxy/control/plan/io/file_pools.h"
 #include "proxy/control/plan/io/removed_backends.h"
+#include "proxy/control/plan/running_drill.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/rollout/io/policy_reporter.h"
 #include "proxy/control/rollout/io/rollout_runner.h"
@@ -108,12 +109,15 @@ Process::Process(RunOptions options)
                           return shards_.watch().losses().lost_keys(pool, number);
                         }),
       busy_scripts_(topology_, facts_.busy_scripts),
-      health_checker_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_,
-                      incident_tracker_),
+      health_checker_(
+          &loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_,
+          incident_tracker_.local_health(),
+          {std::bind_front(&control::IncidentTracker::on_probe, &incident_tracker_),
+           std::bind_front(&control::IncidentTracker::on_no_connection, &incident_tracker_)}),
       quorum_controller_(&loop_, buffer_, phase_, settings_, topology_, health_checker_.health(),
                          queries_),
       shards_(&loop_, buffer_, settings_, topology_, facts_, quorum_controller_.admission(),
-              incident_tracker_),
+              incident_tracker_.backends(), [this] { return incident_tracker_.has_caught_up(); }),
       drills_(&loop_, phase_, settings_, topology_, faults_, timeline_, workers_, queries_,
               [this] { publish_plan(); }),
       changes_(&loop_, phase_, settings_, facts_, topology_, resolver_,

@@ -17,6 +17,12 @@ LAYERS = """
     proxy/control proxy/drill proxy/process proxy/cli
 """.split()
 
+# The same for the subfolders of proxy/control. The files at its top come before all of them.
+CONTROL_LAYERS = """
+    io timeline plan faults metrics fleet deletes orphans migration rollout changes apply release
+    scripts discovery inspection health quorum shards incidents api
+""".split()
+
 # These folders do I/O, and so does every folder with the name io. All other code is pure.
 IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
 # These headers lie in such folders, but do no I/O.
@@ -28,8 +34,21 @@ MAX_LINES_IN_LIBRARY = 45000
 SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("consensus", "backends", "proxy")
                  for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp"))
 
+
 def layer_of(path):
     return "/".join(path.split("/")[:2])
+
+
+def subfolder_of_control(path):
+    """Returns None for a file at the top of proxy/control, and for a file outside it."""
+    found = re.match(r"proxy/control/(\w+)/", path)
+    return found and found[1]
+
+
+def place_of(path):
+    """Returns a value that is larger for a higher folder."""
+    return LAYERS.index(layer_of(path)), [None, *CONTROL_LAYERS].index(subfolder_of_control(path))
+
 
 def includes():
     """Yields each source with each header of a layer that it includes."""
@@ -42,10 +61,16 @@ class Layers(unittest.TestCase):
 
     def test_every_folder_has_its_place(self):
         self.assertEqual({layer_of(source) for source in SOURCES}, set(LAYERS))
+        self.assertEqual({subfolder_of_control(source) for source in SOURCES}, {None, *CONTROL_LAYERS})
+
+    def test_the_architecture_has_the_same_order(self):
+        text = (ROOT / "docs/internals/architecture.md").read_text()
+        table = text.split("\n| subfolder of `control/` |")[1].split("\n\n")[0]
+        self.assertEqual(re.findall(r"^\| `(\w+)/` \|", table, re.M), CONTROL_LAYERS)
 
     def test_no_include_points_upwards(self):
         self.assertEqual([f"{source} includes {header}" for source, header in includes()
-                          if LAYERS.index(layer_of(header)) > LAYERS.index(layer_of(source))], [])
+                          if place_of(header) > place_of(source)], [])
 
     def test_pure_code_includes_nothing_that_does_io(self):
         self.assertEqual([f"{source} includes {header}" for source, header in includes()

@@ -11,7 +11,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_migration.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

@@ -1,4 +1,4 @@
-// `quorate backend orphans`, and the handling of orphaned keys (proxy/control/changes/orphans.h) in
+// `quorate backend orphans`, and the handling of orphaned keys (proxy/control/orphans/orphans.h) in
 // commands that change a ring. The proxy does the work; this file sends the request and prints the
 // counts.
 #pragma once

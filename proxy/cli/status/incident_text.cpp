@@ -8,7 +8,7 @@
 
 #include "consensus/base/format.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::cli {
 

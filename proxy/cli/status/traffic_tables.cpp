@@ -10,7 +10,7 @@
 
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::cli {
 

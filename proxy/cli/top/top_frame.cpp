@@ -13,7 +13,7 @@
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::cli {
 

@@ -16,6 +16,7 @@
 #include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
+#include "proxy/control/changes/migration_control.h"
 #include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/policy_commands.h"
@@ -23,7 +24,6 @@
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/control/changes/settings_commands.h"
 #include "proxy/control/changes/shard_commands.h"
-#include "proxy/control/migration/migration_control.h"
 #include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {

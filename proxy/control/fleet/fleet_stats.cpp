@@ -1,10 +1,25 @@
 #include "proxy/control/fleet/fleet_stats.h"
 
+#include <algorithm>
 #include <utility>
 
-#include "proxy/control/fleet/slow_pools.h"
-
 namespace quorate::control {
+
+std::vector<SlowPool> slow_pools(const Traffic& traffic) {
+  std::vector<SlowPool> found;
+  for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
+    SlowPool slow{.pool = pool->first.pool, .p99_us = pool->second.stats().p99_us.value_or(0)};
+    for (const auto* backend : traffic.all(Traffic::Kind::kBackend, slow.pool)) {
+      const TrafficKey& key = backend->first;
+      const uint64_t p99_us = traffic.of_backend(key.pool, key.name, key.detail).p99_us.value_or(0);
+      if (p99_us <= slow.backend_p99_us) continue;
+      slow.backend = key.detail;
+      slow.backend_p99_us = p99_us;
+    }
+    if (std::max(slow.p99_us, slow.backend_p99_us) >= kSlowP99Us) found.push_back(std::move(slow));
+  }
+  return found;
+}
 
 ProxyStats proxy_stats_of(std::string name, const Traffic& traffic) {
   ProxyStats proxy{.name = std::move(name)};

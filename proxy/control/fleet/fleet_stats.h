@@ -34,6 +34,24 @@ struct FleetStats {
   Traffic traffic{};
 };
 
+inline constexpr uint64_t kSlowP99Us = 1'000'000;
+
+struct SlowPool {
+  std::string pool{};
+  uint64_t p99_us = 0;
+  std::string backend{};  ///< the address of the slowest backend
+  uint64_t backend_p99_us = 0;
+};
+
+/// Another proxy, and a pool that is slow there.
+struct SlowProxy {
+  std::string name;
+  std::string pool;
+};
+
+/// Returns the pools whose p99, or that of one of their backends, is kSlowP99Us or more.
+std::vector<SlowPool> slow_pools(const Traffic& traffic);
+
 /// `traffic` is that of one proxy.
 ProxyStats proxy_stats_of(std::string name, const Traffic& traffic);
 

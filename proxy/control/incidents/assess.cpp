@@ -9,13 +9,14 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/pool_access.h"
-#include "proxy/control/deletes/delete_assessment.h"
+#include "proxy/control/incidents/delete_assessment.h"
 #include "proxy/control/incidents/peer_incidents.h"
-#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/policy_assessment.h"
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/incidents/ring_assessment.h"
 #include "proxy/control/incidents/situation.h"
+#include "proxy/control/incidents/slow_assessment.h"
+#include "proxy/control/phrases.h"
 #include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {

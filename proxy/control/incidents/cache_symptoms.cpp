@@ -5,7 +5,7 @@
 #include <numeric>
 #include <utility>
 
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

@@ -12,8 +12,8 @@
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

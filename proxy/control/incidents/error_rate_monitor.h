@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/incidents/fault_targets.h"
+#include "proxy/control/faults/fault_targets.h"
 #include "proxy/control/incidents/incident.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"

@@ -6,8 +6,8 @@
 #include <array>
 
 #include "consensus/base/format.h"
-#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/metrics/metrics_page.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

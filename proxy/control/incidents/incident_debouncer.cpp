@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/incidents/event_batch.h"
 #include "proxy/control/incidents/incident.h"
 #include "proxy/control/incidents/situation.h"
+#include "proxy/control/timeline/event_batch.h"
 
 namespace quorate::control {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 #include "proxy/control/shards/shard_report.h"
 
 namespace quorate::control {

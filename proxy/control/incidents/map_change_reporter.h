@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/control/incidents/event_batch.h"
+#include "proxy/control/timeline/event_batch.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {

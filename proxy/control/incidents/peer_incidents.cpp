@@ -13,7 +13,7 @@
 #include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/stop_reasons.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 #include "proxy/peer/silence.h"
 
 namespace quorate::control {

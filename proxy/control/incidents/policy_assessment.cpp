@@ -11,7 +11,7 @@
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/incidents/causes.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

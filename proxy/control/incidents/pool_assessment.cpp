@@ -8,7 +8,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 #include "proxy/control/shards/forgery.h"
 
 namespace quorate::control {

@@ -7,9 +7,9 @@
 #include "consensus/base/format.h"
 #include "consensus/base/problem.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/changes/orphan_schedule.h"
 #include "proxy/control/incidents/causes.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/orphans/orphan_schedule.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

@@ -12,8 +12,8 @@
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
+#include "proxy/control/phrases.h"
 #include "proxy/control/quorum/faulty_servers.h"
 
 namespace quorate::control {

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/incidents/cache_symptoms.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"

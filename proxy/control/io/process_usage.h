@@ -5,7 +5,6 @@
 #include <string>
 
 #include "proxy/control/machine.h"
-#include "proxy/control/metrics/metrics.h"
 
 namespace quorate::control {
 

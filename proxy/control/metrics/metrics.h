@@ -6,22 +6,11 @@
 #include <vector>
 
 #include "consensus/cluster/reconfiguration.h"
+#include "proxy/control/machine.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
 namespace quorate::control {
-
-/// Resource usage of the whole process.
-struct ProcessUsage {
-  double cpu_seconds = 0;
-  double start_time_seconds = 0;
-  double clock_skew_seconds = 0;
-  uint64_t resident_bytes = 0;
-  uint64_t reserved_bytes = 0;  ///< see relay/shared/memory_budget.h
-  uint64_t max_memory = 0;
-  uint64_t open_descriptors = 0;
-  uint64_t max_descriptors = 0;
-};
 
 /// The state of this process in its group (proxy/member/membership.h).
 struct GroupReport {

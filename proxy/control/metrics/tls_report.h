@@ -10,7 +10,7 @@
 #include "backends/tls/tally.h"
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
-#include "proxy/control/incidents/event_batch.h"
+#include "proxy/control/timeline/event_batch.h"
 
 namespace quorate::control {
 

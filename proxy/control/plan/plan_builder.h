@@ -16,7 +16,7 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
-#include "proxy/control/discovery/discovery.h"
+#include "proxy/control/plan/found_servers.h"
 #include "proxy/control/plan/id_allocator.h"
 #include "proxy/control/plan/minimum_stages.h"
 #include "proxy/control/plan/pool_registry.h"

@@ -6,7 +6,7 @@
 
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

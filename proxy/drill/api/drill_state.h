@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "consensus/base/time.h"
-#include "proxy/control/faults/running_drill.h"
+#include "proxy/control/plan/running_drill.h"
 #include "proxy/drill/api/drill_gossip.h"
 
 namespace quorate::drill {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "proxy/admin/replies.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::process {
 

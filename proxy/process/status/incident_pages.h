@@ -5,11 +5,11 @@
 #include <string>
 
 #include "proxy/admin/status_reply.h"
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/incident.h"
-#include "proxy/control/incidents/timeline.h"
 #include "proxy/control/incidents/worker_symptoms.h"
+#include "proxy/control/timeline/timeline.h"
 #include "proxy/member/membership.h"
 
 namespace quorate::process {

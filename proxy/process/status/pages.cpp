@@ -11,7 +11,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/config/expiry.h"
 #include "proxy/config/policies.h"
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/value_counts.h"

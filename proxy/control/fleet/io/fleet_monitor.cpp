@@ -4,7 +4,7 @@
 
 #include "consensus/base/format.h"
 #include "proxy/common/clock.h"
-#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/control/timeline/io/cluster_time.h"
 
 namespace quorate::control {
 

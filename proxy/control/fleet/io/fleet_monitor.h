@@ -13,8 +13,8 @@
 #include <string_view>
 #include <utility>
 
+#include "proxy/control/fleet/fleet_stats.h"
 #include "proxy/control/fleet/io/server_poller.h"
-#include "proxy/control/fleet/slow_pools.h"
 #include "proxy/control/fleet/stats_reporter.h"
 #include "proxy/control/fleet/stats_table.h"
 #include "proxy/control/fleet/traffic_history.h"

@@ -10,8 +10,8 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
-#include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/metrics/recent_stats.h"
+#include "proxy/control/timeline/io/cluster_time.h"
 
 namespace quorate::control {
 

@@ -9,7 +9,6 @@
 #include "consensus/group/detector.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
-#include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/plan/server_plan.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
@@ -48,14 +47,15 @@ std::string_view why(const relay::LinkEvent& event) {
 HealthChecker::HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                              const config::Settings& settings, const Topology& topology,
                              const Workers& workers, Discoverer& discoverer,
-                             IncidentTracker& incident_tracker)
+                             const group::LocalHealth& local_health, Upcalls upcalls)
     : loop_(loop),
       phase_(phase),
       settings_(settings),
       topology_(topology),
       workers_(workers),
       discoverer_(discoverer),
-      incident_tracker_(incident_tracker),
+      local_health_(local_health),
+      upcalls_(std::move(upcalls)),
       prober_(
           loop, buffer, member::random_number(),
           [this](const ProbeResult& result) { on_probe(result); },
@@ -181,14 +181,14 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
   // An observer gets the link states one flood later.
   const base::Duration news =
       std::max(check + flood, 6 * flood) + (result.order == 0 ? flood : base::Duration{});
-  const uint32_t multiplier = incident_tracker_.local_health().multiplier(common::monotonic_now());
+  const uint32_t multiplier = local_health_.multiplier(common::monotonic_now());
   return ++silent_probes_[result.backend] >= kSilentProbes * multiplier &&
          result.outage >= news * multiplier;
 }
 
 void HealthChecker::on_probe(const ProbeResult& result) {
   if (is_silenced()) return;
-  incident_tracker_.on_probe(result);  // first, because the result may change the map at once
+  upcalls_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
     const bool refused_only = result.backend >= kForeignBackend &&
                               result.failure.text.find("NOAUTH") != std::string::npos;
@@ -205,7 +205,7 @@ void HealthChecker::on_probe(const ProbeResult& result) {
   }
   if (result.backend >= kForeignBackend) return;
   if (is_alone_) note_identity(result);
-  health_.set_multiplier(incident_tracker_.local_health().multiplier(common::monotonic_now()));
+  health_.set_multiplier(local_health_.multiplier(common::monotonic_now()));
   health_.on_probe(result.backend, result.answered);
   apply_health();
   readmit_if_steady(result.backend);
@@ -246,8 +246,8 @@ void HealthChecker::on_link_events(uint32_t worker, const std::vector<relay::Lin
         common::log_debug(
             "worker has no connection",
             {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
-        incident_tracker_.on_no_connection(
-            event.backend, event.loss == relay::LinkLoss::kGreeting ? why(event) : "");
+        upcalls_.on_no_connection(event.backend,
+                                  event.loss == relay::LinkLoss::kGreeting ? why(event) : "");
         break;
       case relay::LinkEvent::Kind::kUp:
         common::log_debug("worker is connected",

@@ -11,10 +11,13 @@
 
 #include <uv.h>
 
+#include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "consensus/group/local_health.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/health/io/prober.h"
@@ -25,14 +28,19 @@
 
 namespace quorate::control {
 
-class IncidentTracker;
-
 class HealthChecker final : public Component {
  public:
+  /// Tell the incident list what the checks and the workers see.
+  struct Upcalls {
+    std::function<void(const ProbeResult&)> on_probe;
+    /// `refusal` is the server's answer to a worker's handshake, or empty.
+    std::function<void(cluster::BackendId, std::string_view refusal)> on_no_connection;
+  };
+
   /// All arguments must outlive this object.
   HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                 const config::Settings& settings, const Topology& topology, const Workers& workers,
-                Discoverer& discoverer, IncidentTracker& incident_tracker);
+                Discoverer& discoverer, const group::LocalHealth& local_health, Upcalls upcalls);
 
   void set_membership(member::Membership& membership) override;
   /// Probes the backends of the current plan from now on.
@@ -70,7 +78,8 @@ class HealthChecker final : public Component {
   const Topology& topology_;
   const Workers& workers_;
   Discoverer& discoverer_;
-  IncidentTracker& incident_tracker_;
+  const group::LocalHealth& local_health_;
+  const Upcalls upcalls_;
   member::Membership* membership_ = nullptr;
   bool is_alone_ = false;  ///< true if the membership has no cluster
   Health health_;

@@ -15,9 +15,9 @@
 #include "proxy/common/log.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/fleet/io/fleet_monitor.h"
-#include "proxy/control/incidents/io/cluster_time.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/control/timeline/io/cluster_time.h"
 #include "proxy/member/group_log.h"
 
 namespace quorate::control {

@@ -11,8 +11,8 @@
 
 #include "proxy/client/keys/canceller.h"
 #include "proxy/client/keys/keyspace.h"
-#include "proxy/control/changes/orphans.h"
 #include "proxy/control/migration/migration_routes.h"
+#include "proxy/control/orphans/orphans.h"
 
 namespace quorate::control {
 

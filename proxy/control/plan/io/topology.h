@@ -12,7 +12,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "proxy/control/faults/canary_access.h"
+#include "proxy/control/plan/canary_access.h"
 #include "proxy/control/plan/plan_builder.h"
 #include "proxy/member/membership.h"
 

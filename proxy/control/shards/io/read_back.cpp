@@ -11,8 +11,8 @@
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
-#include "proxy/control/incidents/written_keys.h"
 #include "proxy/control/shards/io/lost_file.h"
+#include "proxy/control/timeline/written_keys.h"
 
 namespace quorate::control {
 

@@ -1,17 +1,20 @@
 #include "proxy/control/shards/io/shard_service.h"
 
+#include <utility>
+
 namespace quorate::control {
 
 ShardService::ShardService(uv_loop_t* loop, io::ReadBuffer& buffer,
                            const config::Settings& settings, const Topology& topology,
                            relay::ProcessFacts& facts, const ReplicaAdmission& admission,
-                           const IncidentTracker& incident_tracker)
+                           const BackendTracker& backends, std::function<bool()> has_caught_up)
     : loop_(loop),
       buffer_(buffer),
       settings_(settings),
       topology_(topology),
       admission_(admission),
-      incident_tracker_(incident_tracker),
+      backends_(backends),
+      has_caught_up_(std::move(has_caught_up)),
       watch_(loop, buffer, settings, topology, facts,
              [this](cluster::BackendSerial server) { return report_of(server); }),
       memcached_(loop, buffer, topology) {}
@@ -30,7 +33,7 @@ void ShardService::on_plan() {
 }
 
 void ShardService::on_tick(const Tick& tick) {
-  watch_.on_tick(tick.membership, incident_tracker_.backends(), incident_tracker_.has_caught_up());
+  watch_.on_tick(tick.membership, backends_, has_caught_up_());
   redis_->on_tick();
   forgeries_->wake();
   if (tick.is_serving) memcached_.step(tick.membership);

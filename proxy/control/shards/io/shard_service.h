@@ -4,9 +4,10 @@
 
 #include <uv.h>
 
+#include <functional>
 #include <optional>
 
-#include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/quorum/io/replica_admission.h"
 #include "proxy/control/shards/io/cache_failover_driver.h"
@@ -18,10 +19,11 @@ namespace quorate::control {
 
 class ShardService final : public Component {
  public:
-  /// All arguments must outlive this object.
+  /// All arguments must outlive this object. For `has_caught_up`, see ShardWatch::on_tick().
   ShardService(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
                const Topology& topology, relay::ProcessFacts& facts,
-               const ReplicaAdmission& admission, const IncidentTracker& incident_tracker);
+               const ReplicaAdmission& admission, const BackendTracker& backends,
+               std::function<bool()> has_caught_up);
 
   void set_membership(member::Membership& membership) override;
   /// Makes the failover take a step soon. Called for each map of the membership.
@@ -40,7 +42,8 @@ class ShardService final : public Component {
   const config::Settings& settings_;
   const Topology& topology_;
   const ReplicaAdmission& admission_;
-  const IncidentTracker& incident_tracker_;
+  const BackendTracker& backends_;
+  const std::function<bool()> has_caught_up_;
   ShardWatch watch_;
   std::optional<FailoverDriver> redis_;    ///< set with the membership
   std::optional<ForgeryWatch> forgeries_;  ///< likewise

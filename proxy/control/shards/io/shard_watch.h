@@ -17,7 +17,7 @@
 #include <map>
 
 #include "consensus/failover/report.h"
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/shards/io/loss_tracker.h"
 #include "proxy/control/shards/io/progress_watch.h"
 #include "proxy/control/shards/io/shard_log.h"

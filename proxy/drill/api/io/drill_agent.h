@@ -21,8 +21,8 @@
 
 #include "proxy/admin/status_reply.h"
 #include "proxy/control/faults/io/fault_tracker.h"
-#include "proxy/control/incidents/timeline.h"
 #include "proxy/control/plan/io/topology.h"
+#include "proxy/control/timeline/timeline.h"
 #include "proxy/drill/api/drill_state.h"
 
 namespace quorate::drill {

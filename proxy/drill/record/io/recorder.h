@@ -18,10 +18,10 @@
 
 #include "proxy/common/timer.h"
 #include "proxy/control/faults/io/fault_tracker.h"
-#include "proxy/control/faults/running_drill.h"
-#include "proxy/control/incidents/timeline.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/plan/io/topology.h"
+#include "proxy/control/plan/running_drill.h"
+#include "proxy/control/timeline/timeline.h"
 #include "proxy/drill/record/observations.h"
 #include "proxy/relay/shared/recorded_traffic.h"
 

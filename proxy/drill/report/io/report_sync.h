@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "proxy/config/settings.h"
-#include "proxy/control/faults/running_drill.h"
+#include "proxy/control/plan/running_drill.h"
 #include "proxy/drill/report/io/report_files.h"
 #include "proxy/drill/report/report_store.h"
 #include "proxy/member/membership.h"

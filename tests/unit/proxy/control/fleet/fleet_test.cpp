@@ -5,8 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/control/fleet/fleet_stats.h"
 #include "proxy/control/fleet/server_history.h"
-#include "proxy/control/fleet/slow_pools.h"
 #include "proxy/control/fleet/stats_reporter.h"
 #include "proxy/control/fleet/stats_table.h"
 #include "proxy/control/fleet/traffic_history.h"

@@ -3,9 +3,9 @@
 #include <string>
 
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/phrases.h"
-#include "proxy/control/incidents/timeline.h"
-#include "proxy/control/incidents/written_keys.h"
+#include "proxy/control/phrases.h"
+#include "proxy/control/timeline/timeline.h"
+#include "proxy/control/timeline/written_keys.h"
 #include "tests/unit/proxy/control/incidents/scene.h"
 
 namespace quorate::control {

@@ -3,7 +3,7 @@
 
 #include <chrono>
 
-#include "proxy/control/changes/orphan_schedule.h"
+#include "proxy/control/orphans/orphan_schedule.h"
 #include "tests/unit/proxy/control/incidents/scene.h"
 
 namespace quorate::control {

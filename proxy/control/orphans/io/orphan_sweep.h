@@ -12,7 +12,7 @@
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/changes/orphans.h"
+#include "proxy/control/orphans/orphans.h"
 
 namespace quorate::control {
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "proxy/config/settings.h"
-#include "proxy/control/changes/io/orphan_sweep.h"
-#include "proxy/control/changes/orphan_schedule.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/job.h"
+#include "proxy/control/orphans/io/orphan_sweep.h"
+#include "proxy/control/orphans/orphan_schedule.h"
 #include "proxy/control/plan/io/topology.h"
 
 namespace quorate::control {

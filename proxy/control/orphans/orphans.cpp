@@ -1,4 +1,4 @@
-#include "proxy/control/changes/orphans.h"
+#include "proxy/control/orphans/orphans.h"
 
 #include <algorithm>
 #include <utility>

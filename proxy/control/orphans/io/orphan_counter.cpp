@@ -1,4 +1,4 @@
-#include "proxy/control/changes/io/orphan_counter.h"
+#include "proxy/control/orphans/io/orphan_counter.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "proxy/control/incidents/written_keys.h"
+#include "proxy/control/timeline/written_keys.h"
 
 #include <algorithm>
 #include <optional>

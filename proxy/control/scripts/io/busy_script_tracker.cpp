@@ -1,4 +1,4 @@
-#include "proxy/control/plan/io/busy_script_tracker.h"
+#include "proxy/control/scripts/io/busy_script_tracker.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// EventBatch: the log lines and timeline events that the pure classes of this folder have produced.
+// EventBatch: the log lines and timeline events that pure classes have produced.
 #pragma once
 
 #include <string>
@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/control/incidents/timeline.h"
+#include "proxy/control/timeline/timeline.h"
 
 namespace quorate::control {
 

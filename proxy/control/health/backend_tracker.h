@@ -15,8 +15,8 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/control/incidents/event_batch.h"
-#include "proxy/control/incidents/fault_targets.h"
+#include "proxy/control/faults/fault_targets.h"
+#include "proxy/control/timeline/event_batch.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {

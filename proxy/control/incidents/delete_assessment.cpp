@@ -1,4 +1,4 @@
-#include "proxy/control/deletes/delete_assessment.h"
+#include "proxy/control/incidents/delete_assessment.h"
 
 #include <fmt/format.h>
 

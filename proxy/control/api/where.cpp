@@ -1,4 +1,4 @@
-#include "proxy/control/plan/where.h"
+#include "proxy/control/api/where.h"
 
 #include <fmt/format.h>
 

@@ -12,15 +12,15 @@
 #include <string>
 #include <utility>
 
+#include "proxy/control/api/io/orphan_job.h"
+#include "proxy/control/api/io/server_check.h"
 #include "proxy/control/changes/io/operator_steps.h"
-#include "proxy/control/changes/io/orphan_job.h"
-#include "proxy/control/changes/io/server_check.h"
 #include "proxy/control/discovery/io/resolver.h"
 #include "proxy/control/io/component.h"
-#include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/io/replica_admission.h"
 #include "proxy/control/release/io/pool_release.h"
+#include "proxy/control/scripts/io/busy_script_tracker.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::control {

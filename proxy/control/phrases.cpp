@@ -1,4 +1,4 @@
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "proxy/control/changes/orphan_schedule.h"
+#include "proxy/control/orphans/orphan_schedule.h"
 
 #include <algorithm>
 #include <utility>

@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/control/changes/io/orphan_sweep.h"
 #include "proxy/control/io/job.h"
+#include "proxy/control/orphans/io/orphan_sweep.h"
 #include "proxy/control/plan/plan_builder.h"
 #include "proxy/member/membership.h"
 

@@ -1,4 +1,4 @@
-#include "proxy/control/changes/io/orphan_job.h"
+#include "proxy/control/api/io/orphan_job.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "proxy/control/incidents/timeline.h"
+#include "proxy/control/timeline/timeline.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "proxy/control/faults/canary_access.h"
+#include "proxy/control/plan/canary_access.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

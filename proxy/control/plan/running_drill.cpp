@@ -1,4 +1,4 @@
-#include "proxy/control/faults/running_drill.h"
+#include "proxy/control/plan/running_drill.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "proxy/control/changes/io/orphan_sweep.h"
+#include "proxy/control/orphans/io/orphan_sweep.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "proxy/control/changes/io/change_api.h"
+#include "proxy/control/api/io/change_api.h"
 
 #include <algorithm>
 #include <variant>
@@ -7,9 +7,9 @@
 #include "consensus/base/error.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/io/outcome_page.h"
+#include "proxy/control/changes/migration_control.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/migration/io/migration_survey.h"
-#include "proxy/control/migration/migration_control.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {

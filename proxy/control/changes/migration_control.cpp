@@ -1,4 +1,4 @@
-#include "proxy/control/migration/migration_control.h"
+#include "proxy/control/changes/migration_control.h"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <chrono>
 
 #include "consensus/base/format.h"
-#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

@@ -1,4 +1,4 @@
-#include "proxy/control/fleet/slow_pools.h"
+#include "proxy/control/incidents/slow_assessment.h"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "proxy/control/fleet/fleet_stats.h"
 #include "proxy/control/incidents/situation.h"
-#include "proxy/control/metrics/traffic.h"
 
 namespace quorate::control {
 
@@ -22,22 +22,6 @@ std::string p99_line(const std::string& subject, uint64_t p99_us) {
 }
 
 }  // namespace
-
-std::vector<SlowPool> slow_pools(const Traffic& traffic) {
-  std::vector<SlowPool> found;
-  for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
-    SlowPool slow{.pool = pool->first.pool, .p99_us = pool->second.stats().p99_us.value_or(0)};
-    for (const auto* backend : traffic.all(Traffic::Kind::kBackend, slow.pool)) {
-      const TrafficKey& key = backend->first;
-      const uint64_t p99_us = traffic.of_backend(key.pool, key.name, key.detail).p99_us.value_or(0);
-      if (p99_us <= slow.backend_p99_us) continue;
-      slow.backend = key.detail;
-      slow.backend_p99_us = p99_us;
-    }
-    if (std::max(slow.p99_us, slow.backend_p99_us) >= kSlowP99Us) found.push_back(std::move(slow));
-  }
-  return found;
-}
 
 void assess_slow_pools(const Situation& situation, std::vector<Finding>& findings) {
   for (const SlowPool& slow : situation.slow_pools) {

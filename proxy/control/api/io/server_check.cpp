@@ -1,4 +1,4 @@
-#include "proxy/control/changes/io/server_check.h"
+#include "proxy/control/api/io/server_check.h"
 
 #include <fmt/format.h>
 
@@ -12,7 +12,7 @@
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
-#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/inspection/io/shard_inspection.h"
 
 namespace quorate::control {

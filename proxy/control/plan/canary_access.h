@@ -9,7 +9,7 @@
 #include <optional>
 
 #include "consensus/base/time.h"
-#include "proxy/control/faults/running_drill.h"
+#include "proxy/control/plan/running_drill.h"
 #include "proxy/relay/shared/drill_plan.h"
 
 namespace quorate::control {
