@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 import unittest
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
@@ -12,7 +13,8 @@ HISTORY = ("tests/releases/", "tests/fuzz/corpus/", "CHANGELOG.md")
 def tracked():
     """Returns the files of the project, also those that are new and not yet added."""
     if not os.path.exists(os.path.join(ROOT, ".git")):
-        raise unittest.SkipTest("the tree is no git checkout")
+        print(f"\nSKIPPED: {os.path.basename(sys.argv[0])}: needs a git checkout")  # tests/run counts these lines
+        raise unittest.SkipTest("needs a git checkout")
     names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
                                     cwd=ROOT, text=True)
     return [name for name in names.split("\0") if os.path.isfile(os.path.join(ROOT, name))]

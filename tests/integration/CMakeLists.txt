@@ -15,7 +15,7 @@ foreach(program ${programs})
   cmake_path(GET program STEM name)
   string(REGEX REPLACE "_test$" "" name ${name})
   add_test(NAME integration/${name} COMMAND ${CMAKE_SOURCE_DIR}/tests/run_integration ${name})
-  set_tests_properties(integration/${name} PROPERTIES SKIP_RETURN_CODE 77
+  set_tests_properties(integration/${name} PROPERTIES
     ENVIRONMENT "${environment}" LABELS integration TIMEOUT ${time_limit})
 endforeach()
 

@@ -230,7 +230,7 @@ class Hits(Caching, harness.Test):
     @slow
     def test_the_cache_is_emptied_when_memory_is_tight(self):
         if harness.SANITIZED:
-            self.skipTest("a sanitizer has its own memory")
+            self.skipTest("needs a build without a sanitizer, which has its own memory")
         client, direct = self.pool(top={"max_memory": "128MiB"}, max_split="512MiB", max_client_output="512MiB")
         keys = [f"n:{number}" for number in range(400)]
         direct.ask_all([("SET", key, "x" * 60_000) for key in keys])

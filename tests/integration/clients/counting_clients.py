@@ -6,7 +6,7 @@ repeats INCR, or GET as a "replica", and prints "ok REPLY" or "error TEXT" for e
 import os
 import sys
 
-from harness import CLIENT_PROGRAMS, NODE_MODULES, TIME_FACTOR, newest_redis_py, wait_until
+from harness import CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, TIME_FACTOR, has_npm_clients, newest_redis_py, wait_until
 from harness.quorum import QuorumTest
 from harness.resp import Resp
 from harness.shards import ShardsTest
@@ -17,10 +17,10 @@ SENTINEL = {"emulate_sentinel": True, "sentinel_name": "mymaster"}
 
 
 def programs():
-    """Returns {name: command}."""
+    """Returns {name: command}. The npm clients are left out if they are not installed."""
     python = [sys.executable, os.path.join(CLIENT_PROGRAMS, "counting_redis_py.py")]
     found = {"redis-py 4": [*python, "2"], "redis-py 7, RESP3": ["env", f"PYTHONPATH={newest_redis_py()}", *python, "3"]}
-    if os.path.isdir(NODE_MODULES):
+    if has_npm_clients():
         for name, module in (("ioredis 5", "ioredis5"), ("ioredis 6", "ioredis6"), ("node-redis 5", "redis5"), ("node-redis 6", "redis6")):
             found[name] = ["node", os.path.join(CLIENT_PROGRAMS, "counting.js"), module]
     return found
@@ -80,6 +80,8 @@ class CountingClientsTest(ShardsTest, QuorumTest):
     def start_clients(self, members, commands):
         """Returns {(name, role): child}. A cluster client gets only the primary's address, except
         for node-redis, which ignores replicas."""
+        if not has_npm_clients():
+            self.skip_part(NEEDS_NPM_CLIENTS)
         env = dict(os.environ, PASSWORD=PASSWORD)
         if password := members[0].pools["p"].get("sentinel_password"):
             env["SENTINEL_PASSWORD"] = password

@@ -2,16 +2,15 @@
 the clients from clients/package-lock.json; this test downloads nothing."""
 
 import os
-import sys
+import unittest
 
 import harness
 from discovery.redis_nodes import RedisNodes
-from harness import CLIENT_PROGRAMS, NODE_MODULES, run, slow
+from harness import CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, has_npm_clients, run, slow
 from harness.quorum import QuorumTest
 
-MISSING = 77  # the exit code that ctest reports as skipped
 
-
+@unittest.skipUnless(has_npm_clients(), NEEDS_NPM_CLIENTS)
 class NodeTest(harness.Test):
     def run_node(self, script, *words):
         done = run("node", os.path.join(CLIENT_PROGRAMS, script), *words, timeout=120)
@@ -68,7 +67,4 @@ class CachingInOtherPools(NodeTest, QuorumTest, RedisNodes):
 
 
 if __name__ == "__main__":
-    if not os.path.isdir(NODE_MODULES):
-        print("the npm clients are not installed: make deps-test")
-        sys.exit(MISSING)
     harness.main()

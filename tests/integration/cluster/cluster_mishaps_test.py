@@ -7,7 +7,7 @@ import shutil
 import time
 
 import harness
-from harness import HOST, free_port, run, slow, wait_until
+from harness import HOST, NEEDS_ROOT, free_port, run, slow, wait_until
 from harness.resp import Resp
 from harness.shards import ShardsTest
 
@@ -186,7 +186,7 @@ class Mishaps(ShardsTest):
     @slow
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
-            self.skipTest("a small file system needs the rights of root")
+            self.skipTest(NEEDS_ROOT)
         a, b, c = self.found("abc", self.pool)
         c.kill()
         saved = shutil.copytree(c.data_dir, self.path("saved"))

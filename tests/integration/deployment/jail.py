@@ -17,7 +17,7 @@ def jailed(root, *command, binds=None, user=USER):
     machine does not permit a jail."""
     if subprocess.call(["unshare", "-m", "true"], stderr=subprocess.DEVNULL) != 0:
         import unittest  # at the top, it would slow the start of each jail
-        raise unittest.SkipTest("a jail needs the rights of root")
+        raise unittest.SkipTest("needs the rights of root")
     pairs = [f"{outside}:{inside}" for inside, outside in (binds or {}).items()]
     for inside, outside in {"/proc": "/", "/dev/shm": "/", "/dev/null": "/dev/null", **(binds or {})}.items():
         os.makedirs(root + (inside if os.path.isdir(outside) else os.path.dirname(inside)), exist_ok=True)

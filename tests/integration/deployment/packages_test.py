@@ -57,14 +57,14 @@ class Packages(PackageTest):
                   env={"PATH": os.environ["PATH"]})
 
     @slow
-    @unittest.skipUnless(is_optimized(), "only optimized builds are hardened")
+    @unittest.skipUnless(is_optimized(), "needs an optimized build, because only that is hardened")
     def test_the_program_is_hardened(self):
         headers = self.must("readelf", "-W", "--segments", "--dynamic", "--dyn-syms", QUORATE)
         for sign in ("GNU_RELRO", "Flags: NOW PIE", r"GNU_STACK .* RW ", "__stack_chk_fail", "printf_chk",
                      "__glibcxx_assert_fail"):
             self.assertTrue(re.search(sign, headers), sign)
 
-    @unittest.skipUnless(os.path.exists(f"{SOURCE}/.git"), "the tree has no commit")
+    @unittest.skipUnless(os.path.exists(f"{SOURCE}/.git"), "needs a git checkout")
     def test_the_version_names_a_commit_of_this_tree(self):
         line = re.fullmatch(r"quorate [\d.]+ \(commit (\w+)(-dirty)?\)\n", self.must(QUORATE, "version"))
         self.assertEqual(self.must("git", "-C", SOURCE, "cat-file", "-t", line[1]), "commit\n")

@@ -34,8 +34,12 @@ EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
 SOURCE = str(Path(__file__).resolve().parents[3])  # the root of the source tree
 CLIENT_PROGRAMS = os.path.join(SOURCE, "tests", "integration", "clients", "programs")
-NODE_MODULES = os.path.join(SOURCE, "tests", "integration", "clients", "node_modules")
 MiB = 1 << 20
+
+# Reasons for a skip. Each reason says what the case needs.
+NEEDS_NPM_CLIENTS = "needs the npm clients: install nodejs and npm, and run `make deps-test`"
+NEEDS_REDIS_PY = "needs redis-py: install python3-redis"
+NEEDS_ROOT = "needs the rights of root"
 
 # The address is random, so that no other run takes a port between free_port() and listen().
 HOST = "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(1, 255) for _ in range(3))
@@ -141,7 +145,7 @@ def _from_conda_forge(folder, *file):
     path = os.path.join(SOURCE, "build-servers", folder, *file)
     if os.path.exists(path):
         return os.path.realpath(path)
-    problem = f"{folder} is not installed: `make deps-test` needs micromamba for it"
+    problem = f"needs {folder}: install micromamba, and run `make deps-test`"
     raise AssertionError(problem) if os.environ.get("CI") else unittest.SkipTest(problem)
 
 
@@ -167,6 +171,10 @@ def docker_compose():
 def newest_redis_py():
     """Returns the folder with the package `redis` of redis-py 7.4, for PYTHONPATH."""
     return _from_conda_forge("redis-py-7.4")
+
+
+def has_npm_clients():
+    return os.path.isdir(os.path.join(CLIENT_PROGRAMS, "..", "node_modules"))
 
 
 def die_with_parent():
@@ -406,6 +414,17 @@ class Test(unittest.TestCase):
         if problems:
             self.fail("\n".join(problems))
 
+    def skip_part(self, reason):
+        """Reports that a part of the case is left out. The case goes on."""
+        _print_skip(self, reason)
+
+    def assert_valid_metrics(self, text):
+        """Lets Prometheus check the `text` of /metrics."""
+        if not shutil.which("promtool"):
+            return self.skip_part("needs promtool: install prometheus")
+        done = run("promtool", "check", "metrics", stdin=text)
+        self.assertEqual((done.returncode, done.stdout + done.stderr), (0, ""))
+
     def preload(self, library, **variables):
         """Loads a library of modules/ into the proxies that start from now on."""
         self.env.update(variables, LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), f"lib{library}.so"),
@@ -552,7 +571,14 @@ def sentence(test):
     return text.replace("_", " ")
 
 
+def _print_skip(test, reason):
+    """tests/run counts these lines. It takes the first ": " after the case as the start of the reason."""
+    print(f"SKIPPED: {sentence(test).replace(': ', ' ')}: {reason}", flush=True)
+
+
 class _Sentences(unittest.TextTestResult):
+    began = time.monotonic()  # for a failure before the first case
+
     def startTest(self, test):
         self.began = time.monotonic()
         unittest.TestResult.startTest(self, test)
@@ -574,8 +600,7 @@ class _Sentences(unittest.TextTestResult):
 
     def addSkip(self, test, reason):
         unittest.TestResult.addSkip(self, test, reason)
-        self._say("skip", test)
-        self.stream.writeln(f"      {reason}")
+        _print_skip(test, reason)
 
     def addSubTest(self, test, subtest, err):
         unittest.TestResult.addSubTest(self, test, subtest, err)

@@ -72,7 +72,7 @@ class CountingLoad:
         # The peer protocol's time limits are fixed. After them, an unknown outcome is the right one.
         stalled = any(words in proxy.log() for proxy in self.test.proxies for words in STALLS)
         if problems and stalled and all("INDETERMINATE" in one for one in problems):
-            self.test.skipTest("this machine has stalled a proxy until its peers gave it up")
+            self.test.skipTest("needs a less busy machine: a proxy was stalled until its peers gave it up")
         self.test.assertEqual(problems, [])
 
     def stop(self):

@@ -14,6 +14,8 @@ import shutil
 import subprocess
 import unittest
 
+from harness import NEEDS_ROOT
+
 NEW_NETWORK = 0x40000000
 FIRST_GROUP = 61000
 LARGE_PACKETS = "meta length > 1400"  # a path MTU black hole
@@ -37,7 +39,7 @@ class Firewall:
 
     def __init__(self, folder):
         if os.geteuid() != 0 or ctypes.CDLL(None).unshare(NEW_NETWORK) != 0:
-            raise unittest.SkipTest("a network namespace needs the rights of root")
+            raise unittest.SkipTest(NEEDS_ROOT)
         self.folder = folder
         self.groups, self.ports = {}, {}
         self.dropped = {}  # by (sender, receiver): an nftables match for the packets

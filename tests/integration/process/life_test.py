@@ -5,7 +5,6 @@ import json
 import os
 import re
 import resource
-import shutil
 import signal
 import stat
 import threading
@@ -206,7 +205,7 @@ class Limits(Life):
     @slow
     def test_large_replies_of_the_proxy_leave_no_buffers_behind(self):
         if harness.SANITIZED:
-            self.skipTest("a sanitizer keeps freed memory")
+            self.skipTest("needs a build without a sanitizer, which keeps freed memory")
         proxy, _ = self.redis_pool(1, workers=1)
         client = self.client(proxy.address())
         large = b"x" * (34 << 20)  # malloc returns a block above 32 MiB to the system at once
@@ -233,7 +232,7 @@ class Limits(Life):
 
     def test_with_no_descriptor_left_clients_are_turned_away_and_nothing_ends(self):
         if harness.SANITIZED:
-            self.skipTest("UBSan looks at memory through a pipe, and reports that it has none")
+            self.skipTest("needs a build without UBSan, which looks at memory through a pipe, and reports that it has none")
         server = self.redis()
         config = self.config({"p": {"backends": [server.address]}}, top={"workers": 1})
         ready = self.path("ready-none")
@@ -435,10 +434,7 @@ class Admin(Life):
         self.assertEqual(proxy.metric("quorate_clients", pool="p"), 1)
         self.assertGreaterEqual(
             proxy.metric("quorate_backend_latency_seconds_count", pool="p"), 50)
-        if shutil.which("promtool") is None:
-            self.skipTest("no promtool")
-        done = run("promtool", "check", "metrics", stdin=proxy.get("/metrics")[1])
-        self.assertEqual((done.returncode, done.stdout + done.stderr), (0, ""))
+        self.assert_valid_metrics(proxy.get("/metrics")[1])
 
     def test_scrapes_under_load_from_many_at_once(self):
         proxy, _ = self.redis_pool(2)

@@ -86,7 +86,7 @@ class Notifications(UpgradeTest):
         thread = self.a_worker_of(proxy)
         ptrace = ctypes.CDLL(None).ptrace
         if ptrace(PTRACE_SEIZE, thread, None, None) != 0:
-            self.skipTest("ptrace is not permitted")
+            self.skipTest("needs the permission to use ptrace")
         try:
             ptrace(PTRACE_INTERRUPT, thread, None, None)
             os.waitpid(thread, WAIT_FOR_THREADS)

@@ -506,7 +506,7 @@ os.execve("{QUORATE}", sys.argv[1:], dict(os.environ, LISTEN_FDS="2", LISTEN_PID
     def test_the_first_process_of_a_container_refuses(self):
         unshare = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
         if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
-            self.skipTest("this machine allows no pid namespace")
+            self.skipTest("needs the permission to create a pid namespace")
         proxy = self.start_by(f'exec {" ".join(unshare)} {QUORATE} "$@"',
                               self.config({"p": {"backends": [self.redis().address]}}))
         proxy.expects_end = True

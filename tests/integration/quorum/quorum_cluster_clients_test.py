@@ -9,7 +9,8 @@ import sys
 
 import harness
 from discovery.redis_nodes import SLOTS, slot_of
-from harness import CLIENT_PROGRAMS, NODE_MODULES, QUORATE, die_with_parent, newest_redis_py, run, slow, wait_until
+from harness import (CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, QUORATE, die_with_parent, has_npm_clients, newest_redis_py,
+                     run, slow, wait_until)
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
 
@@ -142,9 +143,11 @@ class Changes(OwnersTest):
 
         python = (sys.executable, os.path.join(CLIENT_PROGRAMS, "cluster_redis_py.py"))
         commands = {"redis-py": (python, {}), "newest redis-py": (python, {"PYTHONPATH": newest_redis_py()})}
-        if os.path.isdir(NODE_MODULES):
+        if has_npm_clients():
             for name in ("ioredis5", "ioredis6", "redis5", "redis6"):
                 commands[name] = (("node", os.path.join(CLIENT_PROGRAMS, "cluster.js"), name), {})
+        else:
+            self.skip_part(NEEDS_NPM_CLIENTS)
         clients = {name: self.enterContext(subprocess.Popen(
             [*command, host, port], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
             stderr=subprocess.DEVNULL, env={**os.environ, **env}, preexec_fn=die_with_parent))

@@ -371,7 +371,7 @@ class OnOneKey(QuorumTest):
         try:
             import redis
         except ImportError:
-            self.skipTest("redis-py is not installed")
+            self.skipTest(harness.NEEDS_REDIS_PY)
         members, _ = self.quorum(proxies="ab")
         inside, most, rounds, failures = [], [], [], []
 

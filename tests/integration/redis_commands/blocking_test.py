@@ -140,7 +140,7 @@ class OneBackend(harness.Test):
             self.assertIn(b"pinned_connections", blocked[2].read())
 
 
-@harness.unittest.skipUnless(redis, "redis-py is not installed")
+@harness.unittest.skipUnless(redis, harness.NEEDS_REDIS_PY)
 class ManyBackends(harness.Test):
     def setUp(self):
         super().setUp()

@@ -89,7 +89,7 @@ class OneBackend(harness.Test):
         self.assertEqual(*seen)
 
 
-@harness.unittest.skipUnless(redis, "redis-py is not installed")
+@harness.unittest.skipUnless(redis, harness.NEEDS_REDIS_PY)
 class ManyBackends(harness.Test):
     def setUp(self):
         super().setUp()

@@ -301,12 +301,12 @@ class Backends(harness.Test):
                                 "--dir", self.folder], self.path("localhost6.log"))
             wait_until(lambda: harness.listens(f"[::1]:{port}") or not other.runs(), "redis-server")
         except AssertionError:
-            self.skipTest("no IPv6 on this machine")
+            self.skipTest("needs IPv6")
         if not other.runs():
-            self.skipTest("no IPv6 on this machine")
+            self.skipTest("needs IPv6")
         names = {one[4][0] for one in socket.getaddrinfo("localhost", port)}
         if "::1" not in names:
-            self.skipTest("localhost has no IPv6 address on this machine")
+            self.skipTest("needs the address ::1 for localhost in /etc/hosts")
         self.serves(client, "a")
 
     def test_unix_sockets_of_servers(self):

@@ -60,7 +60,7 @@ class ProxyProtocol(UpgradeTest):
     def test_a_client_on_the_machine_of_a_remote_balancer_has_the_address_of_that_machine(self):
         with socket.socket(type=socket.SOCK_DGRAM) as probe:
             if probe.connect_ex(("198.51.100.1", 9)) != 0:  # sends nothing
-                self.skipTest("this machine has only loopback")
+                self.skipTest("needs a network address other than loopback")
             machine = probe.getsockname()[0]
         self.serve(proxy_protocol_from=[machine, BALANCER])
         for source, named, shown in [(machine, "127.0.0.1", machine), (machine, "::1", machine), (machine, "::ffff:127.0.0.1", machine),

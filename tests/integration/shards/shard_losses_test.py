@@ -6,7 +6,6 @@ members off from each other while the replica lags: without a leader, nobody is 
 
 import json
 import os
-import shutil
 import stat
 
 import harness
@@ -193,9 +192,7 @@ class Watching(LossesTest):
             self.ok(member.cli("backend", "list", "-o", "json")))), "a replica with its lag")
         wait_until(lambda: "[+]pool p: 1 of 1 shards have a second copy"
                    in member.get("/readyz?verbose")[1], "readiness")
-        if shutil.which("promtool"):
-            done = harness.run("promtool", "check", "metrics", stdin=member.get("/metrics")[1])
-            self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assert_valid_metrics(member.get("/metrics")[1])
 
         self.wait_for_copies(member, shards)
         primary.kill()

@@ -3,11 +3,10 @@ the timeline tell the same, for every kind of pool and for the cluster."""
 
 import json
 import re
-import shutil
 
 import harness
 from drill.drills import Drill
-from harness import HOST, free_port, run, slow
+from harness import HOST, free_port, slow
 from harness.resp import Error, Resp
 from harness.shard_faults import ask
 from status.incident_checks import QUICK, IncidentTest, wait_until
@@ -36,9 +35,7 @@ class Alone(IncidentTest):
         self.assertEqual((code, f"{servers[0].address}: connection refused" in ready), (200, True))
         self.assertEqual(proxy.metric("quorate_pool_down", pool="p"), 1)
         self.assertEqual(proxy.metric("quorate_pool_incident", pool="p", kind="unavailable"), 1)
-        if shutil.which("promtool"):
-            done = run("promtool", "check", "metrics", stdin=proxy.get("/metrics")[1])
-            self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assert_valid_metrics(proxy.get("/metrics")[1])
         with Resp(proxy.address()) as client:
             wait_until(lambda: client.ask("QUORATE", "STATUS")[1].startswith(b"down: p refuses"), "RESP")
 

@@ -10,7 +10,7 @@ import pymemcache
 import redis
 
 import harness
-from harness import CLIENT_PROGRAMS, HOST, NODE_MODULES, run, slow, wait_until
+from harness import CLIENT_PROGRAMS, HOST, NEEDS_NPM_CLIENTS, has_npm_clients, run, slow, wait_until
 from harness.certificates import Authority
 from harness.resp import Error, Resp, encode
 from relay.protocols import Binary, Meta, Text, bulk
@@ -66,7 +66,7 @@ class RealClients(ListenerTest):
         self.assertEqual(blocked.read_response(), [b"jobs", b"one"])
 
     @slow
-    @unittest.skipUnless(os.path.isdir(NODE_MODULES), "the npm clients are not installed")
+    @unittest.skipUnless(has_npm_clients(), NEEDS_NPM_CLIENTS)
     def test_ioredis(self):
         self.serve()
         done = run("node", os.path.join(CLIENT_PROGRAMS, "ioredis.js"), "ioredis5", HOST, self.port(), self.ca.ca, timeout=120)
