@@ -10,7 +10,6 @@ endif()
 list(APPEND environment "QUORATE_TIME_LIMIT=${time_limit}")
 
 file(GLOB programs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*_test.py)
-list(FILTER programs EXCLUDE REGEX /placement/nutcracker_test.py$)
 foreach(program ${programs})
   cmake_path(GET program STEM name)
   string(REGEX REPLACE "_test$" "" name ${name})

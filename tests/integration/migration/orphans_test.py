@@ -76,6 +76,7 @@ class Orphans(cluster.ClusterTest):
         self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
         self.assertEqual(self.orphans(proxy), 0)
 
+    @slow
     def test_a_cancelled_sweep_deletes_nothing_more(self):
         proxy, servers = self.redis_pool(2, **LONG_TIMEOUTS)
         for server in servers:
@@ -96,6 +97,7 @@ class Orphans(cluster.ClusterTest):
         self.assertTrue(all(row["problem"] for row in post(id=sweep)["servers"]))
         self.assertEqual(self.orphans(proxy), len(KEYS))
 
+    @slow
     def test_deleting_says_that_a_joining_backend_will_leave_more_orphans(self):
         proxy, _ = self.redis_pool(1, readmit_after=100)
         self.backend(proxy, "add", self.redis().address, "--yes")
@@ -113,6 +115,7 @@ class Orphans(cluster.ClusterTest):
         member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s", "on_eject": "rehash"})
         self.add_and_remove(member.proxy, self.redis().address, Redis)
 
+    @slow
     def test_a_weight_leaves_orphans_in_every_database_but_that_of_another_pool(self):
         first, second = self.redis().address, self.redis().address
         proxy = self.quorate({"p": {"backends": [first, second], **LONG_TIMEOUTS},
@@ -142,6 +145,7 @@ class Orphans(cluster.ClusterTest):
             self.assertEqual(Redis.count(address, b"v"), len(KEYS))
         self.assertIn("at random", self.backend(proxy, "orphans", "--pool", "q", "--delete", code=1))
 
+    @slow
     def test_a_server_with_two_addresses_keeps_its_keys(self):
         self.run_flags = ["--allow-hidden-keys"]
         second = neighbour_of(f"{HOST}:0").removesuffix(":0")
@@ -158,6 +162,7 @@ class Orphans(cluster.ClusterTest):
                     self.assertIn("under another address", self.backend(proxy, "orphans", "-p", "p", "--delete", code=1))
                     self.assertEqual(kind.count(used, b"live"), len(KEYS))
 
+    @slow
     def test_servers_at_each_others_addresses_keep_their_keys(self):
         for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
             with self.subTest(protocol):
@@ -184,6 +189,7 @@ class Orphans(cluster.ClusterTest):
                               self.backend(other, "add", shard[0], "--yes", "--delete-orphans", code=1))
                 self.assertEqual(kind.count(owner.proxy.address(), b"live"), len(KEYS))
 
+    @slow
     def test_a_dead_server_stops_the_change_unless_it_is_the_one_that_goes(self):
         proxy, servers = self.redis_pool(3, **LONG_TIMEOUTS)
         living, dead = servers[0].address, servers[2].address
@@ -225,6 +231,7 @@ class Orphans(cluster.ClusterTest):
                 client.ask_all([("PEXPIRE", key, 1) for key in KEYS])
         wait_until(lambda: not self.incident(b) and not self.incident(c), "the next count")
 
+    @slow
     def test_a_server_that_cannot_be_searched_is_an_incident_until_it_is_ignored(self):
         servers = [self.redis("--rename-command", "SCAN", "").address for _ in range(2)]
         proxy = self.quorate({"p": {"backends": servers, **LONG_TIMEOUTS}})
@@ -235,6 +242,7 @@ class Orphans(cluster.ClusterTest):
         self.backend(proxy, "orphans", "--ignore")
         self.assertIsNone(self.incident(proxy))
 
+    @slow
     def test_a_reload_with_another_ring_leaves_orphans_and_the_next_one_does_not_forget_them(self):
         servers = [self.redis().address, self.redis().address]
         pool = {"listen": f"{HOST}:{harness.free_port()}", **LONG_TIMEOUTS}
@@ -251,6 +259,7 @@ class Orphans(cluster.ClusterTest):
             self.assertIsNotNone(self.incident(proxy))
             wait_until(lambda: self.incident(proxy).startswith("has "), "the count")
 
+    @slow
     def test_a_proxy_without_a_cluster_finds_the_orphans_of_the_ring_before_its_start(self):
         servers = [self.redis().address, self.redis().address]
         Redis.write(servers[0], b"old")

@@ -1,7 +1,4 @@
-# Writes keys through a real nutcracker, and checks that Placement names the servers that got them.
+# placement_test.py asks this program which servers Placement names.
 quorate_test_program(twemproxy_owners twemproxy_owners.cpp HEADERS cluster)
 target_link_libraries(twemproxy_owners PRIVATE quorate_config)
-
-add_test(NAME integration/placement
-  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/nutcracker_test.py $<TARGET_FILE:twemproxy_owners>)
-set_tests_properties(integration/placement PROPERTIES TIMEOUT 300)
+add_dependencies(integration_modules twemproxy_owners)

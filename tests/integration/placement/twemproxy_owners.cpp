@@ -1,4 +1,4 @@
-// Prints the owners of keys under a twemproxy configuration, for nutcracker_test.py.
+// Prints the owners of keys under a twemproxy configuration, for placement_test.py.
 //
 //   twemproxy_owners FILE
 //       Prints the imported TOML, or prints the errors and exits with 1.

@@ -100,6 +100,7 @@ class Unsupported(QuorumTest):
             with self.assertRaisesRegex(PermissionError, f"runs release {release}.* must pass through release 0.3.0"):
                 Peer(a.peer, SECRET, program=program)
 
+    @slow
     def test_a_data_dir_of_an_older_release_must_pass_through_0_3_0(self):
         a, _, c = self.found_at_version_1({"backends": [self.redis().address]})
         a.end()

@@ -16,6 +16,7 @@ from harness.shards import ShardsTest
 
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 BATCH = 40
+QUICK_CASE = "test_strings_in_resp3_over_3"
 
 
 class DualRun:
@@ -91,8 +92,8 @@ def add_tests(cls):
         for protocol in (2, 3):
             def test(self, kind=kind, protocol=protocol):
                 self.run_type(kind, protocol)
-            name = kind.replace(" ", "_")
-            setattr(cls, f"test_{name}_in_resp{protocol}_over_{cls.count}", test)
+            name = f"test_{kind.replace(' ', '_')}_in_resp{protocol}_over_{cls.count}"
+            setattr(cls, name, test if name == QUICK_CASE else slow(test))
     return cls
 
 

@@ -91,6 +91,7 @@ class Kinds(HintsTest):
         self.assertEqual(set(kinds), COVERED)
 
 
+@slow
 class Files(HintsTest):
     @covers("drift")
     def test_a_file_that_is_not_applied_is_applied(self):
@@ -144,6 +145,7 @@ class Servers(HintsTest):
         self.assertRegex(self.ok(self.follow(incident)), r"(?m)^del +p .* \d{4,}ms$")
         self.assert_repaired(proxy)
 
+    @slow
     @covers("deletes_kept")
     def test_a_server_that_has_refused_a_delete_accepts_writes_again(self):
         proxy, (server,) = self.redis_pool(1, lease_prefixes=["u:"])
@@ -231,6 +233,7 @@ class Servers(HintsTest):
         self.write(secret, "word")
         self.assert_repaired(proxy)
 
+    @slow
     @covers("orphans")
     def test_orphaned_keys_are_deleted(self):
         proxy, servers = self.redis_pool(2, **QUICK)
@@ -254,10 +257,10 @@ class Servers(HintsTest):
         self.assert_repaired(member.proxy)
 
 
+@slow
 class Values(HintsTest):
     ENCRYPTED = {"encrypt_prefixes": ["k"], "encrypt_keys": POLICIES["encrypt_keys"]}
 
-    @slow
     @covers("encryption_not_applied")
     def test_a_prefix_that_a_proxy_has_started_with_is_applied(self):
         member = self.one_member([self.redis()])
@@ -292,7 +295,6 @@ class Values(HintsTest):
         self.assert_repaired(observer.proxy)
         self.assert_repaired(voter.proxy)
 
-    @slow
     @covers("decode_errors")
     def test_a_value_that_was_changed_at_the_server_is_written_again(self):
         proxy, (server,) = self.redis_pool(1, **self.ENCRYPTED)
@@ -304,7 +306,6 @@ class Values(HintsTest):
         self.answers(proxy, [("SET", "k1", "k1")])
         self.assert_repaired(proxy)
 
-    @slow
     @covers("rollout")
     def test_the_server_for_which_a_rollout_waits_is_started_again(self):
         server = self.shard_server()
@@ -321,8 +322,8 @@ class Values(HintsTest):
         self.assert_repaired(member.proxy)
 
 
+@slow
 class Caches(HintsTest):
-    @slow
     @covers("unleased_fills")
     def test_a_prefix_that_is_not_cache_aside_leaves_the_list(self):
         member = self.one_member([self.redis()], lease_prefixes=["session:", "user:"])
@@ -338,7 +339,6 @@ class Caches(HintsTest):
         self.assertEqual(self.answers(member.proxy, [("SET", "session:2", 1), ("GET", "session:2")]), [b"OK", b"1"])
         self.assert_repaired(member.proxy)
 
-    @slow
     @covers("short_fills")
     def test_lease_wait_is_raised_above_the_time_of_a_fill(self):
         proxy, _ = self.redis_pool(1, lease_prefixes=["user:"], lease_wait="10ms", lease_timeout="5m")
@@ -378,8 +378,8 @@ class Caches(HintsTest):
         self.assertEqual(proxy.get("/readyz")[0], 200)
 
 
+@slow
 class Copies(HintsTest):
-    @slow
     @covers("fewer_copies")
     def test_a_lost_server_with_a_password_is_replaced(self):
         servers = [self.redis("--requirepass", "hush") for _ in range(4)]
@@ -413,7 +413,6 @@ class Copies(HintsTest):
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
 
-    @slow
     def test_a_lost_replica_for_which_an_empty_primary_waits_is_given_up(self):
         (primary, replica), = shards = self.shard_servers(options=("--save", "3600 1"))
         member, = self.found_with_shards(shards, "all")
@@ -426,7 +425,6 @@ class Copies(HintsTest):
         self.give_up_shard(member)
         self.wait_until_well(member.proxy)
 
-    @slow
     def test_a_shard_whose_servers_are_all_lost_is_given_up(self):
         for name in "ab":  # the first server to be ejected is the primary, and then the replica
             (replica, primary), = shards = self.shard_servers()
@@ -460,7 +458,6 @@ class Copies(HintsTest):
                 (self.memcached().address, "Protocol error"),
                 (self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port())).address, "cluster mode")]
 
-    @slow
     def test_a_server_that_cannot_work_is_refused_with_its_reason(self):
         servers = [self.redis()]
         member = self.one_member(servers)
@@ -471,7 +468,6 @@ class Copies(HintsTest):
         self.assertIn("onnection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
         self.assert_repaired(member.proxy)
 
-    @slow
     def test_a_server_that_cannot_hold_copies_is_refused_with_its_reason(self):
         full = self.redis()
         ask(full, "SET", "foreign", 1)
@@ -489,7 +485,6 @@ class Copies(HintsTest):
                 self.assert_refused(member, servers[1], new, reason, *["--shard", backends[0]] * (mode == "all"))
             self.assert_repaired(member.proxy)
 
-    @slow
     def test_a_server_that_lacks_only_one_feature_is_accepted_with_a_warning(self):
         servers, = self.shard_servers()
         member, = self.found_with_shards([servers])
@@ -512,7 +507,6 @@ class Copies(HintsTest):
                 self.assert_refused(a, servers[0], servers[1].address, "at proxy b, .* password_hosts")
         self.ok(a.cli("backend", "add", servers[1].address, "--yes"))
 
-    @slow
     def test_a_pool_without_its_quorum_is_recovered(self):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
@@ -529,7 +523,6 @@ class Copies(HintsTest):
                 self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
         self.assert_repaired(member.proxy)
 
-    @slow
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
@@ -558,7 +551,6 @@ class Copies(HintsTest):
         self.obey(incident)
         self.assert_repaired(member.proxy)
 
-    @slow
     @covers("mark_changed")
     def test_the_client_that_forges_the_mark_is_stopped(self):
         member, = self.found_with_shards(self.shard_servers(), "all")
@@ -576,7 +568,6 @@ class Copies(HintsTest):
         self.obey(self.hint(member.proxy, "backends_out:p", "back into service"))
         self.assert_repaired(member.proxy)
 
-    @slow
     @covers("damage")
     def test_a_damaged_server_is_replaced(self):
         servers = [self.redis() for _ in range(3)]
@@ -597,7 +588,6 @@ class Copies(HintsTest):
         self.obey(self.hint(member.proxy, "script_refused:p", "correct the script"))
         self.assert_repaired(member.proxy)
 
-    @slow
     @covers("gc_lags")
     def test_a_higher_sweep_rate_frees_the_tombstones(self):
         servers = [self.redis() for _ in range(3)]
@@ -614,7 +604,6 @@ class Copies(HintsTest):
         self.assert_repaired(member.proxy)
         wait_until(lambda: not any(ask(one, "KEYS", "*gone*") for one in servers), "no tombstones")
 
-    @slow
     @covers("key_locked")
     def test_the_servers_allow_the_write_of_a_committed_transaction(self):
         servers = [self.redis() for _ in range(3)]
@@ -636,6 +625,7 @@ class Copies(HintsTest):
         self.assertEqual(self.answers(member.proxy, [("SCARD", "a"), ("SCARD", "b")]), [2, 2])
 
 
+@slow
 class Members(HintsTest):
     def three(self, **how):
         self.pool = {"backends": [self.redis().address]}
@@ -643,7 +633,6 @@ class Members(HintsTest):
         self.fill(members[0].proxy)
         return members
 
-    @slow
     @covers("no_leader", "member_down")
     def test_one_voter_is_started_again_and_the_other_is_removed(self):
         a, b, c = self.three()
@@ -654,7 +643,6 @@ class Members(HintsTest):
         self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
         self.assert_repaired(a.proxy)
 
-    @slow
     def test_no_voter_is_removed_if_the_rest_would_have_no_majority(self):
         members = self.three()
         leader = self.leader(members)
@@ -664,7 +652,6 @@ class Members(HintsTest):
         self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
         self.assertTrue(leader.member_status()["has_leader"])
 
-    @slow
     def test_a_new_server_or_pool_does_not_make_the_fleet_unready(self):
         members = self.found("abc", {"backends": [self.redis().address], "probe_interval": "2s"})
         for member in members:
@@ -682,7 +669,6 @@ class Members(HintsTest):
             self.incident(member.proxy, "discovery:q")
         wait_until(lambda: all(one.get("/readyz")[0] == 200 for one in members), "all proxies to be ready")
 
-    @slow
     def test_a_voter_without_a_map_does_not_make_a_dead_server_a_network_fault(self):
         server = self.redis()
         a, b, *others = self.found("abcde", {"backends": [server.address]})
@@ -696,7 +682,6 @@ class Members(HintsTest):
         time.sleep(2)  # a voter's answers count only after a whole health check
         self.hint(a.proxy, "unavailable:p", "start the server")
 
-    @slow
     def test_a_member_gets_the_right_secret(self):
         a, _, c = self.three()
         c.end()
@@ -712,7 +697,6 @@ class Members(HintsTest):
         c.start()
         self.assert_repaired(a.proxy)
 
-    @slow
     @covers("no_descriptors")
     def test_a_proxy_gets_more_file_descriptors(self):
         a, b, _ = self.three()
@@ -722,7 +706,6 @@ class Members(HintsTest):
         resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, limit)
         self.assert_repaired(a.proxy)
 
-    @slow
     @covers("overloaded")
     def test_a_starved_proxy_gets_its_cpu_back(self):
         proxy = self.one_member([self.redis()]).proxy
@@ -738,7 +721,6 @@ class Members(HintsTest):
         IncidentTest.wait_until_well(self, proxy)
         self.assert_repaired(proxy)
 
-    @slow
     @covers("disk_stalled")
     def test_the_stalled_disk_of_a_lone_voter_works_again(self):
         self.preload("stalled_disk")
@@ -769,7 +751,6 @@ class Members(HintsTest):
         old.write_config()
         self.assert_repaired(old.start().proxy)
 
-    @slow
     @covers("stopped")
     def test_a_founder_that_has_taken_its_old_id_joins(self):
         a, b, c = self.three()
@@ -817,7 +798,6 @@ class Members(HintsTest):
         self.assert_repaired(observer.proxy)
         self.assert_repaired(voter.proxy)
 
-    @slow
     @covers("link_down", "owner_unreachable")
     def test_the_network_between_two_members_is_repaired(self):
         links = Links()
@@ -835,7 +815,6 @@ class Members(HintsTest):
         for member in members:
             self.assert_repaired(member.proxy)
 
-    @slow
     @covers("pool_missing")
     def test_a_voter_gets_the_pool_that_needs_tls(self):
         ca = Authority(self.folder)

@@ -1,32 +1,26 @@
 """A real nutcracker stores each key on the server that Placement computes.
 
-ctest runs `nutcracker_test.py TWEMPROXY_OWNERS`. The test needs nutcracker, redis-server and
-memcached. Every child listens on loopback or in a temporary folder, and dies with this process.
+The test needs nutcracker, redis-server, memcached, and the program twemproxy_owners beside quorate.
+Every child listens on loopback or in a temporary folder, and dies with this process.
 """
 
-import ctypes
 import json
 import os
 import random
 import shutil
-import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 
-OWNERS = None
+from harness import QUORATE, die_with_parent, main, slow
+
+OWNERS = os.path.join(os.path.dirname(QUORATE), "twemproxy_owners")
 HASHES = ["one_at_a_time", "md5", "crc16", "crc32", "crc32a", "fnv1_64", "fnv1a_64", "fnv1_32",
           "fnv1a_32", "hsieh", "murmur", "jenkins"]
 KEYS = 10_000
 CLIENT_TIMEOUT = 20  # seconds to wait for a server
-
-
-def die_with_parent():
-    """Makes the kernel kill the calling child when its parent exits (PR_SET_PDEATHSIG)."""
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
 def start(*command):
@@ -201,6 +195,7 @@ class NutcrackerTest(unittest.TestCase):
 
     # -- tests -----------------------------------------------------------------------------------
 
+    @slow
     def test_every_hash_and_distribution(self):
         addresses = [free_address() for _ in range(4)]
         addresses += [free_address(11211), f"unix:{self.path('backend.sock')}"]
@@ -235,6 +230,7 @@ class NutcrackerTest(unittest.TestCase):
         self.start_nutcracker()
         self.check_pool("p", servers, make_keys(KEYS, seed=1))
 
+    @slow
     def test_ejected_servers(self):
         for distribution in ("ketama", "modula"):
             with self.subTest(distribution=distribution):
@@ -274,6 +270,7 @@ class NutcrackerTest(unittest.TestCase):
             text = connection.makefile("rb").read()
         return json.loads(text)[pool]["server_ejects"]
 
+    @slow
     def test_memcached(self):
         addresses = [free_address() for _ in range(3)]
         for address in addresses:
@@ -296,6 +293,7 @@ class NutcrackerTest(unittest.TestCase):
                     self.assertEqual(lines.readline(), b"VALUE %s 0 1\r\n" % key)
                     self.assertEqual((lines.readline(), lines.readline()), (b"v\r\n", b"END\r\n"))
 
+    @slow
     def test_the_importer_takes_what_nutcracker_takes(self):
         for text in ACCEPTED:
             with self.subTest(text=text):
@@ -398,5 +396,4 @@ DIFFERENT = [
 
 
 if __name__ == "__main__":
-    OWNERS = sys.argv.pop(1)
-    unittest.main()
+    main()
