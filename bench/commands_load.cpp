@@ -13,10 +13,7 @@
 // Each client sends a pipeline, and waits for all replies. With 0 SECONDS, the clients stop when
 // they have used every key. The output is "commands seconds". The program has one thread, and exits
 // with code 1 at the first reply that is not a success.
-#include <sys/epoll.h>
-
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -26,15 +23,11 @@
 #include <string_view>
 #include <vector>
 
+#include "bench/common/client_loop.h"
 #include "bench/common/connection.h"
 
+namespace quorate::bench {
 namespace {
-
-using quorate::bench::Connection;
-using quorate::bench::fail;
-using quorate::bench::kSlots;
-using quorate::bench::slot_of;
-using Clock = std::chrono::steady_clock;
 
 constexpr size_t kValueSize = 100;
 constexpr size_t kMsetKeys = 10;
@@ -360,10 +353,10 @@ class EtcdClient : public Client {
   std::vector<std::string> header_values_;  // HPACK's dynamic table, the oldest first
 };
 
-class Loop {
+class Load final : public ClosedLoop {
  public:
-  explicit Loop(const std::vector<std::string>& words)
-      : workload_(words), seconds_(std::stod(words[5])), epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
+  explicit Load(const std::vector<std::string>& words)
+      : ClosedLoop(kReplyTimeoutMs), workload_(words), seconds_(std::stod(words[5])) {
     const std::vector<std::string> all(words.begin() + 6, words.end());
     for (size_t number = 0; number < std::stoul(words[2]); ++number) {
       const std::vector<std::string> one = {all[number % all.size()]};
@@ -376,58 +369,58 @@ class Loop {
     }
   }
 
-  void run() {
-    start_ = Clock::now();
-    for (const auto& client : clients_) go_on(*client);
-    epoll_event events[256];
-    while (std::any_of(clients_.begin(), clients_.end(),
-                       [](const auto& client) { return client->is_waiting(); })) {
-      const int count = ::epoll_wait(epoll_, events, 256, kReplyTimeoutMs);
-      if (count == 0) fail("no reply comes");
-      for (int i = 0; i < count; ++i) {
-        const auto [client, connection] = sockets_[events[i].data.u64];
-        connection->receive();
-        std::string_view rest = connection->input;
-        while (client->take(rest)) continue;
-        connection->input.erase(0, connection->input.size() - rest.size());
-        go_on(*client);
-      }
-    }
-    std::printf("%zu %f\n", workload_.commands(), elapsed());
-  }
+  void print() const { std::printf("%zu %f\n", workload_.commands(), microseconds(took()) / 1e6); }
 
  private:
   void add(std::unique_ptr<Client> client) {
     for (Connection& connection : client->connections) {
-      epoll_event event{.events = EPOLLIN, .data = {.u64 = sockets_.size()}};
-      ::epoll_ctl(epoll_, EPOLL_CTL_ADD, connection.descriptor, &event);
-      sockets_.emplace_back(client.get(), &connection);
+      watch(clients_.size(), connection.descriptor);
+      connections_.push_back(&connection);
     }
     clients_.push_back(std::move(client));
   }
 
-  void go_on(Client& client) {
-    if (!client.is_waiting() && !is_over()) client.ask();
-    for (Connection& connection : client.connections) connection.flush();
+  bool prepare(size_t client) override {
+    if (is_over()) return false;
+    clients_[client]->ask();
+    return true;
+  }
+
+  void send(size_t client) override {
+    for (Connection& connection : clients_[client]->connections) connection.flush();
+  }
+
+  bool receive(size_t number, size_t index) override {
+    Client& client = *clients_[number];
+    Connection& connection = *connections_[index];
+    const bool was_waiting = client.is_waiting();
+    connection.receive();
+    std::string_view rest = connection.input;
+    while (client.take(rest)) continue;
+    connection.input.erase(0, connection.input.size() - rest.size());
+    if (was_waiting && !client.is_waiting()) return true;
+    send(number);  // a frame of etcd may need an answer, or a further call
+    return false;
   }
 
   bool is_over() const {
-    return seconds_ > 0 ? elapsed() >= seconds_ : workload_.has_used_every_key();
+    return seconds_ > 0 ? microseconds(elapsed()) >= seconds_ * 1e6
+                        : workload_.has_used_every_key();
   }
-
-  double elapsed() const { return std::chrono::duration<double>(Clock::now() - start_).count(); }
 
   Workload workload_;
   const double seconds_;
-  const int epoll_;
-  Clock::time_point start_;
   std::vector<std::unique_ptr<Client>> clients_;
-  std::vector<std::pair<Client*, Connection*>> sockets_;
+  std::vector<Connection*> connections_;  // of all clients
 };
 
 }  // namespace
+}  // namespace quorate::bench
 
 int main(int count, char** words) {
-  if (count < 8) fail("usage: PROTOCOL COMMAND CLIENTS PIPELINE KEYS SECONDS HOST:PORT...");
-  Loop({words + 1, words + count}).run();
+  if (count < 8)
+    quorate::bench::fail("usage: PROTOCOL COMMAND CLIENTS PIPELINE KEYS SECONDS HOST:PORT...");
+  quorate::bench::Load load({words + 1, words + count});
+  load.run();
+  load.print();
 }

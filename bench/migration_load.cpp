@@ -10,7 +10,6 @@
 // For each line of its input, the program prints a line of JSON: what the clients of each address
 // have seen since the last such line. At the end of its input, it reads all keys and prints one
 // more.
-#include <sys/epoll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,15 +19,11 @@
 #include <string_view>
 #include <vector>
 
+#include "bench/common/client_loop.h"
 #include "bench/common/connection.h"
 
+namespace quorate::bench {
 namespace {
-
-using quorate::bench::Connection;
-using quorate::bench::fail;
-using quorate::bench::kSlots;
-using quorate::bench::slot_of;
-using Clock = std::chrono::steady_clock;
 
 constexpr size_t kValueSize = 100;
 constexpr size_t kPipeline = 1000;
@@ -76,12 +71,11 @@ class Load {
         clients_(clients),
         versions_(keys),
         tallies_(addresses_.size()),
-        owners_(kSlots, kUnknown),
-        epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
+        owners_(kSlots, kUnknown) {
     for (size_t client = 0; client < clients; ++client) {
       for (const std::string& address : addresses_) {
         links_.push_back({Connection(address), client});
-        watch(links_.back().connection.descriptor, links_.size() - 1);
+        poller_.watch(links_.back().connection.descriptor, links_.size() - 1);
       }
     }
   }
@@ -92,7 +86,7 @@ class Load {
     tallies_[0] = {};
     std::puts("filled");
     std::fflush(stdout);
-    watch(STDIN_FILENO, kInput);
+    poller_.watch(STDIN_FILENO, kInput);
     is_loading_ = true;
     for (size_t client = 0; client < clients_; ++client)
       resting_.emplace_back(Clock::now(), client);
@@ -104,11 +98,6 @@ class Load {
  private:
   static constexpr size_t kUnknown = SIZE_MAX;
   static constexpr size_t kInput = SIZE_MAX;
-
-  void watch(int descriptor, size_t tag) const {
-    epoll_event event{.events = EPOLLIN, .data = {.u64 = tag}};
-    ::epoll_ctl(epoll_, EPOLL_CTL_ADD, descriptor, &event);
-  }
 
   void use_all_keys(Request::Kind kind) {
     for (size_t key = 0; key < versions_.size();) {
@@ -126,13 +115,10 @@ class Load {
       ask(client, random_() % 2 == 0 ? Request::Kind::kGet : Request::Kind::kSet, key);
     }
     for (Link& link : links_) link.connection.flush();
-    epoll_event events[256];
-    const int count = ::epoll_wait(epoll_, events, 256, 1);
-    if (count > 0) heard_ = now;
+    const bool has_heard = poller_.wait(
+        1, [this](size_t tag) { tag == kInput ? read_input() : read_replies(links_[tag]); });
+    if (has_heard) heard_ = now;
     if (now - heard_ > kLongestSilence) fail("no reply comes");
-    for (int i = 0; i < count; ++i) {
-      events[i].data.u64 == kInput ? read_input() : read_replies(links_[events[i].data.u64]);
-    }
   }
 
   void ask(size_t client, Request::Kind kind, size_t key) {
@@ -212,7 +198,7 @@ class Load {
   void read_input() {
     char byte = 0;
     if (::read(STDIN_FILENO, &byte, 1) == 1) return byte == '\n' ? report() : void();
-    ::epoll_ctl(epoll_, EPOLL_CTL_DEL, STDIN_FILENO, nullptr);
+    poller_.forget(STDIN_FILENO);
     is_loading_ = false;
   }
 
@@ -236,7 +222,7 @@ class Load {
   std::vector<Versions> versions_;
   std::vector<Tally> tallies_;  // by address
   std::vector<size_t> owners_;  // by slot
-  const int epoll_;
+  Poller poller_;
   std::vector<Link> links_;  // by client, and then by address
   std::deque<std::pair<Clock::time_point, size_t>> resting_;
   std::mt19937 random_{42};
@@ -247,8 +233,10 @@ class Load {
 };
 
 }  // namespace
+}  // namespace quorate::bench
 
 int main(int count, char** words) {
-  if (count < 4) fail("usage: KEYS CLIENTS HOST:PORT...");
-  Load(std::stoul(words[1]), std::stoul(words[2]), {words + 3, words + count}).run();
+  if (count < 4) quorate::bench::fail("usage: KEYS CLIENTS HOST:PORT...");
+  quorate::bench::Load(std::stoul(words[1]), std::stoul(words[2]), {words + 3, words + count})
+      .run();
 }

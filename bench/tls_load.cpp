@@ -11,12 +11,8 @@
 //
 // The output is one JSON object. The proxy's CPU time is taken over the measured time only. A wrong
 // reply, or a ticket that is not accepted, ends the program with code 1.
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 #include <poll.h>
-#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -35,9 +31,12 @@
 #include <string_view>
 #include <vector>
 
+#include "bench/common/client_loop.h"
+#include "bench/common/connection.h"
+
+namespace quorate::bench {
 namespace {
 
-using Clock = std::chrono::steady_clock;
 using Options = std::map<std::string, size_t, std::less<>>;
 using Ticket = std::unique_ptr<SSL_SESSION, decltype(&SSL_SESSION_free)>;
 
@@ -45,19 +44,14 @@ constexpr int kTimeoutMs = 30'000;
 constexpr size_t kBatch = 50;
 
 void require(bool holds, const char* problem) {
-  if (holds) return;
-  std::fprintf(stderr, "tls_load: %s\n", problem);
-  std::exit(1);
-}
-
-double microseconds(Clock::duration time) {
-  return std::chrono::duration<double, std::micro>(time).count();
+  if (!holds) fail(problem);
 }
 
 /// Where the proxy is, and what to ask it.
 struct Target {
   explicit Target(const Options& given)
       : options(given),
+        address("127.0.0.1:" + std::to_string(given.at("port"))),
         reply_head("$" + std::to_string(given.at("size")) + "\r\n"),
         reply_bytes(reply_head.size() + given.at("size") + 2) {
     require(::clock_getcpuclockid(static_cast<pid_t>(given.at("pid")), &cpu_clock) == 0, "no pid");
@@ -76,32 +70,21 @@ struct Target {
     return static_cast<double>(time.tv_sec) * 1e6 + static_cast<double>(time.tv_nsec) / 1e3;
   }
 
-  int dial() const {
-    const int descriptor = ::socket(AF_INET, SOCK_STREAM, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<uint16_t>(options.at("port")));
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    const int on = 1;
-    ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    require(::connect(descriptor, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0,
-            "cannot connect");
-    return descriptor;
-  }
+  int dial() const { return bench::dial(address); }
 
   /// Returns a pipeline of GETs, with the keys of bench/side_by_side/loads.py.
   std::string requests(size_t number) const {
     std::string text;
     for (size_t i = 0; i < options.at("pipeline"); ++i) {
-      std::array<char, 64> one{};
-      std::snprintf(one.data(), one.size(), "*2\r\n$3\r\nGET\r\n$16\r\nkey:%012zu\r\n",
-                    (number * 7919 + i) % options.at("keys"));
-      text += one.data();
+      text += "*2\r\n$3\r\nGET\r\n$16\r\n";
+      append_key(text, (number * 7919 + i) % options.at("keys"));
+      text += "\r\n";
     }
     return text;
   }
 
   const Options& options;
+  const std::string address;
   const std::string reply_head;
   const size_t reply_bytes;
   SSL_CTX* context = nullptr;
@@ -268,12 +251,12 @@ void hold(const Target& target) {
 }
 
 /// The closed loop, and the crowd beside it.
-class Loop {
+class Load final : public ClosedLoop {
  public:
-  explicit Loop(const Target& target) : target_(target) {
+  explicit Load(const Target& target)
+      : ClosedLoop(kTimeoutMs, 64), target_(target), length_(target.options.at("ms")) {
     open(target, clients_, target.options.at("connections"));
-    asked_.resize(clients_.size());
-    for (size_t i = 0; i < clients_.size(); ++i) watch(epoll_, clients_[i].descriptor(), i);
+    for (size_t i = 0; i < clients_.size(); ++i) watch(i, clients_[i].descriptor());
     for (size_t i = 0; i < 256; ++i) requests_.push_back(target.requests(i));
   }
 
@@ -290,80 +273,53 @@ class Loop {
     is_shaking_ = kind == "shake";
   }
 
-  void run() {
+  void measure() {
     const double cpu_before = target_.cpu_us();
-    const auto began = Clock::now();
-    const auto end = began + std::chrono::milliseconds(target_.options.at("ms"));
-    for (size_t i = 0; i < clients_.size(); ++i) ask(i);
-    std::array<epoll_event, 64> events{};
-    for (size_t busy = clients_.size(); busy != 0;) {
-      const int count = ::epoll_wait(epoll_, events.data(), events.size(), kTimeoutMs);
-      require(count > 0, "the proxy does not answer");
-      for (size_t i = 0; i < static_cast<size_t>(count); ++i) {
-        const size_t index = events[i].data.u64;
-        if (!clients_[index].read()) continue;
-        const auto now = Clock::now();
-        latencies_.push_back(now - asked_[index]);
-        if (now < end) ask(index);
-        if (now >= end) --busy;
-      }
-      if (is_shaking_) renew_crowd();
-    }
-    print(microseconds(Clock::now() - began), target_.cpu_us() - cpu_before);
+    run();
+    const double cpu_us = target_.cpu_us() - cpu_before;
+    const auto requests = static_cast<double>(answered() * target_.options.at("pipeline"));
+    std::printf("{\"per_second\": %f, \"proxy_us\": %f, \"p50_us\": %f, \"p99_us\": %f, ",
+                requests * 1e6 / microseconds(took()), cpu_us / requests,
+                latency_us(answered() / 2), latency_us(answered() * 99 / 100));
+    std::printf("\"max_us\": %f}\n", latency_us(answered() - 1));
   }
 
  private:
-  static void watch(int epoll, int descriptor, size_t value) {
-    epoll_event event{.events = EPOLLIN, .data = {.u64 = value}};
-    ::epoll_ctl(epoll, EPOLL_CTL_ADD, descriptor, &event);
+  bool prepare(size_t /*client*/) override { return elapsed() < length_; }
+
+  /// The latency includes the encryption.
+  void send(size_t client) override {
+    clients_[client].ask(requests_[next_request_++ % requests_.size()]);
+    clients_[client].flush();
   }
 
-  void ask(size_t index) {
-    asked_[index] = Clock::now();
-    clients_[index].ask(requests_[next_request_++ % requests_.size()]);
-    clients_[index].flush();
-  }
+  bool receive(size_t client, size_t /*connection*/) override { return clients_[client].read(); }
 
   void greet(int descriptor) {
     ::send(descriptor, hello_.data(), hello_.size(), 0);  // the proxy may have closed it
-    watch(crowd_epoll_, descriptor, static_cast<size_t>(descriptor));
+    crowd_.watch(descriptor, static_cast<size_t>(descriptor));
   }
 
   /// Replaces a few answered connections. More would delay the served clients in this program.
-  void renew_crowd() {
-    std::array<epoll_event, 4> events{};
-    const int count = ::epoll_wait(crowd_epoll_, events.data(), events.size(), 0);
-    for (int i = 0; i < count; ++i) {
-      ::close(static_cast<int>(events[static_cast<size_t>(i)].data.u64));
+  void after_wait() override {
+    if (!is_shaking_) return;
+    crowd_.wait(0, [this](size_t descriptor) {
+      ::close(static_cast<int>(descriptor));
       greet(target_.dial());
-    }
-  }
-
-  void print(double elapsed_us, double cpu_us) {
-    std::ranges::sort(latencies_);
-    const auto requests = static_cast<double>(latencies_.size() * target_.options.at("pipeline"));
-    std::printf("{\"per_second\": %f, \"proxy_us\": %f, \"p50_us\": %f, \"p99_us\": %f, ",
-                requests * 1e6 / elapsed_us, cpu_us / requests,
-                microseconds(latencies_[latencies_.size() / 2]),
-                microseconds(latencies_[latencies_.size() * 99 / 100]));
-    std::printf("\"max_us\": %f}\n", microseconds(latencies_.back()));
+    });
   }
 
   const Target& target_;
-  const int epoll_ = ::epoll_create1(0);
-  const int crowd_epoll_ = ::epoll_create1(0);
+  const std::chrono::milliseconds length_;
+  Poller crowd_{4};
   std::deque<Client> clients_;
-  std::vector<Clock::time_point> asked_;
   std::vector<std::string> requests_;
   size_t next_request_ = 0;
-  std::vector<Clock::duration> latencies_;
   std::string hello_;
   bool is_shaking_ = false;
 };
 
-}  // namespace
-
-int main(int count, char** words) {
+void run_mode(int count, char** words) {
   require(count > 1, "the first lines of tls_load.cpp explain the arguments");
   std::signal(SIGPIPE, SIG_IGN);
   const std::string_view mode = words[1];
@@ -380,8 +336,13 @@ int main(int count, char** words) {
   } else if (mode == "full" || mode == "resumed") {
     reconnect(target, mode == "resumed");
   } else {
-    Loop loop(target);
-    if (mode != "get") loop.gather_crowd(mode);
-    loop.run();
+    Load load(target);
+    if (mode != "get") load.gather_crowd(mode);
+    load.measure();
   }
 }
+
+}  // namespace
+}  // namespace quorate::bench
+
+int main(int count, char** words) { quorate::bench::run_mode(count, words); }

@@ -5,31 +5,26 @@
 // The program uses one thread. Each connection sends PIPELINE commands and waits for their replies.
 // The output is "gets p50 p99", with the latencies of a pipeline in microseconds. The keys are
 // "key:0" and so on, as DEBUG POPULATE makes them, and must have values of 100 bytes.
-#include <sys/epoll.h>
-
 #include <algorithm>
-#include <chrono>
 #include <cmath>
 #include <cstdio>
 #include <random>
 #include <string>
 #include <vector>
 
+#include "bench/common/client_loop.h"
 #include "bench/common/connection.h"
 
+namespace quorate::bench {
 namespace {
-
-using Clock = std::chrono::steady_clock;
-using quorate::bench::fail;
 
 constexpr double kExponent = 0.99;
 constexpr size_t kValueBytes = 100;
 
-struct Client : quorate::bench::Connection {
+struct Client : Connection {
   using Connection::Connection;
 
   std::string expected;
-  Clock::time_point asked{};
 };
 
 class Commands {
@@ -67,51 +62,56 @@ class Commands {
   std::vector<double> sums_;
 };
 
-}  // namespace
+class Load final : public ClosedLoop {
+ public:
+  Load(Commands& commands, const std::string& address, size_t connections, size_t pipeline,
+       size_t requests)
+      : ClosedLoop(10'000),
+        commands_(commands),
+        pipeline_(pipeline),
+        pipelines_left_(requests / pipeline) {
+    for (size_t i = 0; i < connections; ++i) watch(i, clients_.emplace_back(address).descriptor);
+  }
 
-int main(int count, char** words) {
-  if (count != 8)
-    fail("usage: ADDRESS KEYS WRITES_PER_THOUSAND CONNECTIONS PIPELINE REQUESTS SEED");
-  const auto number = [words](int index) { return std::stoul(words[index]); };
-  Commands commands(number(2), number(3), number(7));
-  const size_t pipeline = number(5);
-  const size_t batches = number(6) / pipeline;
-
-  size_t asked = 0;
-  const auto ask = [&](Client& client) {
-    if (asked == batches) return;
-    ++asked;
+ private:
+  bool prepare(size_t number) override {
+    if (pipelines_left_ == 0) return false;
+    --pipelines_left_;
+    Client& client = clients_[number];
     client.input.clear();
     client.expected.clear();
-    for (size_t i = 0; i < pipeline; ++i) commands.add_to(client);
-    client.asked = Clock::now();
-    client.flush();
-  };
-  const int epoll = ::epoll_create1(EPOLL_CLOEXEC);
-  std::vector<Client> clients;
-  for (uint32_t i = 0; i < number(4); ++i) {
-    epoll_event event{.events = EPOLLIN, .data = {.u32 = i}};
-    ::epoll_ctl(epoll, EPOLL_CTL_ADD, clients.emplace_back(words[1]).descriptor, &event);
+    for (size_t i = 0; i < pipeline_; ++i) commands_.add_to(client);
+    return true;
   }
-  for (Client& client : clients) ask(client);
 
-  std::vector<double> latencies;
-  epoll_event events[256];
-  while (latencies.size() < batches) {
-    const int ready = ::epoll_wait(epoll, events, 256, 10'000);
-    if (ready == 0) fail("a reply is missing, or too short");
-    for (int i = 0; i < ready; ++i) {
-      Client& client = clients[events[i].data.u32];
-      client.receive();
-      if (client.input.size() < client.expected.size()) continue;
-      if (client.input.size() != client.expected.size() || client.input[0] != client.expected[0])
-        fail("unexpected reply: " + client.input.substr(0, 80));
-      latencies.push_back(
-          std::chrono::duration<double, std::micro>(Clock::now() - client.asked).count());
-      ask(client);
-    }
+  void send(size_t number) override { clients_[number].flush(); }
+
+  bool receive(size_t number, size_t /*connection*/) override {
+    Client& client = clients_[number];
+    client.receive();
+    if (client.input.size() < client.expected.size()) return false;
+    if (client.input.size() != client.expected.size() || client.input[0] != client.expected[0])
+      fail("unexpected reply: " + client.input.substr(0, 80));
+    return true;
   }
-  std::sort(latencies.begin(), latencies.end());
-  std::printf("%zu %.1f %.1f\n", commands.gets, latencies[batches / 2],
-              latencies[batches * 99 / 100]);
+
+  Commands& commands_;
+  const size_t pipeline_;
+  size_t pipelines_left_;
+  std::vector<Client> clients_;
+};
+
+}  // namespace
+}  // namespace quorate::bench
+
+int main(int count, char** words) {
+  namespace bench = quorate::bench;
+  if (count != 8)
+    bench::fail("usage: ADDRESS KEYS WRITES_PER_THOUSAND CONNECTIONS PIPELINE REQUESTS SEED");
+  const auto number = [words](int index) { return std::stoul(words[index]); };
+  bench::Commands commands(number(2), number(3), number(7));
+  bench::Load load(commands, words[1], number(4), number(5), number(6));
+  load.run();
+  std::printf("%zu %.1f %.1f\n", commands.gets, load.latency_us(load.answered() / 2),
+              load.latency_us(load.answered() * 99 / 100));
 }

@@ -1,10 +1,11 @@
-// What load generators share: a blocking TCP connection, and slots. Each failure ends the program.
+// What load generators share: a blocking connection, and slots. Each failure ends the program.
 #pragma once
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 
 #include <cerrno>
 #include <cstdint>
@@ -33,20 +34,46 @@ inline size_t slot_of(std::string_view key) {
   return crc % kSlots;
 }
 
-struct Connection {
-  explicit Connection(const std::string& address)
-      : descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    const size_t colon = address.rfind(':');
-    sockaddr_in peer{};
-    peer.sin_family = AF_INET;
-    peer.sin_port = htons(static_cast<uint16_t>(std::stoul(address.substr(colon + 1))));
-    if (::inet_pton(AF_INET, address.substr(0, colon).c_str(), &peer.sin_addr) != 1 ||
-        ::connect(descriptor, reinterpret_cast<sockaddr*>(&peer), sizeof peer) != 0) {
+/// Appends a key like those of redis-benchmark: "key:000000000042".
+inline void append_key(std::string& text, size_t number) {
+  char key[32];
+  std::snprintf(key, sizeof key, "key:%012zu", number);
+  text += key;
+}
+
+/// Returns the descriptor of a new connection to "host:port" or "unix:/path".
+inline int dial(const std::string& address) {
+  const bool is_unix = address.starts_with("unix:");
+  const int descriptor = ::socket(is_unix ? AF_UNIX : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const auto connect_to = [&](const auto& peer) {
+    if (::connect(descriptor, reinterpret_cast<const sockaddr*>(&peer), sizeof peer) != 0) {
       fail("cannot connect to " + address);
     }
-    const int on = 1;
-    ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  };
+  if (is_unix) {
+    sockaddr_un peer{};
+    peer.sun_family = AF_UNIX;
+    if (address.copy(peer.sun_path, sizeof peer.sun_path, 5) == sizeof peer.sun_path) {
+      fail("path too long");
+    }
+    connect_to(peer);
+    return descriptor;
   }
+  const size_t colon = address.rfind(':');
+  sockaddr_in peer{};
+  peer.sin_family = AF_INET;
+  peer.sin_port = htons(static_cast<uint16_t>(std::stoul(address.substr(colon + 1))));
+  if (::inet_pton(AF_INET, address.substr(0, colon).c_str(), &peer.sin_addr) != 1) {
+    fail(address + " has no IPv4 address");
+  }
+  const int on = 1;
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  connect_to(peer);
+  return descriptor;
+}
+
+struct Connection {
+  explicit Connection(const std::string& address) : descriptor(dial(address)) {}
 
   void receive() {
     char buffer[16384];
