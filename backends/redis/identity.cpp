@@ -44,7 +44,7 @@ Identity read_identity(std::string_view info) {
   return identity;
 }
 
-std::string refusal_for(const Identity& identity) {
+std::optional<std::string> refusal_for(const Identity& identity) {
   if (identity.run_id.empty()) return "does not report its run_id: INFO must be allowed";
   if (identity.loading) return "is still loading its data";
   if (identity.role != "master") {
@@ -60,7 +60,7 @@ std::string refusal_for(const Identity& identity) {
     return "evicts keys (maxmemory-policy " + policy +
            "): set noeviction, or acknowledged writes can be lost";
   }
-  return {};
+  return std::nullopt;
 }
 
 link::Greeting replica_greeting(const link::Credentials& credentials, size_t scripts) {
@@ -79,7 +79,7 @@ link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view rep
   if (!verdict.refusal.empty()) return verdict;
   if (left == scripts + 1) {
     who = read_identity(reply);
-    verdict.refusal = refusal_for(who);
+    verdict.refusal = refusal_for(who).value_or("");
   } else if (left <= scripts) {
     const auto script = static_cast<acceptor::Script>(scripts - left);
     if (!acceptor::is_loaded(script, reply)) verdict.refusal = "does not load the proxy's scripts";
@@ -87,8 +87,8 @@ link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view rep
   return verdict;
 }
 
-std::string mismatch(const Identity& who, std::string_view process) {
-  if (!who.process.empty() && process.starts_with(who.process)) return {};
+std::optional<std::string> mismatch(const Identity& who, std::string_view process) {
+  if (!who.process.empty() && process.starts_with(who.process)) return std::nullopt;
   if (process.empty()) return "is not admitted yet";
   if (process.starts_with(who.run_id)) {
     return "has been another server's replica since it was admitted: its data cannot be trusted";

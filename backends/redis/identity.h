@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -37,8 +38,8 @@ struct Identity {
 /// Parses the reply to INFO, in RESP2 or RESP3.
 Identity read_identity(std::string_view info);
 
-/// Returns "" if the server can hold replicas, else the reason, for the operator.
-std::string refusal_for(const Identity& identity);
+/// Returns nullopt if the server can hold replicas, else the reason, for the operator.
+std::optional<std::string> refusal_for(const Identity& identity);
 
 /// Returns the handshake of a RESP3 connection for acceptor requests: INFO, then the first
 /// `scripts` scripts of the acceptor.
@@ -47,7 +48,7 @@ link::Greeting replica_greeting(const link::Credentials& credentials, size_t scr
 /// reply to INFO fills in `who`.
 link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who,
                                              size_t scripts);
-/// Returns "" if `who` is the admitted `process`, else the reason.
-std::string mismatch(const Identity& who, std::string_view process);
+/// Returns nullopt if `who` is the admitted `process`, else the reason.
+std::optional<std::string> mismatch(const Identity& who, std::string_view process);
 
 }  // namespace quorate::redis

@@ -154,8 +154,9 @@ std::string error_in(std::string_view reply) {
 
 }  // namespace
 
-std::string refusal_of_trial(std::string_view reply) {
-  return reply.starts_with('+') ? "" : "refuses MULTI (" + error_in(reply) + ")";
+std::optional<std::string> refusal_of_trial(std::string_view reply) {
+  if (reply.starts_with('+')) return std::nullopt;
+  return "refuses MULTI (" + error_in(reply) + ")";
 }
 
 Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names) {
@@ -232,7 +233,8 @@ Pipeline list_trial_commands(const cluster::KeyPolicies& policies) {
   return commands;
 }
 
-std::string read_list_trial(const Pipeline& commands, std::span<const std::string> replies) {
+std::optional<std::string> read_list_trial(const Pipeline& commands,
+                                           std::span<const std::string> replies) {
   bool is_for_leases = true;
   for (size_t i = 0; i < commands.count(); ++i) {
     const std::string& name = commands.names[i];
@@ -247,7 +249,7 @@ std::string read_list_trial(const Pipeline& commands, std::span<const std::strin
                             "UNLINK, EXISTS, PTTL, PEXPIREAT, and the ACL rule ~~q:lease:*"
                           : "near_cache_prefixes needs HELLO 3, CLIENT TRACKING and PTTL");
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::redis

@@ -9,6 +9,7 @@
 // The replies may be hostile. The code does no I/O.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,8 +24,8 @@ namespace quorate::redis {
 /// The first request of a trial.
 inline constexpr std::string_view kBeginTrial = "*1\r\n$5\r\nmULTI\r\n";
 
-/// Returns why the trial cannot go on after `reply` to kBeginTrial, or "".
-std::string refusal_of_trial(std::string_view reply);
+/// Returns why the trial cannot go on after `reply` to kBeginTrial, or nullopt.
+std::optional<std::string> refusal_of_trial(std::string_view reply);
 
 /// Returns the rest of the trial: for a quorum pool, or else for a server of a shard.
 Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names);
@@ -34,7 +35,8 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
 /// Returns commands that try what the pool's lease_prefixes and near_cache_prefixes need. They run
 /// without MULTI, change no data, and may leave the connection in RESP3.
 Pipeline list_trial_commands(const cluster::KeyPolicies& policies);
-/// Returns what the server refuses, or "". REQUIRES: `replies` has one reply for each command.
-std::string read_list_trial(const Pipeline& commands, std::span<const std::string> replies);
+/// Returns what the server refuses, or nullopt. REQUIRES: `replies` has one reply for each command.
+std::optional<std::string> read_list_trial(const Pipeline& commands,
+                                           std::span<const std::string> replies);
 
 }  // namespace quorate::redis

@@ -55,7 +55,7 @@ void refuse_slow_groups(SSL_CTX* context) {
   });
 }
 
-std::string choose_ciphers(SSL_CTX* context, const std::string& list) {
+std::optional<std::string> choose_ciphers(SSL_CTX* context, const std::string& list) {
   std::string wanted_13;
   std::string wanted_12;
   for (size_t at = 0; at < list.size();) {
@@ -81,7 +81,7 @@ std::string choose_ciphers(SSL_CTX* context, const std::string& list) {
       SSL_CTX_set_cipher_list(context, for_12.c_str()) != 1) {
     return "these names leave no cipher for TLS 1.2. To refuse that version, use min_version";
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::tls

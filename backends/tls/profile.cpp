@@ -106,14 +106,14 @@ std::string why_out_of_date(const Certificate& certificate, std::chrono::sys_sec
 
 base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make(
     const Material& material) {
-  static const std::string failure = self_test([](const Material& tested) {
+  static const auto failure = self_test([](const Material& tested) {
     auto made = make_untested(tested);
     return made ? std::move(made).value() : nullptr;
   });
-  if (failure.empty()) return make_untested(material);
+  if (!failure) return make_untested(material);
   return base::Failure{std::vector<Mistake>{
       {"ciphers", std::string("TLS is refused, because quorate's self-test fails with ") +
-                      OpenSSL_version(OPENSSL_VERSION) + ": " + failure +
+                      OpenSSL_version(OPENSSL_VERSION) + ": " + *failure +
                       ". Use another release of OpenSSL or of quorate"}}};
 }
 
@@ -134,8 +134,8 @@ base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make
   Handshake::observe(context);
 
   std::vector<Mistake> mistakes;
-  if (std::string why = choose_ciphers(context, material.ciphers); !why.empty()) {
-    mistakes.push_back({"ciphers", std::move(why)});
+  if (auto why = choose_ciphers(context, material.ciphers)) {
+    mistakes.push_back({"ciphers", std::move(*why)});
   }
   profile->use_certificate(material, mistakes);
   profile->use_authorities(material, mistakes);
@@ -228,7 +228,7 @@ bool Profile::covers(const std::string& host) const {
                          nullptr) == 1;
 }
 
-std::string Profile::why_untrusted(bool as_server) const {
+std::optional<std::string> Profile::why_untrusted(bool as_server) const {
   X509* const own = SSL_CTX_get0_certificate(context_);
   if (own == nullptr) return "the profile has no certificate";
   STACK_OF(X509)* intermediates = nullptr;
@@ -241,7 +241,8 @@ std::string Profile::why_untrusted(bool as_server) const {
   }
   const bool is_trusted = X509_verify_cert(check.get()) == 1;
   ERR_clear_error();
-  return is_trusted ? "" : X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get()));
+  if (is_trusted) return std::nullopt;
+  return X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get()));
 }
 
 }  // namespace quorate::tls

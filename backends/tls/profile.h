@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -55,8 +56,8 @@ class Profile {
   /// the own certificate.
   bool covers(const std::string& host) const;
   /// Returns why another holder of this profile would refuse the own certificate, from a server or
-  /// from a client. Returns an empty string if it would not.
-  std::string why_untrusted(bool as_server) const;
+  /// from a client. Returns nullopt if it would not.
+  std::optional<std::string> why_untrusted(bool as_server) const;
 
   /// The own certificate and its intermediates. Empty if the profile has none.
   const std::vector<Certificate>& chain() const { return chain_; }

@@ -111,7 +111,7 @@ TestResult test_role(const Choice& choice, SSL_CTX* plain, TestRole role) {
 
 }  // namespace
 
-std::string self_test(const MakeProfile& make) {
+std::optional<std::string> self_test(const MakeProfile& make) {
   const TestIdentity identity;
   const Owned<SSL_CTX, SSL_CTX_free> plain(SSL_CTX_new(TLS_method()));
   SSL_CTX_use_certificate(plain.get(), identity.certificate.get());
@@ -119,7 +119,7 @@ std::string self_test(const MakeProfile& make) {
   const std::string& pem = identity.pem;
   const auto profile = make({.certificate = pem, .key = pem, .ca = pem, .verify = Verify::kNone});
   if (profile == nullptr) return "no certificate can be made";
-  std::string failure = "no handshake has succeeded";
+  std::optional<std::string> failure = "no handshake has succeeded";
   // The system's groups may be slow, or may lack the curve of the certificate.
   for (SSL_CTX* context : {plain.get(), profile->context()})
     SSL_CTX_set1_groups_list(context, "P-256");
@@ -131,7 +131,7 @@ std::string self_test(const MakeProfile& make) {
     if (choose(plain.get(), suite) != 1) continue;
     const TestResult result = test_role({.name = suite, .profile = profile}, plain.get(), role);
     if (result == TestResult::kDiffer) return std::string("the records of ") + suite + " differ";
-    if (result == TestResult::kAgree) failure.clear();
+    if (result == TestResult::kAgree) failure.reset();
   }
   return failure;
 }

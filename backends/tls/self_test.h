@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backends/tls/profile.h"
@@ -17,8 +18,8 @@ namespace quorate::tls {
 /// Returns nullptr if the library cannot make that profile.
 using MakeProfile = std::function<std::shared_ptr<const Profile>(const Material&)>;
 
-/// Returns what has failed, or an empty string. A suite whose handshake the library refuses is left
+/// Returns what has failed, or nullopt. A suite whose handshake the library refuses is left
 /// out, because no connection can use it. At least one suite must pass.
-std::string self_test(const MakeProfile& make);
+std::optional<std::string> self_test(const MakeProfile& make);
 
 }  // namespace quorate::tls

@@ -272,10 +272,10 @@ bool AclUser::reads_all_keys() const {
 }
 
 // A syntax error before the first pattern is left for the server to report.
-std::string_view AclUser::refused_pattern(const CommandSpec& spec,
-                                          std::span<const std::string_view> args) const {
+std::optional<std::string_view> AclUser::refused_pattern(
+    const CommandSpec& spec, std::span<const std::string_view> args) const {
   const bool may_store = spec.id == RedisCommand::kSort;
-  if ((!may_store && spec.id != RedisCommand::kSortRo) || reads_all_keys()) return {};
+  if ((!may_store && spec.id != RedisCommand::kSortRo) || reads_all_keys()) return std::nullopt;
   for (size_t i = 2; i < args.size(); ++i) {
     const size_t left = args.size() - i - 1;
     if (is_option(args[i], "GET") && left >= 1) return "GET";
@@ -285,17 +285,17 @@ std::string_view AclUser::refused_pattern(const CommandSpec& spec,
     } else if (is_option(args[i], "LIMIT") && left >= 2) {
       if (!base::parse_integer<int64_t>(args[i + 1]) ||
           !base::parse_integer<int64_t>(args[i + 2])) {
-        return {};
+        return std::nullopt;
       }
       i += 2;
     } else if (may_store && is_option(args[i], "STORE") && left >= 1) {
       ++i;
     } else if (!is_option(args[i], "ASC") && !is_option(args[i], "DESC") &&
                !is_option(args[i], "ALPHA")) {
-      return {};
+      return std::nullopt;
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 bool AclUser::allows_keys(const CommandSpec& spec, std::span<const std::string_view> args) const {

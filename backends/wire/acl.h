@@ -57,9 +57,9 @@ struct AclUser {
   bool allows_all_keys() const;
   bool reads_all_keys() const;
   /// Returns "BY" or "GET" if SORT uses that option with a pattern, and the user may not read all
-  /// keys. Otherwise returns "". Such a pattern can reach a key of any name.
-  std::string_view refused_pattern(const CommandSpec& spec,
-                                   std::span<const std::string_view> args) const;
+  /// keys. Otherwise returns nullopt. Such a pattern can reach a key of any name.
+  std::optional<std::string_view> refused_pattern(const CommandSpec& spec,
+                                                  std::span<const std::string_view> args) const;
   /// Returns true if the user may both read and write the key.
   bool allows_all_of(std::string_view key) const;
   /// REQUIRES: `args` are a call of `spec`.

@@ -33,11 +33,14 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
   return {};
 }
 
-std::string MarkCheck::refusal_for_deleting(const std::optional<DataMark>& mark) const {
+std::optional<std::string> MarkCheck::refusal_for_deleting(
+    const std::optional<DataMark>& mark) const {
   MarkCheck strict = *this;
   strict.ignored = {};
   uint32_t known_fence = 0;
-  return strict.judge(mark, known_fence).refusal;
+  std::string refusal = strict.judge(mark, known_fence).refusal;
+  if (refusal.empty()) return std::nullopt;
+  return refusal;
 }
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {

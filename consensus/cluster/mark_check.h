@@ -41,8 +41,9 @@ struct MarkCheck {
   /// `known_fence` is the fence that the server has shown last, or 0. The call updates it. It
   /// stands in for a mark that is missing or cannot be read.
   Verdict judge(const std::optional<DataMark>& mark, uint32_t& known_fence) const;
-  /// Returns why the cluster must not move or delete the server's keys, or "". No mark is ignored.
-  std::string refusal_for_deleting(const std::optional<DataMark>& mark) const;
+  /// Returns why the cluster must not move or delete the server's keys, or nullopt. No mark is
+  /// ignored.
+  std::optional<std::string> refusal_for_deleting(const std::optional<DataMark>& mark) const;
 };
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend);

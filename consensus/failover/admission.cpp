@@ -25,9 +25,10 @@ std::string advice_to_empty(const ServerState& server) {
          cluster::advice_to_flush(server.keys);
 }
 
-std::string refusal_for_data(const cluster::Shard& shard, const ServerState& primary,
-                             cluster::BackendSerial backend, const ServerState& server) {
-  if (server.keys == 0) return {};
+std::optional<std::string> refusal_for_data(const cluster::Shard& shard, const ServerState& primary,
+                                            cluster::BackendSerial backend,
+                                            const ServerState& server) {
+  if (server.keys == 0) return std::nullopt;
   const std::string flush = advice_to_empty(server);
   const cluster::ManagedServer* known = shard.find_managed(backend);
   if (is_protected(shard, backend, server)) {
@@ -35,9 +36,9 @@ std::string refusal_for_data(const cluster::Shard& shard, const ServerState& pri
   }
   if (known != nullptr && (has_data_of_shard(*known, server) ||
                            (!known->released.is_set && are_related(primary, server)))) {
-    return {};
+    return std::nullopt;
   }
-  if (server.is_replica && server.replid == primary.replid) return {};
+  if (server.is_replica && server.replid == primary.replid) return std::nullopt;
   if (server.view > shard.view) {
     return "has keys of a newer view than this shard has reached, so they may be newer than the "
            "primary's: " +
@@ -45,7 +46,7 @@ std::string refusal_for_data(const cluster::Shard& shard, const ServerState& pri
   }
   const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0;
   if ((server.view != 0 && !is_unverified) || mutated(cluster::ShardMutation::kAdmitServerWithKeys))
-    return {};
+    return std::nullopt;
   if (primary.keys == 0) {
     return "has " + std::to_string(server.keys) +
            " keys, and its primary has none: to serve these "
@@ -106,11 +107,12 @@ bool has_apply_errors(const cluster::ManagedServer* known, const ServerState& se
 
 bool may_be_overwritten(const cluster::Shard& shard, const ServerState& primary,
                         cluster::BackendSerial backend, const ServerState& server) {
-  return !server.is_foreign && server.first_error.empty() && refusal_for_role(server).empty() &&
-         refusal_for_data(shard, primary, backend, server).empty();
+  return !server.is_foreign && server.first_error.empty() && !refusal_for_role(server) &&
+         !refusal_for_data(shard, primary, backend, server);
 }
 
-std::string refusal_for_software(const ServerState& primary, const ServerState& server) {
+std::optional<std::string> refusal_for_software(const ServerState& primary,
+                                                const ServerState& server) {
   constexpr const char* kEffect = ", so it could not apply all that the primary sends";
   const Software& needed = primary.software;
   const Software& own = server.software;
@@ -137,11 +139,12 @@ std::string refusal_for_software(const ServerState& primary, const ServerState& 
     return "has fewer databases (" + std::to_string(server.settings.databases) +
            ") than its primary (" + std::to_string(primary.settings.databases) + ")" + kEffect;
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string refusal_for_memory(const ServerConfig& primary, const ServerConfig& server) {
-  if (server.max_memory == 0) return {};
+std::optional<std::string> refusal_for_memory(const ServerConfig& primary,
+                                              const ServerConfig& server) {
+  if (server.max_memory == 0) return std::nullopt;
   const uint64_t needed = primary.max_memory - primary.max_memory / 100 * kMemoryTolerancePercent;
   if (primary.max_memory == 0 || server.max_memory < needed) {
     return "has a smaller maxmemory (" + std::to_string(server.max_memory) +
@@ -149,13 +152,14 @@ std::string refusal_for_memory(const ServerConfig& primary, const ServerConfig& 
            (primary.max_memory == 0 ? "no limit" : std::to_string(primary.max_memory)) +
            "), so it could not keep all keys";
   }
-  if (server.policy == primary.policy) return {};
+  if (server.policy == primary.policy) return std::nullopt;
   return "has another maxmemory-policy (" + server.policy + ") than its primary (" +
          primary.policy + ")";
 }
 
-std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
-                             const ServerState& server) {
+std::optional<std::string> refusal_for_twin(const cluster::ClusterMap& map,
+                                            cluster::BackendSerial backend,
+                                            const ServerState& server) {
   for (const auto& [serial, other] : map.backends) {
     // An ejected backend may be a former address of the server.
     if (serial == backend || other.state == cluster::BackendState::kEjected ||
@@ -168,31 +172,32 @@ std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSer
     if (!is_primary && !other.run_id.starts_with(server.run_id)) continue;
     return "is the same server as " + map.pools.at(other.pool).spec.name + "/" + other.spec.name;
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string refusal_for_role(const ServerState& server) {
+std::optional<std::string> refusal_for_role(const ServerState& server) {
   if (server.is_cluster) return "runs with cluster-enabled yes";
   if (server.has_sentinel) {
     return "is managed by a Sentinel, which would undo a failover: remove it there (SENTINEL "
            "REMOVE)";
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
-                             cluster::BackendSerial backend, const ServerState& server) {
+std::optional<std::string> refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
+                                            cluster::BackendSerial backend,
+                                            const ServerState& server) {
   if (server.run_id == primary.run_id) return "is the same server as its primary";
-  if (auto words = refusal_for_role(server); !words.empty()) return words;
+  if (auto words = refusal_for_role(server)) return words;
   if (!server.capabilities.refusal.empty()) return server.capabilities.refusal;
   if (!server.first_error.empty()) return "refuses " + server.first_error;
-  if (auto words = refusal_for_role(primary); !words.empty()) return "has a primary that " + words;
+  if (auto words = refusal_for_role(primary)) return "has a primary that " + *words;
   if (const std::string& words = primary.capabilities.refusal; !words.empty()) {
     return "has a primary that " + words;
   }
   if (!primary.first_error.empty()) return "has a primary that refuses " + primary.first_error;
-  if (auto words = refusal_for_data(shard, primary, backend, server); !words.empty()) return words;
-  if (auto words = refusal_for_software(primary, server); !words.empty()) return words;
+  if (auto words = refusal_for_data(shard, primary, backend, server)) return words;
+  if (auto words = refusal_for_software(primary, server)) return words;
   return refusal_for_memory(primary.settings, server.settings);
 }
 

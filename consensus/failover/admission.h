@@ -1,9 +1,10 @@
 // Admission: which Redis servers may be a replica or the primary of a shard. A join empties the
 // server, so a server is admitted only if its data is known to be an old copy of the shard.
 //
-// A refusal is words that continue the server's name, or an empty string.
+// A refusal is words that continue the server's name, or nullopt.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "consensus/cluster/cluster_map.h"
@@ -23,11 +24,12 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
                   const ServerState& server);
 
 /// Refuses if something else than the group decides about the server's role.
-std::string refusal_for_role(const ServerState& server);
+std::optional<std::string> refusal_for_role(const ServerState& server);
 
 /// Refuses if another backend names the same process under another address.
-std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
-                             const ServerState& server);
+std::optional<std::string> refusal_for_twin(const cluster::ClusterMap& map,
+                                            cluster::BackendSerial backend,
+                                            const ServerState& server);
 
 /// Returns true if `server` has the shard's mark, or is the process of `known` and was not
 /// released.
@@ -42,13 +44,16 @@ bool may_be_overwritten(const cluster::Shard& shard, const ServerState& primary,
                         cluster::BackendSerial backend, const ServerState& server);
 
 /// Refuses if the server could not apply every command that `primary` may send.
-std::string refusal_for_software(const ServerState& primary, const ServerState& server);
+std::optional<std::string> refusal_for_software(const ServerState& primary,
+                                                const ServerState& server);
 
 /// Refuses if the server could not keep all keys of a primary with the settings `primary`.
-std::string refusal_for_memory(const ServerConfig& primary, const ServerConfig& server);
+std::optional<std::string> refusal_for_memory(const ServerConfig& primary,
+                                              const ServerConfig& server);
 
 /// Refuses if the server must not become a replica of `primary`. REQUIRES: it is not foreign.
-std::string refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
-                             cluster::BackendSerial backend, const ServerState& server);
+std::optional<std::string> refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
+                                            cluster::BackendSerial backend,
+                                            const ServerState& server);
 
 }  // namespace quorate::failover

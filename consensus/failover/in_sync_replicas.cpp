@@ -42,7 +42,7 @@ bool is_out_of_sync(const ShardServers& servers, const OffsetHistory& offsets,
   const ServerState& seen = *poll_status.seen;
   const ServerState* primary = servers.sound_primary();
   const bool is_unable = primary != nullptr && (seen.replid != primary->replid ||
-                                                !refusal_for_software(*primary, seen).empty());
+                                                refusal_for_software(*primary, seen).has_value());
   return seen.run_id != replica.server.run_id || seen.is_loading || !seen.is_linked || is_unable ||
          offsets.lag_of(seen.offset, poll_status.asked_at).time >= kLongestAck;
 }

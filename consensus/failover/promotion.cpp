@@ -183,8 +183,8 @@ cluster::BackendSerial find_successor(const ShardServers& servers,
   for (const cluster::BackendSerial backend : unverified) {
     const ServerState* seen = servers.seen(backend);
     if (seen == nullptr || seen->is_loading || seen->is_foreign || seen->is_replica ||
-        !is_promotable(*seen) || !refusal_for_role(*seen).empty() ||
-        !refusal_for_twin(servers.map(), backend, *seen).empty()) {
+        !is_promotable(*seen) || refusal_for_role(*seen) ||
+        refusal_for_twin(servers.map(), backend, *seen)) {
       continue;
     }
     if (best == cluster::BackendSerial{} || has_newer_data(*seen, *servers.seen(best)))
@@ -387,8 +387,8 @@ Promotion::Search Promotion::promote_replica(ShardServers& servers) {
       continue;
     } else if (servers.state_of(backend) == cluster::BackendState::kEjected) {
       block("has the newest data of its shard, but is ejected");
-    } else if (auto words = refusal_for_role(*seen); !words.empty()) {
-      block("cannot be promoted: it " + words);
+    } else if (auto words = refusal_for_role(*seen)) {
+      block("cannot be promoted: it " + *words);
     } else {
       must_wait = must_wait || (has_time && !has_stable_offset(servers, backend, *seen));
       if (best == nullptr || is_better(servers, backend, best->server.backend)) best = &replica;
@@ -492,7 +492,8 @@ void Promotion::open_shard(ShardServers& servers) {
         needs_keys && best->keys == 0 && seen->keys != 0 && seen->view >= best->view;
     if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
   }
-  if (best->is_cluster) return set_blocker(backend, refusal_for_role(*best));
+  if (const auto words = refusal_for_role(*best); words && best->is_cluster)
+    return set_blocker(backend, *words);
   if (best->hides_view && !best->capabilities.refusal.empty()) {
     return set_blocker(backend, best->capabilities.refusal);
   }
@@ -603,7 +604,7 @@ void Promotion::begin_again(ShardServers& servers) {
     if (has_whole_copy && has_diverged(shard, other)) continue;
     // The choice of one diverged server protects the others, and that server may still fail.
     if (is_protected(shard, other, *seen) && !is_diverged_copy(servers, other)) continue;
-    if (servers.map().backends.at(other).by_operator || !refusal_for_role(*seen).empty()) continue;
+    if (servers.map().backends.at(other).by_operator || refusal_for_role(*seen)) continue;
     // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
     if (seen->view == 0 && !shares_history(shard, *seen) && !is_diverged_copy(servers, other) &&
         (known->released.is_set || seen->run_id == known->server.run_id || seen->is_replica)) {
@@ -622,7 +623,8 @@ void Promotion::begin_again(ShardServers& servers) {
   }
   if (best == &nothing || (is_waiting_in_vain(servers) && !is_diverged_copy(servers, backend)))
     return;
-  if (best->is_replica && best->has_sentinel) return set_blocker(backend, refusal_for_role(*best));
+  if (const auto words = refusal_for_role(*best); words && best->is_replica && best->has_sentinel)
+    return set_blocker(backend, *words);
   if (auto words = doubt_about(servers, *best, began_); !is_given && !words.empty()) {
     return set_blocker(backend, std::move(words));
   }

@@ -34,8 +34,9 @@ class Promotion {
   bool step(ShardServers& servers);
 
   /// Returns why the shard cannot get a primary, if `backend` is the reason.
-  std::string join_refusal_of(cluster::BackendSerial backend) const {
-    return backend == blocking_server_ ? join_refusal_ : std::string();
+  std::optional<std::string> join_refusal_of(cluster::BackendSerial backend) const {
+    if (backend == blocking_server_) return join_refusal_;
+    return std::nullopt;
   }
 
  private:

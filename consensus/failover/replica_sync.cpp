@@ -39,8 +39,9 @@ void withdraw(ShardServers& servers, cluster::BackendSerial backend) {
 std::string refusal_of(const ShardServers& servers, cluster::BackendSerial backend,
                        const ServerState& seen) {
   if (seen.is_foreign) return "is foreign";  // ShardController::report_of() says more
-  std::string words = refusal_for_join(servers.shard(), *servers.sound_primary(), backend, seen);
-  return words.empty() ? refusal_for_twin(servers.map(), backend, seen) : words;
+  if (auto words = refusal_for_join(servers.shard(), *servers.sound_primary(), backend, seen))
+    return *words;
+  return refusal_for_twin(servers.map(), backend, seen).value_or("");
 }
 
 /// Returns true if the server is catching up on a link that it still has, and is so far behind that
@@ -88,7 +89,7 @@ bool note_diverged_newcomer(ShardServers& servers, cluster::BackendSerial backen
                             const ServerState& seen) {
   if (servers.shard().find_managed(backend) != nullptr || !has_apply_errors(nullptr, seen) ||
       !may_be_overwritten(servers.shard(), *servers.sound_primary(), backend, seen) ||
-      !refusal_for_twin(servers.map(), backend, seen).empty()) {
+      refusal_for_twin(servers.map(), backend, seen)) {
     return false;
   }
   cluster::Shard next = servers.shard();

@@ -70,10 +70,10 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
                                         cluster::BackendSerial backend) const {
   ServerReport report = primary_term_.replica_sync.report_of(backend);
   const PollStatus& poll_status = servers_.poll_status(backend);
-  if (auto words = primary_term_.promotion.join_refusal_of(backend); !words.empty()) {
-    report.join_refusal = std::move(words);
+  if (auto words = primary_term_.promotion.join_refusal_of(backend)) {
+    report.join_refusal = std::move(*words);
   } else if (backend == primary_) {
-    report.join_refusal = primary_term_.switchover.join_refusal();
+    report.join_refusal = primary_term_.switchover.join_refusal().value_or("");
   }
   if (report.join_refusal.empty() && !poll_status.refusal.empty()) {
     report.join_refusal = "refuses a command of the cluster's leader: " + poll_status.refusal;

@@ -23,7 +23,7 @@ bool can_take_over(const ShardServers& servers, const cluster::ShardReplica& rep
                    const ServerState& seen) {
   return replica.stage == cluster::ReplicaStage::kInSync && seen.is_linked && is_promotable(seen) &&
          servers.state_of(replica.server.backend) == cluster::BackendState::kUp &&
-         can_become_primary(servers, replica, seen) && refusal_for_role(seen).empty();
+         can_become_primary(servers, replica, seen) && !refusal_for_role(seen);
 }
 
 }  // namespace

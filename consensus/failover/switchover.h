@@ -8,6 +8,7 @@
 // out again, and the next one waits.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "consensus/failover/shard_servers.h"
@@ -21,8 +22,8 @@ class Switchover {
   /// REQUIRES: the shard has a failover target.
   void step(ShardServers& servers);
 
-  /// Returns why the primary has not switched over, or an empty string.
-  const std::string& join_refusal() const { return join_refusal_; }
+  /// Returns why the primary has not switched over, or nullopt.
+  const std::optional<std::string>& join_refusal() const { return join_refusal_; }
 
  private:
   struct Attempt {
@@ -40,7 +41,7 @@ class Switchover {
   Attempt attempt_;
   uint32_t failures_ = 0;
   base::Instant next_attempt_{};
-  std::string join_refusal_;
+  std::optional<std::string> join_refusal_;
 };
 
 }  // namespace quorate::failover

@@ -54,8 +54,8 @@ HttpResponse kept_drill(const Drills& drills, const HttpRequest& request) {
 }
 
 HttpResponse keep_drill(Drills& drills, const HttpRequest& request) {
-  const std::string refusal = drills.keep(request.body);
-  if (!refusal.empty()) return drill_json(400, refusal_json(refusal));
+  const auto refusal = drills.keep(request.body);
+  if (refusal) return drill_json(400, refusal_json(*refusal));
   return drill_json(200, "{\"ok\":true}\n");
 }
 

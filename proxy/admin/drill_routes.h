@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,8 +23,8 @@ class Drills {
 
   virtual ~Drills() = default;
   virtual void observations(uint64_t number, bool is_brief, Answer answer) = 0;
-  /// Returns why the report is refused, or an empty string.
-  virtual std::string keep(std::string report) = 0;
+  /// Returns why the report is refused, or nullopt.
+  virtual std::optional<std::string> keep(std::string report) = 0;
   virtual std::string list() const = 0;
   /// Returns nullptr if there is no such report.
   virtual const std::string* find(uint64_t number) const = 0;

@@ -41,8 +41,8 @@ config::TlsSettings tls_of_admin(const config::Settings& settings, const std::st
   return profile;
 }
 
-std::string leave_tls_note(uint16_t port, const config::Settings& settings,
-                           const std::string& config_file) {
+std::optional<std::string> leave_tls_note(uint16_t port, const config::Settings& settings,
+                                          const std::string& config_file) {
   if (!settings.admin.tls) return write_note(port, {});
   const config::TlsSettings files = tls_of_admin(settings, config_file);
   const bool needs_client = files.clients == tls::Clients::kRequired;

@@ -23,10 +23,10 @@ struct TlsNote {
 /// Returns the [tls.NAME] of the admin port, with absolute paths. REQUIRES: the port has TLS.
 config::TlsSettings tls_of_admin(const config::Settings& settings, const std::string& config_file);
 
-/// Writes the note, or removes it if the port has no TLS. Returns an error message, or an empty
-/// string.
-std::string leave_tls_note(uint16_t port, const config::Settings& settings,
-                           const std::string& config_file);
+/// Writes the note, or removes it if the port has no TLS. Returns an error message, or
+/// nullopt.
+std::optional<std::string> leave_tls_note(uint16_t port, const config::Settings& settings,
+                                          const std::string& config_file);
 std::optional<TlsNote> find_tls_note(uint16_t port);
 
 }  // namespace quorate::admin

@@ -62,10 +62,11 @@ std::string hex_of(const std::array<unsigned char, 32>& bytes) {
 std::string name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".token"; }
 std::string note_name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".tls"; }
 
-/// Returns an error message, or an empty string.
-std::string write_private_file(const std::string& path, std::string_view text) {
-  const std::string problem = common::write_atomically(path, text, 0600, common::Durability::kNone);
-  return problem.empty() ? "" : path + ": " + problem;
+/// Returns an error message, or nullopt.
+std::optional<std::string> write_private_file(const std::string& path, std::string_view text) {
+  const auto problem = common::write_atomically(path, text, 0600, common::Durability::kNone);
+  if (!problem) return std::nullopt;
+  return path + ": " + *problem;
 }
 
 /// Returns the folder of the newest token. A service and a login session use different directories.
@@ -97,8 +98,8 @@ base::Result<std::string, std::string> create_token(uint16_t port) {
     return Failure{std::string("cannot get random bytes")};
   }
   const std::string token = hex_of(random);
-  const std::string problem = write_private_file(folder + name_of(port), token);
-  if (!problem.empty()) return Failure{problem};
+  const auto problem = write_private_file(folder + name_of(port), token);
+  if (problem) return Failure{*problem};
   return token;
 }
 
@@ -118,11 +119,11 @@ void remove_token(uint16_t port) {
   ::unlink((directory() + note_name_of(port)).c_str());
 }
 
-std::string write_note(uint16_t port, std::string_view text) {
+std::optional<std::string> write_note(uint16_t port, std::string_view text) {
   const std::string path = directory() + note_name_of(port);
   if (text.empty()) {
     ::unlink(path.c_str());
-    return {};
+    return std::nullopt;
   }
   if (!is_private(directory())) return directory() + ": not a private directory of this user";
   return write_private_file(path, text);

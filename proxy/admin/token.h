@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,8 +19,8 @@ base::Result<std::string, std::string> read_token(uint16_t port);
 void remove_token(uint16_t port);
 
 /// Replaces the note beside the token (tls_note.h) in one step; an empty `text` removes it. Returns
-/// an error message, or an empty string.
-std::string write_note(uint16_t port, std::string_view text);
+/// an error message, or nullopt.
+std::optional<std::string> write_note(uint16_t port, std::string_view text);
 /// Returns the note beside the token that read_token() finds, or an empty string.
 std::string read_note(uint16_t port);
 

@@ -1,7 +1,7 @@
 // BlockingFaults: injects a drill's fault on one blocking connection to a server. Such connections
 // run on threads without a loop, so they all read one FaultTable of the process.
 //
-// Each step returns the connection's problem, or an empty string if the step may go on. A step may
+// Each step returns the connection's problem, or nullopt if the step may go on. A step may
 // sleep, at most for the timeout.
 #pragma once
 

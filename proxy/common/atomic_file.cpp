@@ -46,7 +46,7 @@ void AtomicFile::truncate(uint64_t size) {
   if (error_ == 0) check(::ftruncate(file_.number(), static_cast<off_t>(size)) == 0);
 }
 
-std::string AtomicFile::commit(const std::string& path, Durability durability) {
+std::optional<std::string> AtomicFile::commit(const std::string& path, Durability durability) {
   if (error_ == 0 && durability != Durability::kNone) check(::fsync(file_.number()) == 0);
   if (error_ == 0) check(std::rename(temporary_.c_str(), path.c_str()) == 0);
   if (error_ == 0) temporary_.clear();
@@ -54,11 +54,12 @@ std::string AtomicFile::commit(const std::string& path, Durability durability) {
     const std::string folder = path.substr(0, path.rfind('/') + 1);
     check(sync_folder(folder + ".") && sync_folder(folder + ".."));
   }
-  return error_ == 0 ? "" : std::generic_category().message(error_);
+  if (error_ == 0) return std::nullopt;
+  return std::generic_category().message(error_);
 }
 
-std::string write_atomically(const std::string& path, std::string_view bytes, mode_t mode,
-                             Durability durability) {
+std::optional<std::string> write_atomically(const std::string& path, std::string_view bytes,
+                                            mode_t mode, Durability durability) {
   AtomicFile file(path + ".new", mode);
   file.append(bytes);
   return file.commit(path, durability);

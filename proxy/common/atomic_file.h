@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -33,8 +34,9 @@ class AtomicFile {
 
   void append(std::string_view bytes);
   void truncate(uint64_t size);
-  /// Returns the first error of any call, or "". REQUIRES: `path` is beside the temporary file.
-  std::string commit(const std::string& path, Durability durability);
+  /// Returns the first error of any call, or nullopt. REQUIRES: `path` is beside the temporary
+  /// file.
+  std::optional<std::string> commit(const std::string& path, Durability durability);
 
  private:
   /// Notes errno unless `has_succeeded`.
@@ -45,8 +47,8 @@ class AtomicFile {
   int error_ = 0;
 };
 
-/// Returns an error text, or "". The temporary name is PATH.new.
-std::string write_atomically(const std::string& path, std::string_view bytes, mode_t mode,
-                             Durability durability);
+/// Returns an error text, or nullopt. The temporary name is PATH.new.
+std::optional<std::string> write_atomically(const std::string& path, std::string_view bytes,
+                                            mode_t mode, Durability durability);
 
 }  // namespace quorate::common

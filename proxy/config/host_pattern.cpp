@@ -53,16 +53,16 @@ bool matches_pattern(std::string_view pattern, std::string_view host) {
 
 }  // namespace
 
-std::string problem_with_host_pattern(std::string_view pattern) {
+std::optional<std::string> problem_with_host_pattern(std::string_view pattern) {
   if (pattern == "*" || network_bits(pattern) ||
       is_dns_name(pattern.substr(pattern.starts_with("*.") ? 2 : 0))) {
-    return {};
+    return std::nullopt;
   }
   return R"(takes hosts without a port, as in "a.example.com", "*.example.com" or "10.0.1.0/24")";
 }
 
-std::string problem_with_network(std::string_view pattern) {
-  if (network_bits(pattern)) return {};
+std::optional<std::string> problem_with_network(std::string_view pattern) {
+  if (network_bits(pattern)) return std::nullopt;
   return R"(takes IP addresses and networks, as in "10.0.1.7" or "10.0.1.0/24")";
 }
 

@@ -4,16 +4,17 @@
 //   "cache.example.com"   "*.example.com"   "10.0.1.7"   "10.0.1.0/24"   "fd00::/8"   "*"
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace quorate::config {
 
-/// Returns an error text, or an empty string if the pattern is valid.
-std::string problem_with_host_pattern(std::string_view pattern);
+/// Returns an error text, or nullopt if the pattern is valid.
+std::optional<std::string> problem_with_host_pattern(std::string_view pattern);
 /// The same for a pattern that must be an IP address or a network.
-std::string problem_with_network(std::string_view pattern);
+std::optional<std::string> problem_with_network(std::string_view pattern);
 /// Returns true for a network that is larger than 10.0.0.0/8, or in IPv6 than fc00::/7.
 bool is_wider_than_private(std::string_view network);
 

@@ -30,79 +30,84 @@ bool has_control_character(std::string_view text) {
 }
 
 // Names end up in metrics, logs and error replies.
-std::string plain_text(std::string_view text) {
+std::optional<std::string> plain_text(std::string_view text) {
   constexpr size_t kLongest = 255;
   if (text.size() > kLongest) return "must have at most 255 bytes";
   if (has_control_character(text)) return "cannot contain control characters";
-  return {};
+  return std::nullopt;
 }
 
-std::string backend_name(std::string_view text) {
+std::optional<std::string> backend_name(std::string_view text) {
   if (text.empty()) return "cannot be empty";
   return plain_text(text);
 }
 
-std::string file_path(std::string_view text) {
+std::optional<std::string> file_path(std::string_view text) {
   constexpr size_t kLongest = 4095;
   if (text.size() > kLongest) return "must have at most 4095 bytes";
   if (has_control_character(text)) return "cannot contain control characters";
   if (text.ends_with('/')) return "names a folder, not a file";
-  return {};
+  return std::nullopt;
 }
 
-std::string folder_path(std::string_view text) {
+std::optional<std::string> folder_path(std::string_view text) {
   return file_path(text.ends_with('/') ? text.substr(0, text.size() - 1) : text);
 }
 
-std::string pem_path(std::string_view text) {
+std::optional<std::string> pem_path(std::string_view text) {
   if (text.find("-----BEGIN") == std::string_view::npos) return file_path(text);
   return "takes the path of a file, not its content";
 }
 
-std::string cipher_list(std::string_view text) {
+std::optional<std::string> cipher_list(std::string_view text) {
   constexpr size_t kLongest = 4096;
   if (text.size() > kLongest) return "must have at most 4096 bytes";
-  return has_control_character(text) ? "cannot contain control characters" : "";
+  if (has_control_character(text)) return "cannot contain control characters";
+  return std::nullopt;
 }
 
-std::string hash_tag(std::string_view text) {
-  if (text.empty()) return {};
+std::optional<std::string> hash_tag(std::string_view text) {
+  if (text.empty()) return std::nullopt;
   const bool ascii =
       std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7F; });
-  if (text.size() == 2 && ascii) return {};
+  if (text.size() == 2 && ascii) return std::nullopt;
   return "takes the opening and the closing character, as in \"{}\", or \"\" for none";
 }
 
 // A credential travels as a counted string, but SASL PLAIN separates its parts by NUL.
-std::string credential(std::string_view text) {
+std::optional<std::string> credential(std::string_view text) {
   constexpr size_t kLongest = 4096;
   if (text.size() > kLongest) return "must have at most 4096 bytes";
   if (text.find('\0') != std::string_view::npos) return "cannot contain a NUL byte";
-  return {};
+  return std::nullopt;
 }
 
-std::string renamed_command(std::string_view text) {
+std::optional<std::string> renamed_command(std::string_view text) {
   if (!redis::may_be_renamed(base::cut_at(text, ' ')) || text.empty() || text.starts_with(' ')) {
     return "must be CONFIG, REPLICAOF, FAILOVER, ACL or CLIENT, one blank, and the command's new "
            "name";
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string listed_prefix(std::string_view text) {
-  return text.empty() ? "" : cluster::prefix_problem(text).value_or("");
+std::optional<std::string> listed_prefix(std::string_view text) {
+  if (text.empty()) return std::nullopt;
+  return cluster::prefix_problem(text);
 }
 
-std::string encryption_key(std::string_view text) {
-  if (id_of_entry(text)) return {};
+std::optional<std::string> encryption_key(std::string_view text) {
+  if (id_of_entry(text)) return std::nullopt;
   return "must be 32 random bytes in base64, as `openssl rand -base64 32` prints them";
 }
 
-std::string key_or_none(std::string_view text) { return text.empty() ? "" : encryption_key(text); }
+std::optional<std::string> key_or_none(std::string_view text) {
+  return text.empty() ? std::nullopt : encryption_key(text);
+}
 
-std::string acl_users(std::string_view text) {
+std::optional<std::string> acl_users(std::string_view text) {
   const auto read = wire::parse_acl_users(text);
-  return read.ok() ? std::string() : read.error();
+  if (read.ok()) return std::nullopt;
+  return read.error();
 }
 
 constexpr KeyTraits live(Range range = {}) { return {.reload = Reload::kLive, .range = range}; }
@@ -140,7 +145,7 @@ constexpr std::array<Key<L>, 3> kLogKeys{{
     {"file", &L::file, {.validator = file_path}},
 }};
 
-std::string certificate_name(std::string_view text) {
+std::optional<std::string> certificate_name(std::string_view text) {
   constexpr size_t kLongest = 200;  // of the name in a drill's record
   if (text.size() > kLongest) return "must have at most 200 bytes";
   if (text.find('*') != std::string_view::npos) return "takes whole names; \"*\" is no wildcard";
@@ -173,18 +178,18 @@ constexpr std::array<Key<ListenerTable>, 2> kListenerKeys{{
     {"tls", &ListenerTable::tls},
 }};
 
-std::string member_name(std::string_view text) {
-  if (text.empty() || is_member_name(text)) return {};
+std::optional<std::string> member_name(std::string_view text) {
+  if (text.empty() || is_member_name(text)) return std::nullopt;
   return "must be at most 64 characters from A-Z a-z 0-9 \"_\" \"-\" \".\"";
 }
 
-std::string cluster_name(std::string_view text) {
+std::optional<std::string> cluster_name(std::string_view text) {
   return text.empty() ? "cannot be empty" : member_name(text);
 }
 
-std::string public_key(std::string_view text) {
+std::optional<std::string> public_key(std::string_view text) {
   const bool hex = text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-  if (text.empty() || (hex && text.size() == 64)) return {};
+  if (text.empty() || (hex && text.size() == 64)) return std::nullopt;
   return "must be the 64 hex digits that `quorate member voter-key` prints";
 }
 
@@ -333,7 +338,9 @@ constexpr std::array<Key<P>, 76> kPoolKeys{{
     {"rule", &P::rules, {.moves_keys = true}},
 }};
 
-std::string key_prefix(std::string_view text) { return cluster::prefix_problem(text).value_or(""); }
+std::optional<std::string> key_prefix(std::string_view text) {
+  return cluster::prefix_problem(text);
+}
 
 using R = RuleSettings;
 constexpr std::array<Key<R>, 3> kRuleKeys{{

@@ -39,8 +39,8 @@ struct Range {
   }
 };
 
-/// Validates a string. Returns the error message, or an empty string.
-using TextValidator = std::string (*)(std::string_view text);
+/// Validates a string. Returns the error message, or nullopt.
+using TextValidator = std::optional<std::string> (*)(std::string_view text);
 
 /// The word that stands in place of a profile's name for a connection without TLS.
 inline constexpr std::string_view kNoTls = "none";

@@ -124,9 +124,10 @@ void ValueReader::read(const Value& value, const Field& field, SecretKeys& secre
                        std::string& target) {
   auto text = read_text(value, field, secrets, "a string");
   if (!text) return;
-  const std::string problem =
-      field.traits.validator == nullptr ? "" : field.traits.validator(text->value);
-  if (!problem.empty()) return fail(value, field, problem);
+  if (field.traits.validator != nullptr) {
+    if (const auto problem = field.traits.validator(text->value))
+      return fail(value, field, *problem);
+  }
   target = std::move(text->value);
 }
 

@@ -117,7 +117,8 @@ void LastMap::begin_write() {
       [](uv_work_t* work) {
         auto& one = *static_cast<Write*>(work->data);
         one.problem =
-            common::write_atomically(one.path, one.bytes, 0600, common::Durability::kContent);
+            common::write_atomically(one.path, one.bytes, 0600, common::Durability::kContent)
+                .value_or("");
       },
       [](uv_work_t* work, int) {
         const std::unique_ptr<Write> one(static_cast<Write*>(work->data));

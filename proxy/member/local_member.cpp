@@ -81,10 +81,10 @@ LocalMember::~LocalMember() = default;
 
 // ---- The two parts.
 
-std::string LocalMember::start(bool succeeds) {
+std::optional<std::string> LocalMember::start(bool succeeds) {
   if (!succeeds) {
     const auto opened = open_log();
-    if (opened) return {};
+    if (opened) return std::nullopt;
     if (const auto directory = storage::open_directory(settings_.data_dir);
         directory && !stopped_) {
       if (const auto error = try_disk(*directory.value())) stopped_ = disk_failure(*error);
@@ -93,7 +93,7 @@ std::string LocalMember::start(bool succeeds) {
     common::log_error("member stopped; the pools are still served", {{"why", stopped_->text}});
     subscribe();
     refuse_peers();
-    return {};
+    return std::nullopt;
   }
   // With another directory, two processes would vote as this member.
   const auto directory = storage::open_directory(settings_.data_dir);
@@ -101,7 +101,7 @@ std::string LocalMember::start(bool succeeds) {
     return settings_.data_dir + " is not the old process's data_dir; a change needs a restart";
   }
   subscribe();
-  return {};
+  return std::nullopt;
 }
 
 base::Result<bool, std::string> LocalMember::open_log() {
@@ -183,6 +183,12 @@ void LocalMember::refuse_peers() {
   refusing_port_ = std::make_unique<PeerPort>(loop_, buffer_, std::move(local), settings_.tls,
                                               random_number(), PeerPort::Upcalls{});
   if (refusing_port_->listen(peer_socket_()) != 0) refusing_port_->close();
+}
+
+std::optional<std::string> LocalMember::voter_problem() const {
+  std::string why = voter_.membership->member_status().stopped;
+  if (why.empty()) return std::nullopt;
+  return why;
 }
 
 bool LocalMember::is_set_back() const {

@@ -47,9 +47,9 @@ class LocalMember final : public Membership {
               config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls);
   ~LocalMember() override;
 
-  /// Returns an error message for the operator, or an empty text. Starts as the Voter, or as the
+  /// Returns an error message for the operator, or nullopt. Starts as the Voter, or as the
   /// Observer if this process `succeeds` another one that has the log.
-  std::string start(bool succeeds);
+  std::optional<std::string> start(bool succeeds);
   /// Returns true if the Voter has started, false if another process has locked the data directory,
   /// or an error message for the operator. The Voter takes over as soon as it has a session.
   base::Result<bool, std::string> open_log();
@@ -76,8 +76,8 @@ class LocalMember final : public Membership {
   base::Result<bool, std::string> reopen_log(base::Instant now);
 
   bool has_log() const { return voter_.runs(); }
-  /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
-  std::string voter_problem() const { return voter_.membership->member_status().stopped; }
+  /// Returns why the Voter has stopped, or nullopt. REQUIRES: has_log().
+  std::optional<std::string> voter_problem() const;
   /// Returns true if the Observer has the cluster's current map.
   bool is_subscribed() const;
   /// Returns true if the Voter has answered every forward, and awaits no reply.

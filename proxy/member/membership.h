@@ -65,9 +65,8 @@ struct Upcalls {
   std::function<void(const std::string& proxy)> on_drill_link{};
   std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats{};
   /// Returns why this proxy would send the server no password, or an empty text.
-  std::function<std::string(const NewServer&)> refusal_for_login = [](const NewServer&) {
-    return "";
-  };
+  std::function<std::optional<std::string>(const NewServer&)> refusal_for_login =
+      [](const NewServer&) { return std::nullopt; };
   /// Asks the servers for their marks, and calls back once.
   std::function<void(std::function<void(MarkSearch)>)> search_marks{};
   /// Outlives the membership; nullptr for a proxy that is alone.

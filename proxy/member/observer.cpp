@@ -56,7 +56,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.on_voter_lost = [this](const std::string& why) {
     problem_ = why;
     voter_problems_[core_->status(monotonic_now()).voter] = why;
-    if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
+    if (auto refusal = refused_as_too_old(why)) refused_ = *refusal;
     core_->on_lost(monotonic_now());
     again_ = true;
   };

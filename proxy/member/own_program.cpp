@@ -16,9 +16,10 @@ cluster::Program own_program(const config::ClusterSettings& settings) {
   return {static_cast<cluster::ClusterVersion>(limit), kVersion};
 }
 
-std::string refused_as_too_old(std::string_view problem) {
+std::optional<std::string> refused_as_too_old(std::string_view problem) {
   const auto why = base::detail_of(problem, base::ErrorKind::kRefusedByPeer);
-  return why && base::tells_of(*why, base::ErrorKind::kTooOld) ? std::string(*why) : std::string();
+  if (why && base::tells_of(*why, base::ErrorKind::kTooOld)) return std::string(*why);
+  return std::nullopt;
 }
 
 }  // namespace quorate::member

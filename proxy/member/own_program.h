@@ -2,6 +2,7 @@
 // (consensus/cluster/cluster_version.h).
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,7 +16,7 @@ namespace quorate::member {
 cluster::Program own_program(const config::ClusterSettings& settings);
 
 /// Returns the reason if `problem`, the end of a connection, is a peer's refusal of this proxy as
-/// too old. Otherwise returns an empty string.
-std::string refused_as_too_old(std::string_view problem);
+/// too old. Otherwise returns nullopt.
+std::optional<std::string> refused_as_too_old(std::string_view problem);
 
 }  // namespace quorate::member

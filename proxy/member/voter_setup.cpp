@@ -143,7 +143,7 @@ void Voter::ask_founders() {
     port_->ask(address, encode(Question(AskFounder{})),
                [this, address](const std::string& text, const std::string& problem) {
                  if (!founding_ || !stopped_.empty()) return;
-                 if (std::string why = refused_as_too_old(problem); !why.empty()) refused_ = why;
+                 if (auto why = refused_as_too_old(problem)) refused_ = *why;
                  founding_->on_answer(
                      address, problem.empty() ? decode_founder(text) : base::Failure{problem});
                  if (!founding_->is_asking()) end_round();
@@ -214,7 +214,7 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
       address, encode(question),
       [this, address, done = std::move(done)](const std::string& text, const std::string& problem) {
         asking_ = false;
-        if (std::string refusal = refused_as_too_old(problem); !refusal.empty()) refused_ = refusal;
+        if (auto refusal = refused_as_too_old(problem)) refused_ = *refusal;
         done(text, problem.empty() ? problem : address + ": " + problem);
       });
 }
@@ -262,7 +262,7 @@ std::string Voter::refusal_for(const peer::Hello& remote) const {
 /// Notes why a member has refused this proxy. Stops a founder that has taken an old id after
 /// the loss of its disk.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
-  if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
+  if (auto refusal = refused_as_too_old(why)) refused_ = *refusal;
   if (!stopped_.empty() || identity_.cluster || !base::tells_of(why, base::ErrorKind::kLostItsDisk))
     return;
   stop_member(
@@ -291,7 +291,7 @@ void Voter::answer_question(uint64_t link, const std::string& text,
     return answer_admit(*two, std::move(answer));
   }
   if (const auto* server = std::get_if<NewServer>(&question.value())) {
-    return answer(encode_refusal(upcalls_.refusal_for_login(*server)));
+    return answer(encode_refusal(upcalls_.refusal_for_login(*server).value_or("")));
   }
   if (!group_->status().leads) return answer(encode_error("this member is not the leader"));
   answer(encode_table(table()));

@@ -140,8 +140,8 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
       names_member(certified_->certificate, remote_.name)) {
     return end("member " + remote_.name + " has no id yet");
   }
-  if (std::string why = problem_with_name(); !why.empty()) {
-    refuse(std::move(why), now);
+  if (auto why = problem_with_name()) {
+    refuse(std::move(*why), now);
     violation_ = Violation::kName;
     return;
   }
@@ -213,8 +213,8 @@ void Connection::establish() {
   frames_.set_limit(kMaxPayloadBytes);
 }
 
-std::string Connection::problem_with_name() const {
-  if (!certified_) return {};
+std::optional<std::string> Connection::problem_with_name() const {
+  if (!certified_) return std::nullopt;
   const auto& [certificate, wanted] = *certified_;
   const std::string lacks = "the certificate \"" +
                             base::printable(certificate.subject, kLongestRefusal) +
@@ -223,10 +223,10 @@ std::string Connection::problem_with_name() const {
   if (raft::number(wanted) != 0 && remote_.member != wanted) {
     return "member " + remote_.name + " has answered at the address of another member";
   }
-  if (raft::number(remote_.member) == 0 || !local_.agreed_name) return {};
+  if (raft::number(remote_.member) == 0 || !local_.agreed_name) return std::nullopt;
   // Raft knows the sender of a message only by its id.
   const std::string owner = local_.agreed_name(remote_.member);
-  if (owner.empty() || names_member(certificate, owner)) return {};
+  if (owner.empty() || names_member(certificate, owner)) return std::nullopt;
   return lacks + "member " + owner + ", whose id " + remote_.name + " claims";
 }
 

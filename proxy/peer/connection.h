@@ -102,9 +102,9 @@ class Connection {
   /// Returns true if the peer has proved only observer_secret. REQUIRES: established().
   bool peer_is_restricted() const { return restricted_ && side_ == Side::kListener; }
   bool has_tls() const { return certified_.has_value(); }
-  /// Returns why the peer's certificate does not fit its hello, or an empty string. The answer may
+  /// Returns why the peer's certificate does not fit its hello, or nullopt. The answer may
   /// change when Local::agreed_name learns a name. REQUIRES: the peer's hello has arrived.
-  std::string problem_with_name() const;
+  std::optional<std::string> problem_with_name() const;
   /// Returns the key that the listener has proved to a restricted dialer, or an empty string.
   const std::string& voter_key() const { return voter_key_; }
 
@@ -126,9 +126,9 @@ class Connection {
   /// Returns the memory used by incomplete input, plus the unsent output for a restricted peer.
   size_t held_bytes() const;
 
-  /// Returns the reason for closing, or an empty string while the connection is open. After
+  /// Returns the reason for closing, or nullopt while the connection is open. After
   /// closing, the caller may make one attempt to write the unsent bytes.
-  const std::string& problem() const { return problem_; }
+  const std::optional<std::string>& problem() const { return problem_; }
   Violation violation() const { return violation_; }
   bool over() const { return state_ == State::kOver; }
 
@@ -175,7 +175,7 @@ class Connection {
   std::string dialer_hello_;
   std::string listener_hello_;
   Hello remote_;
-  std::string problem_;
+  std::optional<std::string> problem_;
   Violation violation_ = Violation::kNone;
   std::optional<Seal> sending_;  ///< both are empty with TLS
   std::optional<Seal> receiving_;

@@ -5,8 +5,8 @@
 namespace quorate::process {
 
 void AdminCommands::order_drill(const std::string& body, Answer answer) {
-  if (const std::string why = upgrader_.refusal_for_changes(); !why.empty()) {
-    return answer(409, control::outcome_json({}, "invalid", why));
+  if (const auto why = upgrader_.refusal_for_changes()) {
+    return answer(409, control::outcome_json({}, "invalid", *why));
   }
   drills_.api().take(body, std::move(answer));
 }

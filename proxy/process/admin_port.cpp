@@ -13,7 +13,7 @@
 
 namespace quorate::process {
 
-std::string AdminPort::bind() {
+std::optional<std::string> AdminPort::bind() {
   if (settings_.admin.listen) {
     const common::ListenSpec spec = admin_spec(settings_.admin);
     const auto opened = sockets_.open(spec, 1);
@@ -22,11 +22,11 @@ std::string AdminPort::bind() {
     key_ = spec.key;
   }
   incident_tracker_.set_admin_port(port());
-  return {};
+  return std::nullopt;
 }
 
-std::string AdminPort::serve() {
-  if (socket_ == nullptr) return {};
+std::optional<std::string> AdminPort::serve() {
+  if (socket_ == nullptr) return std::nullopt;
   const auto created = port() == inherited_port_
                            ? base::Result<std::string, std::string>(inherited_token_)
                            : admin::create_token(port());
@@ -37,7 +37,8 @@ std::string AdminPort::serve() {
     server_.emplace(loop_, buffer_, admin::make_admin_api(pages_, commands_, access_, token_));
   apply_tls();
   const int status = server_->listen(socket_->copy());
-  return status == 0 ? "" : uv_strerror(status);
+  if (status == 0) return std::nullopt;
+  return uv_strerror(status);
 }
 
 void AdminPort::close() {
@@ -45,10 +46,10 @@ void AdminPort::close() {
   if (socket_ != nullptr && port() != inherited_port_) admin::remove_token(port());
 }
 
-std::string AdminPort::prepare(const config::AdminSettings& next, bool is_dry_run) {
-  if (config::text_of(next.listen) == config::text_of(settings_.admin.listen)) return {};
+std::optional<std::string> AdminPort::prepare(const config::AdminSettings& next, bool is_dry_run) {
+  if (config::text_of(next.listen) == config::text_of(settings_.admin.listen)) return std::nullopt;
   move_ = Move{};
-  if (!next.listen) return {};
+  if (!next.listen) return std::nullopt;
   common::ListenSpec spec = admin_spec(next);
   if (socket_ != nullptr) spec.leaving = {key_};
   int error = EADDRINUSE;
@@ -59,7 +60,7 @@ std::string AdminPort::prepare(const config::AdminSettings& next, bool is_dry_ru
     // The server sets the real backlog.
     error = is_dry_run || move_->socket->is_replacement() ? 0 : move_->socket->listen(1);
   }
-  if (error == 0) return {};
+  if (error == 0) return std::nullopt;
   return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
 }
 
@@ -77,9 +78,9 @@ void AdminPort::commit() {
   key_ = move_->key;
   move_.reset();
   incident_tracker_.set_admin_port(port());
-  if (const std::string why = serve(); !why.empty()) {
+  if (const auto why = serve()) {
     common::log_error("cannot listen",
-                      {{"address", admin_spec(settings_.admin).text}, {"why", why}});
+                      {{"address", admin_spec(settings_.admin).text}, {"why", *why}});
   }
 }
 
@@ -107,9 +108,9 @@ void AdminPort::hand_over() {
 
 void AdminPort::apply_tls() {
   server_->set_tls(settings_.admin.tls);
-  const std::string why = admin::leave_tls_note(port(), settings_, config_file_);
-  if (!why.empty()) {
-    common::log_warn("commands will need --cacert for the admin port", {{"why", why}});
+  const auto why = admin::leave_tls_note(port(), settings_, config_file_);
+  if (why) {
+    common::log_warn("commands will need --cacert for the admin port", {{"why", *why}});
   }
 }
 

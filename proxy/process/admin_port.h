@@ -33,9 +33,9 @@ class AdminPort final : public control::Component {
         pages_(pages),
         commands_(commands) {}
 
-  /// These two return an error text, or "". They do nothing if the port is turned off.
-  std::string bind();
-  std::string serve();
+  /// These two return an error text, or nullopt. They do nothing if the port is turned off.
+  std::optional<std::string> bind();
+  std::optional<std::string> serve();
   void close() override;
 
   /// Returns 0 if the port is turned off.
@@ -43,9 +43,9 @@ class AdminPort final : public control::Component {
   const std::string& token() const { return token_; }
 
   // A reload has two steps, as in Listeners.
-  /// Returns an error text, or "". Opens the socket of another address. commit() or abandon() must
-  /// follow in both cases.
-  std::string prepare(const config::AdminSettings& next, bool is_dry_run);
+  /// Returns an error text, or nullopt. Opens the socket of another address. commit() or abandon()
+  /// must follow in both cases.
+  std::optional<std::string> prepare(const config::AdminSettings& next, bool is_dry_run);
   /// Open connections stay. REQUIRES: the settings are the new ones.
   void commit();
   void abandon();

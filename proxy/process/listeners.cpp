@@ -110,7 +110,8 @@ Listeners::~Listeners() {
   for (Bound& bound : next_) close_copies(bound);
 }
 
-std::string Listeners::prepare(const config::Settings& settings, uint32_t workers, bool is_trial) {
+std::optional<std::string> Listeners::prepare(const config::Settings& settings, uint32_t workers,
+                                              bool is_trial) {
   std::vector<WantedSocket> wanted = sockets_wanted_by(settings);
   std::vector<std::string> leaving;
   for (const Bound& old : bound_) {
@@ -119,16 +120,18 @@ std::string Listeners::prepare(const config::Settings& settings, uint32_t worker
   }
   for (WantedSocket& one : wanted) {
     if (!has_socket(bound_, one.spec.key)) one.spec.leaving = leaving;
-    const std::string why = open(*one.pool, *one.address, one.spec, workers, is_trial);
-    if (!why.empty()) return why + " (pool " + one.pool->name + ")";
+    const auto why = open(*one.pool, *one.address, one.spec, workers, is_trial);
+    if (why) return *why + " (pool " + one.pool->name + ")";
     next_.back().handshakes = handshake_limits(settings);
     if (!one.address->is_unix()) next_.back().is_load_balancer = load_balancers_of(*one.pool);
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string Listeners::open(const config::PoolSettings& pool, const config::Address& address,
-                            const common::ListenSpec& spec, uint32_t workers, bool is_trial) {
+std::optional<std::string> Listeners::open(const config::PoolSettings& pool,
+                                           const config::Address& address,
+                                           const common::ListenSpec& spec, uint32_t workers,
+                                           bool is_trial) {
   const bool is_new = !has_socket(bound_, spec.key);
   if (is_new && sockets_.is_open(spec.key)) return cannot_listen(spec, EADDRINUSE);
   const auto socket = sockets_.open(spec, workers);
@@ -142,16 +145,17 @@ std::string Listeners::open(const config::PoolSettings& pool, const config::Addr
                                           .backlog = static_cast<int>(pool.backlog),
                                           .mode = spec.mode,
                                           .tls = address.tls});
-  if (!is_new || is_trial) return {};
+  if (!is_new || is_trial) return std::nullopt;
   for (uint32_t worker = 0; worker < workers; ++worker) {
     if (bound.copies.emplace_back(bound.socket->copies_for(worker, workers)).empty()) {
       return cannot_listen(spec, EMFILE);
     }
   }
   // abandon() would reset the clients that a replacement has taken, so it listens in commit().
-  if (is_held_back_ || bound.socket->is_replacement()) return {};
+  if (is_held_back_ || bound.socket->is_replacement()) return std::nullopt;
   const int error = bound.socket->listen(bound.backlog);
-  return error == 0 ? std::string() : cannot_listen(spec, error);
+  if (error == 0) return std::nullopt;
+  return cannot_listen(spec, error);
 }
 
 void Listeners::commit() {

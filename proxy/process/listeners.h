@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,9 +53,10 @@ class Listeners {
   Listeners(const Listeners&) = delete;
   Listeners& operator=(const Listeners&) = delete;
 
-  /// Returns an error text for the operator, or an empty text. commit() or abandon() must follow in
+  /// Returns an error text for the operator, or nullopt. commit() or abandon() must follow in
   /// both cases. With `is_trial`, no client can connect to the new sockets, and abandon() follows.
-  std::string prepare(const config::Settings& settings, uint32_t workers, bool is_trial);
+  std::optional<std::string> prepare(const config::Settings& settings, uint32_t workers,
+                                     bool is_trial);
   void commit();
   void abandon();
   /// Closes this class's descriptors. A socket is gone when the workers have closed theirs too.
@@ -70,8 +72,8 @@ class Listeners {
   std::map<cluster::PoolId, ListenTexts> by_pool(const relay::ServingPlan& plan) const;
 
  private:
-  std::string open(const config::PoolSettings& pool, const config::Address& address,
-                   const common::ListenSpec& spec, uint32_t workers, bool is_trial);
+  std::optional<std::string> open(const config::PoolSettings& pool, const config::Address& address,
+                                  const common::ListenSpec& spec, uint32_t workers, bool is_trial);
   static void configure(const Bound& bound);
   /// Empties `list`, and closes the sockets that `kept` does not have.
   void close(std::vector<Bound>& list, const std::vector<Bound>& kept);

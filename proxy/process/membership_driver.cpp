@@ -27,16 +27,16 @@ std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings,
 
 }  // namespace
 
-std::string MembershipDriver::bind(common::ListeningSockets& sockets) {
+std::optional<std::string> MembershipDriver::bind(common::ListeningSockets& sockets) {
   const config::ClusterSettings& cluster = settings_.cluster;
-  if (!cluster.grouped() || cluster.role == config::MemberRole::kObserver) return {};
+  if (!cluster.grouped() || cluster.role == config::MemberRole::kObserver) return std::nullopt;
   const auto socket = sockets.open(listen_spec(*cluster.listen, "the peer port"), 1);
   if (!socket.ok()) return socket.error();
   peer_socket_ = socket.value();
-  return {};
+  return std::nullopt;
 }
 
-std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
+std::optional<std::string> MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
   const config::ClusterSettings& cluster = settings_.cluster;
   const bool is_observer = cluster.role == config::MemberRole::kObserver;
   if (cluster.grouped())
@@ -64,12 +64,12 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
     auto local_member = std::make_unique<member::LocalMember>(
         loop_, buffer_, mailbox_, cluster, [this] { return peer_socket_->copy(); }, upcalls);
     local_member->define(pool_seeds(settings_, topology_));
-    if (std::string why = local_member->start(succeeds); !why.empty()) return why;
+    if (auto why = local_member->start(succeeds)) return why;
     membership_ = std::move(local_member);
   }
   handover_.emplace(loop_, *membership_, topology_, workers_, cluster.election_timeout,
                     upcalls_.publish_plan);
-  return {};
+  return std::nullopt;
 }
 
 void MembershipDriver::define_pools() { membership_->define(pool_seeds(settings_, topology_)); }

@@ -46,11 +46,11 @@ class MembershipDriver final : public control::Component {
         incident_tracker_(incident_tracker),
         upcalls_(std::move(upcalls)) {}
 
-  /// Returns an error text, or "". Only a member with a log has a peer port.
-  std::string bind(common::ListeningSockets& sockets);
-  /// Returns an error text, or "". Fills in `on_stopped`, `search_marks` and `clock_sync` of
+  /// Returns an error text, or nullopt. Only a member with a log has a peer port.
+  std::optional<std::string> bind(common::ListeningSockets& sockets);
+  /// Returns an error text, or nullopt. Fills in `on_stopped`, `search_marks` and `clock_sync` of
   /// `upcalls`. With `succeeds`, the old process of an upgrade still has the log.
-  std::string start(member::Upcalls upcalls, bool succeeds);
+  std::optional<std::string> start(member::Upcalls upcalls, bool succeeds);
   /// Names the file's pools to the membership. start() does that itself, but only in a cluster.
   void define_pools();
   /// Takes a map of the membership.

@@ -345,12 +345,13 @@ Takeover::Upcalls Process::takeover_upcalls() {
 }
 
 Upgrader::Upcalls Process::upgrader_upcalls() {
-  return {.refusal = [this]() -> std::string {
+  return {.refusal = [this]() -> std::optional<std::string> {
             if (pages_.is_shutting_down()) return "the proxy is shutting down";
             if (control::running_drill(topology_.map())) return "a drill is running; stop it first";
             if (migrations_.is_running()) return "this proxy runs a migration; wait for its end";
             // A sweep would go on deleting by the ring of this process.
-            return changes_.is_sweeping() ? "a sweep for orphans is running; wait for its end" : "";
+            if (changes_.is_sweeping()) return "a sweep for orphans is running; wait for its end";
+            return std::nullopt;
           },
           .announce_upgrade =
               [this] {
@@ -417,37 +418,36 @@ bool Process::inherit_sockets() {
     sockets_.inherit(activated_sockets());
     return true;
   }
-  const std::string why = takeover_.await_offer(common::Descriptor(options_.take_over));
+  const auto why = takeover_.await_offer(common::Descriptor(options_.take_over));
   readiness_.proxies().inherit(takeover_.predecessor().ready_since_ms());
-  return why.empty() || cannot_start("cannot take over", {{"why", why}});
+  return !why || cannot_start("cannot take over", {{"why", *why}});
 }
 
 bool Process::bind_ports() {
-  std::string why = stages_file_.read(settings_.cluster.data_dir);
-  if (!why.empty()) {
+  auto why = stages_file_.read(settings_.cluster.data_dir);
+  if (why) {
     return cannot_start(
         "cannot read the stages of encryption",
-        {{"why", why}, {"hint", "if `quorate diff` shows no difference, delete the file"}});
+        {{"why", *why}, {"hint", "if `quorate diff` shows no difference, delete the file"}});
   }
   topology_.build_plan(settings_, {}, {});
   why = listeners_.prepare(settings_, facts_.workers, false);
-  if (!why.empty()) {
+  if (why) {
     listeners_.abandon();
-    return cannot_start(why, {});
+    return cannot_start(*why, {});
   }
   why = admin_port_.bind();
-  if (!why.empty()) {
-    return cannot_start(why, {{"hint", "each proxy on a host needs its own admin.listen"}});
+  if (why) {
+    return cannot_start(*why, {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
   if (!takeover_.predecessor().is_taking_over() && !open_admin_port()) return false;
   why = membership_.bind(sockets_);
-  return why.empty() ||
-         cannot_start(why, {{"hint", "this is the peer port; see [cluster] listen"}});
+  return !why || cannot_start(*why, {{"hint", "this is the peer port; see [cluster] listen"}});
 }
 
 bool Process::open_admin_port() {
-  const std::string why = admin_port_.serve();
-  return why.empty() || cannot_start("cannot listen on the admin port", {{"why", why}});
+  const auto why = admin_port_.serve();
+  return !why || cannot_start("cannot listen on the admin port", {{"why", *why}});
 }
 
 void Process::check_new_pools() {
@@ -472,15 +472,14 @@ void Process::check_new_pools() {
 bool Process::start_membership() {
   const upgrade::Offer& offer = takeover_.predecessor().offer();
   discoverer_.set_pools(settings_);
-  std::string why = membership_.start(membership_upcalls(), offer.has_log);
-  if (!why.empty()) return cannot_start("cannot take part in the cluster", {{"why", why}});
+  auto why = membership_.start(membership_upcalls(), offer.has_log);
+  if (why) return cannot_start("cannot take part in the cluster", {{"why", *why}});
   forwarding_.set_membership(&membership_.get());
   forwarding_.set_calls(membership_.handover().calls());
   components_.set_membership(membership_.get());
   if (!settings_.cluster.grouped()) {
     why = state_transfer_.inherit_map(offer);
-    if (!why.empty())
-      return cannot_start("cannot read the backends of the old process", {{"why", why}});
+    if (why) return cannot_start("cannot read the backends of the old process", {{"why", *why}});
     membership_.define_pools();
     for (const std::string& pool : pools_with_orphans_)
       membership_.standalone()->suspect_orphans(pool);
@@ -500,8 +499,8 @@ void Process::start_workers() {
   });
 }
 
-std::string Process::write_addresses() const {
-  if (options_.ready_file.empty()) return {};
+std::optional<std::string> Process::write_addresses() const {
+  if (options_.ready_file.empty()) return std::nullopt;
   ReadyAddresses ready{.pid = ::getpid(), .admin = admin_port_.port()};
   if (const auto* socket = membership_.peer_socket()) ready.peer = socket->port();
   for (const Listeners::Bound& bound : listeners_.bound())
@@ -510,14 +509,14 @@ std::string Process::write_addresses() const {
 }
 
 bool Process::report_ready() {
-  const std::string why = write_addresses();
-  return why.empty() ||
-         cannot_start("cannot write the ready file", {{"file", options_.ready_file}, {"why", why}});
+  const auto why = write_addresses();
+  return !why || cannot_start("cannot write the ready file",
+                              {{"file", options_.ready_file}, {"why", *why}});
 }
 
 void Process::renew_ready_file() const {
-  if (const std::string why = write_addresses(); !why.empty()) {
-    common::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", why}});
+  if (const auto why = write_addresses()) {
+    common::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", *why}});
   }
 }
 

@@ -19,6 +19,7 @@
 
 #include <initializer_list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -94,7 +95,8 @@ class Process {
   bool report_ready();
   bool cannot_start(std::string_view event, std::initializer_list<common::LogField> fields);
   void announce();
-  std::string write_addresses() const;  ///< into the ready file; returns why that has failed
+  /// Writes the ready file. Returns why that has failed, or nullopt.
+  std::optional<std::string> write_addresses() const;
   void renew_ready_file() const;
 
   // The map and the plan.

@@ -4,7 +4,7 @@
 
 namespace quorate::process {
 
-std::string write_ready_file(const std::string& path, std::string_view text) {
+std::optional<std::string> write_ready_file(const std::string& path, std::string_view text) {
   return common::write_atomically(path, text, 0666, common::Durability::kNone);
 }
 

@@ -59,7 +59,7 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
     const bool proposes =
         next.cluster.grouped() && next.cluster.role != config::MemberRole::kObserver &&
         pool.discovery == config::Discovery::kNone && map.find_pool(pool.name) == nullptr &&
-        control::wait_for_version(next, pool.name, map).empty();
+        !control::wait_for_version(next, pool.name, map);
     if (proposes)
       text += "note: pool " + pool.name +
               " serves when the cluster has created it; see quorate status\n";
@@ -133,12 +133,12 @@ void Reloader::answer_request(const ReloadFiles& files, const Request& request) 
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
 }
 
-std::string Reloader::renew(ConfigSources renewed) {
+std::optional<std::string> Reloader::renew(ConfigSources renewed) {
   if (phase_ != control::Phase::kServing) return "this process is stopping";
-  if (std::string why = upgrader_.refusal_for_changes(); !why.empty()) return why;
+  if (auto why = upgrader_.refusal_for_changes()) return why;
   config::Settings next = config::live_settings(settings_, renewed.settings);
   control::keep_leaving_entries(settings_, topology_.map(), next);
-  if (std::string why = listeners_.prepare(next, facts_.workers, false); !why.empty()) {
+  if (auto why = listeners_.prepare(next, facts_.workers, false)) {
     listeners_.abandon();
     return why;
   }
@@ -149,7 +149,7 @@ std::string Reloader::renew(ConfigSources renewed) {
     common::log_info("renewed", {{"change", change.text()}});
   }
   set_sources(std::move(renewed));
-  return {};
+  return std::nullopt;
 }
 
 admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::ReloadRequest flags) {
@@ -174,24 +174,22 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
     outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
   }
 
-  std::string why = control::refusal_for_reload(settings_, wanted, topology_.map());
-  if (why.empty())
-    why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
-  if (std::string upgrading = upgrader_.refusal_for_changes(); !upgrading.empty())
-    why = std::move(upgrading);
+  auto why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  if (!why) why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
+  if (auto upgrading = upgrader_.refusal_for_changes()) why = std::move(*upgrading);
   if (phase_ != control::Phase::kServing) why = "this process is stopping";
   if (!topology_.registry().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
-  if (why.empty()) why = files.log_problem;
+  if (!why && !files.log_problem.empty()) why = files.log_problem;
   FirstStarts first_starts = decide_first_starts(files, settings_, flags.allows_hidden_keys);
   outcome.diagnostics += first_starts.warnings;
-  if (why.empty()) why = first_starts.refusal;
-  if (why.empty() && !files.listen_hosts) why = files.listen_hosts.error();
-  if (why.empty()) sockets_.set_resolved(files.listen_hosts.value());
-  if (why.empty()) why = listeners_.prepare(next, facts_.workers, is_dry_run);
-  if (why.empty()) why = admin_port_.prepare(next.admin, is_dry_run);
-  outcome.ok = why.empty();
+  if (!why && !first_starts.refusal.empty()) why = first_starts.refusal;
+  if (!why && !files.listen_hosts) why = files.listen_hosts.error();
+  if (!why) sockets_.set_resolved(files.listen_hosts.value());
+  if (!why) why = listeners_.prepare(next, facts_.workers, is_dry_run);
+  if (!why) why = admin_port_.prepare(next.admin, is_dry_run);
+  outcome.ok = !why;
   if (outcome.ok) outcome.changes = control::reload_lines(settings_, wanted, topology_.map());
   if (!outcome.ok || is_dry_run) {
     listeners_.abandon();
@@ -200,9 +198,9 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
         outcome.ok ? (next.cluster.grouped()
                           ? cluster_warnings(next, topology_.map(), first_starts.refused_pools)
                           : "")
-                   : "error: " + why + "\n";
+                   : "error: " + *why + "\n";
     if (!is_dry_run)
-      common::log_error("reload refused, the old configuration stays", {{"why", why}});
+      common::log_error("reload refused, the old configuration stays", {{"why", *why}});
     return outcome;
   }
 

@@ -67,8 +67,8 @@ class Reloader final : public control::Component {
   void set_sources(ConfigSources sources) {
     sources_ = std::make_shared<const ConfigSources>(std::move(sources));
   }
-  /// Applies the result of plan_renewal(). Returns why that is not possible now, or "".
-  std::string renew(ConfigSources renewed);
+  /// Applies the result of plan_renewal(). Returns why that is not possible now, or nullopt.
+  std::optional<std::string> renew(ConfigSources renewed);
 
  private:
   struct Request {

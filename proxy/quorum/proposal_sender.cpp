@@ -214,7 +214,7 @@ void ProposalSender::fit_state_to_replicas(Operation& operation, uint8_t source)
   if (state.form != acceptor::Form::kDump) return;
   const uint32_t oldest = servers_.release_of(set.replicas[servers_.oldest_of(set, set.all())]);
   if (oldest < servers_.release_of(set.replicas[source])) {
-    state.incompatibility = redis::rewrite_dump_for(oldest, state.payload);
+    state.incompatibility = redis::rewrite_dump_for(oldest, state.payload).value_or("");
   }
 }
 

@@ -74,7 +74,7 @@ Seen feed(Side side, bool established, bool hostile, std::string_view bytes, siz
     drain(under_test, seen);
   }
   ASSERT(sealed || seen.frames.empty());
-  seen.problem = under_test.problem();
+  seen.problem = under_test.problem().value_or("");
   return seen;
 }
 

@@ -192,16 +192,16 @@ std::string_view rewrite_value(std::string_view value, uint16_t from, uint16_t t
 
 }  // namespace
 
-std::string_view rewrite_dump_for(uint32_t release, std::string& dump) {
+std::optional<std::string_view> rewrite_dump_for(uint32_t release, std::string& dump) {
   if (dump.size() <= kRdbFooterBytes) return kDamagedDump;
   RdbReader in(dump);
   const std::string_view value = in.take(dump.size() - kRdbFooterBytes);
   const auto from = static_cast<uint16_t>(in.little_endian(2));
   const uint16_t wanted = dump_format_of(release);
-  if (from <= wanted) return {};
+  if (from <= wanted) return std::nullopt;
   // A new checksum must not cover up damage.
   if (in.little_endian(8) != dump_checksum({dump.data(), value.size() + 2})) return kDamagedDump;
-  std::string_view incompatibility;
+  std::optional<std::string_view> incompatibility;
   for (uint16_t to = wanted; to < from && to <= kFormat88; ++to) {
     std::string older;
     const std::string_view why = rewrite_value(value, from, to, older);

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,10 +18,10 @@ namespace quorate::redis {
 /// The oldest release that may hold replicas, in the unit of Identity::release.
 inline constexpr uint32_t kOldestRelease = 700;
 
-/// Returns "" if a server of `release` (704 for 7.4) can read the rewritten `dump`. Otherwise
+/// Returns nullopt if a server of `release` (704 for 7.4) can read the rewritten `dump`. Otherwise
 /// returns the reason, as a static string; `dump` then has the oldest format that can hold its
 /// value, or is unchanged if it cannot be parsed. The time is linear in the size of `dump`.
-std::string_view rewrite_dump_for(uint32_t release, std::string& dump);
+std::optional<std::string_view> rewrite_dump_for(uint32_t release, std::string& dump);
 
 /// Appends the footer to a type byte and a value: RDB `format`, and the checksum.
 void append_dump_footer(uint16_t format, std::string& dump);

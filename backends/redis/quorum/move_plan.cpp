@@ -123,10 +123,10 @@ Decision MovePlan::copy_value(const Findings& findings) const {
   if (found->size() > kLargestTransaction) return without_change(kTooLargeToMove);
   std::string value(*found);
   if (!is_string && findings.oldest_release) {
-    const std::string_view incompatibility = rewrite_dump_for(*findings.oldest_release, value);
-    if (!incompatibility.empty()) {
+    const auto incompatibility = rewrite_dump_for(*findings.oldest_release, value);
+    if (incompatibility) {
       return without_change("-ERR the pool's oldest server could not hold the value: " +
-                            std::string(incompatibility) + "\r\n");
+                            std::string(*incompatibility) + "\r\n");
     }
   }
   Decision decision{.reply = is_rename ? "+OK\r\n" : ":1\r\n"};

@@ -142,7 +142,7 @@ Comparison Mirror::compare(bool all) {
     visit_streams(check);
   }
   feed_.catch_up();
-  result.gap = take_gap();
+  result.gap = take_gap().value_or("");
   visit_changes(check);
   return result;
 }
@@ -185,18 +185,19 @@ void Mirror::begin_progress(const std::string& verb) {
   progress_.begin(verb, pattern_.glob ? 0 : count);
 }
 
-std::string Mirror::take_gap() {
+std::optional<std::string> Mirror::take_gap() {
   const bool is_swapped = has_swapped(source_, swaps_);
-  const std::string gap = feed_.take_gap();
-  return gap.empty() && is_swapped ? "the source has swapped databases" : gap;
+  auto gap = feed_.take_gap();
+  if (!gap && is_swapped) return "the source has swapped databases";
+  return gap;
 }
 
 void Mirror::copy_round(const std::function<void()>& tick) {
   feed_.catch_up();
-  const std::string gap = take_gap();
-  if (gap.empty()) return copy_changes(tick);
+  const auto gap = take_gap();
+  if (!gap) return copy_changes(tick);
   is_compared_ = false;
-  progress_.note(gap + "; copying every key again");
+  progress_.note(*gap + "; copying every key again");
   progress_.note("copied " + keys_text(copy_all(true)) + " again");
 }
 
@@ -348,12 +349,12 @@ void Mirror::catch_up_with_pool() {
   } catch (const Error& error) {
     return stop_comparing_in_advance(error.what());
   }
-  std::string gap = pool_feed_.take_gap();
-  if (gap.empty() && is_swapped) gap = "the pool has swapped databases";
-  if (gap.empty()) return;
+  auto gap = pool_feed_.take_gap();
+  if (!gap && is_swapped) gap = "the pool has swapped databases";
+  if (!gap) return;
   compares_all_at_ = common::monotonic_now() + kPause;
   if (std::exchange(is_compared_, false))
-    progress_.note(gap + "; every key will be compared again");
+    progress_.note(*gap + "; every key will be compared again");
 }
 
 void Mirror::compare_all() {

@@ -80,8 +80,8 @@ class Mirror {
   void scan(Keyspace& keyspace, uint32_t database, const std::function<bool(Words&)>& visit) const;
   /// Begins a bar for all keys of the source.
   void begin_progress(const std::string& verb);
-  /// Returns the reason why every key must be copied again, or "".
-  std::string take_gap();
+  /// Returns the reason why every key must be copied again, or nullopt.
+  std::optional<std::string> take_gap();
   void copy_round(const std::function<void()>& tick);
   uint64_t copy_all(bool may_have_other_keys);
   uint64_t copy_keys(uint32_t database, Words keys);

@@ -2,6 +2,7 @@
 // RetryPolicy asks it between the steps.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "proxy/cli/backup/key_types.h"
@@ -12,9 +13,10 @@ namespace quorate::backup {
 
 class StopSignals {
  public:
-  /// Returns why the work must end, or an empty string.
-  std::string interruption() const {
-    return signals_.count() > tolerated_ ? "stopped by " + signals_.last() : "";
+  /// Returns why the work must end, or nullopt.
+  std::optional<std::string> interruption() const {
+    if (signals_.count() > tolerated_) return "stopped by " + signals_.last();
+    return std::nullopt;
   }
   /// From now on the first signal only sets is_asked_to_end().
   void tolerate_one() { tolerated_ = 1; }

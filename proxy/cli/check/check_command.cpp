@@ -82,8 +82,7 @@ void add_addresses(const config::PoolSettings& pool, const config::BackendSettin
                    std::vector<BackendCheck>& checks) {
   control::NameHistory history;
   history.on_lookup(control::look_up(entry.address.host));
-  if (!history.problem().empty())
-    checks.push_back({&pool, entry, {}, {.problem = history.problem()}});
+  if (history.problem()) checks.push_back({&pool, entry, {}, {.problem = *history.problem()}});
   for (const std::string& ip : history.addresses()) {
     config::BackendSettings backend = config::backend_at(entry, ip);
     const bool is_withheld = config::login_for(pool, backend.address, backend.name).withheld;

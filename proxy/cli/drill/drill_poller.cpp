@@ -83,7 +83,7 @@ void DrillPoller::poll_fleet() {
   if (!watches_fleet_) return;
   const auto fleet = read_fleet_health(ports_);
   std::string missing =
-      fleet.ok() ? drill::still_missing(before_, fleet.value()) : fleet.error().text;
+      fleet.ok() ? drill::still_missing(before_, fleet.value()).value_or("") : fleet.error().text;
   const std::scoped_lock lock(mutex_);
   last_poll_.polled_at = common::monotonic_now();
   last_poll_.missing = std::move(missing);

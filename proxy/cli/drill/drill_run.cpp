@@ -194,8 +194,8 @@ void DrillRun::observe() {
 }
 
 void DrillRun::evaluate(const std::string& traffic, const drill::TrafficReading& reading) {
-  const std::string reason = abort_monitor_.evaluate(traffic, reading, common::monotonic_now());
-  if (!reason.empty()) stop(Stop::kLimit, "aborted by " + reason);
+  const auto reason = abort_monitor_.evaluate(traffic, reading, common::monotonic_now());
+  if (reason) stop(Stop::kLimit, "aborted by " + *reason);
 }
 
 void DrillRun::stop(Stop kind, const std::string& reason) {

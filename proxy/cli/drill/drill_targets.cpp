@@ -68,7 +68,8 @@ std::string refusal_of_backends(const control::Fault& fault, const drill::FleetS
     if (!is_hit) continue;
     hits_any = true;
     if (pool.is_quorum() && for_share.empty()) {
-      for_share = control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum);
+      for_share =
+          control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum).value_or("");
     } else if (!pool.is_quorum() && fault.changes_answers()) {
       return fmt::format(
           R"({} needs consistency "byzantine" or "quorum", and pool {} has "{}": such a pool )"

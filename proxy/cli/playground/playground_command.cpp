@@ -212,9 +212,8 @@ std::string play(const PlaygroundOptions& options, const LocalCluster& local_clu
   Terminal terminal(lines, !options.json);
   Display display(options, local_cluster, terminal, lines);
   if (!options.ready_file.empty()) {
-    const std::string why =
-        process::write_ready_file(options.ready_file, addresses_json(local_cluster));
-    if (!why.empty()) return "cannot write the ready file " + options.ready_file + ": " + why;
+    const auto why = process::write_ready_file(options.ready_file, addresses_json(local_cluster));
+    if (why) return "cannot write the ready file " + options.ready_file + ": " + *why;
   }
   base::Instant now = common::monotonic_now();
   const base::Instant end = options.length ? now + *options.length : base::kNever;

@@ -42,7 +42,7 @@ void ChangeFeed::disconnect() {
 
 void ChangeFeed::add(std::string key) {
   constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
-  if (!gap_.empty() || (is_wanted_ && !is_wanted_(key))) return;
+  if (gap_ || (is_wanted_ && !is_wanted_(key))) return;
   const size_t size = key.size() + kBytesPerKey;
   if (keys_.insert(std::move(key)).second) bytes_ += size;
   if (bytes_ > max_bytes_)
@@ -57,7 +57,7 @@ Words ChangeFeed::take_keys() {
   return taken;
 }
 
-std::string ChangeFeed::take_gap() { return std::exchange(gap_, {}); }
+std::optional<std::string> ChangeFeed::take_gap() { return std::exchange(gap_, {}); }
 
 void ChangeFeed::subscribe() {
   server_.disconnect();

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <unordered_set>
 #include <utility>
@@ -47,12 +48,12 @@ class ChangeFeed {
   void add(std::string key);
 
   /// Returns true if the key is among the keys, or there is a gap.
-  bool covers(const std::string& key) const { return !gap_.empty() || keys_.contains(key); }
+  bool covers(const std::string& key) const { return gap_ || keys_.contains(key); }
   bool is_half_full() const { return bytes_ > max_bytes_ / 2; }
-  bool has_gap() const { return !gap_.empty(); }
+  bool has_gap() const { return gap_.has_value(); }
   Words take_keys();
-  /// Returns the reason for a gap, or "". The gap is then forgotten.
-  std::string take_gap();
+  /// Returns the reason for a gap, or nullopt. The gap is then forgotten.
+  std::optional<std::string> take_gap();
 
  private:
   void subscribe();
@@ -71,7 +72,7 @@ class ChangeFeed {
   bool is_subscribed_ = false;
   std::unordered_set<std::string> keys_;
   size_t bytes_ = 0;
-  std::string gap_;
+  std::optional<std::string> gap_;
 };
 
 }  // namespace quorate::keys

@@ -31,7 +31,7 @@ void RetryPolicy::run(const std::function<void()>& step) {
 }
 
 void RetryPolicy::check() const {
-  if (const std::string why = callbacks_.interruption(); !why.empty()) throw Error(why);
+  if (const auto why = callbacks_.interruption()) throw Error(*why);
 }
 
 }  // namespace quorate::keys

@@ -16,7 +16,7 @@ class RetryPolicy {
     /// Tells the operator that a step is repeated.
     std::function<void(const std::string& line)> note;
     /// Returns why the work must end now, or an empty string.
-    std::function<std::string()> interruption;
+    std::function<std::optional<std::string>()> interruption;
   };
 
   /// Without a `length`, no step is repeated, and a TransientError reaches the caller.

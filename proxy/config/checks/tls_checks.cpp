@@ -175,9 +175,9 @@ void TlsUses::check_cluster() {
   if (!has_certificate || !has_ca || profile->loaded.profile == nullptr) return;
   const tls::Profile& loaded = *profile->loaded.profile;
   const std::string subject = "the certificate of " + header_of(*profile);
-  std::string why = loaded.why_untrusted(false);
-  if (why.empty() && cluster.role != MemberRole::kObserver) why = loaded.why_untrusted(true);
-  if (!why.empty()) table.error("tls", "tls: other members would refuse " + subject + ": " + why);
+  auto why = loaded.why_untrusted(false);
+  if (!why && cluster.role != MemberRole::kObserver) why = loaded.why_untrusted(true);
+  if (why) table.error("tls", "tls: other members would refuse " + subject + ": " + *why);
   if (!peer::names_member(loaded.chain().front(), cluster.member)) {
     table.error("member", "member: " + subject +
                               " must have exactly this name as its common name or as a DNS name" +

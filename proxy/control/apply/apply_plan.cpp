@@ -94,7 +94,7 @@ class PoolSteps {
       refuse(fmt::format("its consistency cannot change to or from \"{}\"{}",
                          to_string(std::max(current.consistency, wanted.consistency)), kNewPool));
     } else if (current.mac_key_id != wanted.mac_key_id) {
-      refuse(refusal_for_mac_key(current, wanted.mac_key_id));
+      refuse(refusal_for_mac_key(current, wanted.mac_key_id).value_or(""));
     } else if (current.is_quorum() && current.placement != wanted.placement) {
       refuse(std::string("the hash and the ring of a quorum pool cannot change") + kNewPool);
     } else if (now_.is_reordered) {

@@ -345,18 +345,18 @@ std::vector<std::string> file_warnings(const config::Settings& settings,
   std::vector<std::string> found = withheld_passwords(settings, map);
   for (const config::PoolSettings& pool : settings.pools) {
     if (const cluster::Pool* agreed = map.find_pool(pool.name)) {
-      std::string why = refusal_for_hash(pool, agreed->spec);
+      auto why = refusal_for_hash(pool, agreed->spec);
       if (agreed->release == cluster::ReleaseStage::kReleased) {
         why = "pool " + pool.name +
               " was released; delete it from the file when its clients have left";
       } else if (agreed->is_released()) {
         why = "a release is not finished; run quorate pool release -p " + pool.name;
       }
-      if (!why.empty()) found.push_back(std::move(why));
+      if (why) found.push_back(std::move(*why));
     } else if (has_seed(pool)) {
-      std::string why = wait_for_version(settings, pool.name, map);
-      if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
-      found.push_back("pool " + pool.name + ": " + why);
+      auto why = wait_for_version(settings, pool.name, map);
+      if (!why) why = "the configuration file has this pool, but the cluster does not";
+      found.push_back("pool " + pool.name + ": " + *why);
     }
   }
   for (const Difference& one : drift_of(settings, map))

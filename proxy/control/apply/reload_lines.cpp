@@ -176,8 +176,8 @@ std::string rewrite_line(const std::string& pool) {
          ": values that quorate pool reencrypt has not rewritten become unreadable";
 }
 
-std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted,
-                                 bool force) {
+std::optional<std::string> refusal_for_policies(const config::Settings& running,
+                                                const config::Settings& wanted, bool force) {
   for (const config::PoolSettings& pool : wanted.pools) {
     PolicyReplacement replacement = replacement_by_reload(running, pool);
     if (!replacement.refusal.empty()) return std::move(replacement.refusal);
@@ -187,7 +187,7 @@ std::string refusal_for_policies(const config::Settings& running, const config::
                            ? "this file ends the encryption of some keys"
                            : "this file needs all values to be rewritten first");
   }
-  return {};
+  return std::nullopt;
 }
 
 std::vector<std::string> reload_lines(const config::Settings& running,

@@ -2,6 +2,7 @@
 // of a pool; `quorate apply` does that. Pure. Called by the Reloader.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,10 +22,10 @@ std::vector<std::string> reload_lines(const config::Settings& running,
 
 /// Returns the line of a reload that is safe only if the values of the pool were rewritten.
 std::string rewrite_line(const std::string& pool);
-/// Returns why a pool whose key policies no cluster keeps cannot get those of `wanted`, or "".
+/// Returns why a pool whose key policies no cluster keeps cannot get those of `wanted`, or nullopt.
 /// Only with `force` may the step end an encryption, or rely on an earlier `pool reencrypt`.
-std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted,
-                                 bool force);
+std::optional<std::string> refusal_for_policies(const config::Settings& running,
+                                                const config::Settings& wanted, bool force);
 
 /// Gives `next` the entries of the servers that have left the file, but not yet the cluster. Until
 /// `quorate apply` has moved their keys, they need their password, TLS and database. Likewise, it

@@ -79,13 +79,13 @@ OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
   return command;
 }
 
-std::string max_pause_refusal(const config::Settings& settings, const std::string& pool,
-                              uint32_t max_pause_ms) {
+std::optional<std::string> max_pause_refusal(const config::Settings& settings,
+                                             const std::string& pool, uint32_t max_pause_ms) {
   const auto own = std::ranges::find(settings.pools, pool, &config::PoolSettings::name);
   const base::Duration busy_timeout = own != settings.pools.end()
                                           ? own->limits.busy_timeout
                                           : config::PoolSettings().limits.busy_timeout;
-  if (2 * std::chrono::milliseconds(max_pause_ms) <= busy_timeout) return {};
+  if (2 * std::chrono::milliseconds(max_pause_ms) <= busy_timeout) return std::nullopt;
   return fmt::format(
       "--max-pause is {}, but must be at most {}: half of the busy_timeout of pool {}",
       base::format_duration_ms(max_pause_ms), base::format_duration(busy_timeout / 2), pool);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "proxy/config/settings.h"
@@ -15,9 +16,9 @@ OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
 OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
                                           const cluster::ClusterMap& map);
 
-/// Returns why a migration of the pool must not pause that long, or "". Commands that wait for
+/// Returns why a migration of the pool must not pause that long, or nullopt. Commands that wait for
 /// busy_timeout fail. That setting is in the file, so only this proxy's value is checked.
-std::string max_pause_refusal(const config::Settings& settings, const std::string& pool,
-                              uint32_t max_pause_ms);
+std::optional<std::string> max_pause_refusal(const config::Settings& settings,
+                                             const std::string& pool, uint32_t max_pause_ms);
 
 }  // namespace quorate::control

@@ -319,10 +319,10 @@ bool Discovery::end_round() {
     best_votes = votes;
   }
   bool changed = false;
+  problem_.reset();
   if (best == nullptr) {
-    problem_ = std::move(problem);
+    if (!problem.empty()) problem_ = std::move(problem);
   } else {
-    problem_.clear();
     const bool worse = found_ && ((certain_ && !best->certain) || best->epoch < epoch_);
     if (!worse || ++older_rounds_ >= kOlderRounds) changed = adopt(*best);
   }

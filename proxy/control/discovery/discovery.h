@@ -63,8 +63,8 @@ class Discovery {
   void hint(base::Instant now);
 
   const std::optional<FoundServers>& found() const { return found_; }
-  /// Returns why the last round failed, or "".
-  const std::string& problem() const { return problem_; }
+  /// Returns why the last round failed, or nullopt.
+  const std::optional<std::string>& problem() const { return problem_; }
 
  private:
   bool adopt(const DiscoveryAnswer& answer);
@@ -81,7 +81,7 @@ class Discovery {
   std::set<std::string, std::less<>> ids_;  // node ids of the adopted answer
   uint32_t older_rounds_ = 0;
   base::Duration spacing_{};  // pause between rounds that hints start
-  std::string problem_;
+  std::optional<std::string> problem_;
 };
 
 }  // namespace quorate::control

@@ -128,9 +128,9 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
                       const NameHistories& names, const cluster::ClusterMap& map) {
   DnsStep step;
   for (const config::BackendSettings& entry : pool.backends) {
-    const std::string& problem = history_of(names, entry).problem();
-    if (config::is_expanded(pool, entry) && !problem.empty()) {
-      step.problem = entry.address.host + " " + problem;
+    const auto& problem = history_of(names, entry).problem();
+    if (config::is_expanded(pool, entry) && problem) {
+      step.problem = entry.address.host + " " + *problem;
     }
   }
   std::vector<cluster::Change> changes;
@@ -157,15 +157,16 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
   return step;
 }
 
-std::string dns_refusal(const config::Settings& settings, const NameHistories& names,
-                        const cluster::ClusterMap& map, const cluster::Change& change) {
+std::optional<std::string> dns_refusal(const config::Settings& settings, const NameHistories& names,
+                                       const cluster::ClusterMap& map,
+                                       const cluster::Change& change) {
   const auto refused = [](const std::string& pool, const char* what) {
     return "pool " + pool + " takes its backends from DNS (resolve = \"all\"), so " + what;
   };
   constexpr const char* kNoCopies = "it cannot keep copies";
   if (const auto* defined = std::get_if<cluster::DefinePool>(&change)) {
     const cluster::PoolSpec& spec = defined->spec;
-    if (pool_that_resolves(settings, spec.name) == nullptr) return {};
+    if (pool_that_resolves(settings, spec.name) == nullptr) return std::nullopt;
     if (keeps_copies(spec.consistency)) return refused(spec.name, kNoCopies);
     const cluster::Pool* agreed = map.find_pool(spec.name);
     if (agreed != nullptr && agreed->spec.placement != spec.placement) {
@@ -178,7 +179,7 @@ std::string dns_refusal(const config::Settings& settings, const NameHistories& n
     }
   } else if (const auto* removed = std::get_if<cluster::RemoveBackend>(&change)) {
     const auto backend = map.backends.find(removed->backend);
-    if (backend == map.backends.end()) return {};
+    if (backend == map.backends.end()) return std::nullopt;
     const auto* pool = pool_that_resolves(settings, map.pools.at(backend->second.pool).spec.name);
     const auto* entry =
         pool != nullptr ? config::origin_of(*pool, backend->second.spec.name) : nullptr;
@@ -187,7 +188,7 @@ std::string dns_refusal(const config::Settings& settings, const NameHistories& n
       return refused(pool->name, "this backend would come back; drain it, or take it out of DNS");
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -30,8 +30,9 @@ struct DnsStep {
 DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSettings& cluster,
                       const NameHistories& names, const cluster::ClusterMap& map);
 
-/// Returns why an operator may not make this change to a pool that follows DNS, or "".
-std::string dns_refusal(const config::Settings& settings, const NameHistories& names,
-                        const cluster::ClusterMap& map, const cluster::Change& change);
+/// Returns why an operator may not make this change to a pool that follows DNS, or nullopt.
+std::optional<std::string> dns_refusal(const config::Settings& settings, const NameHistories& names,
+                                       const cluster::ClusterMap& map,
+                                       const cluster::Change& change);
 
 }  // namespace quorate::control

@@ -12,7 +12,7 @@ void NameHistory::on_lookup(const Lookup& lookup) {
   } else if (lookup.value().size() > kMaxAddresses) {
     problem_ = "has more than " + std::to_string(kMaxAddresses) + " addresses";
   } else {
-    problem_.clear();
+    problem_.reset();
     answers_.emplace_back(lookup.value().begin(), lookup.value().end());
     if (answers_.size() > kAnswersToLeave) answers_.pop_front();
   }

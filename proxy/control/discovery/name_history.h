@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -26,16 +27,16 @@ class NameHistory {
 
   void on_lookup(const Lookup& lookup);
 
-  bool was_tried() const { return !answers_.empty() || !problem_.empty(); }
+  bool was_tried() const { return !answers_.empty() || problem_.has_value(); }
   /// Returns the addresses of the last answer, or none.
   std::set<std::string> addresses() const;
   bool is_gone(const std::string& address) const;
-  /// Returns why the last lookup was no answer, or "".
-  const std::string& problem() const { return problem_; }
+  /// Returns why the last lookup was no answer, or nullopt.
+  const std::optional<std::string>& problem() const { return problem_; }
 
  private:
   std::deque<std::set<std::string>> answers_;  ///< the newest is last
-  std::string problem_;
+  std::optional<std::string> problem_;
 };
 
 using NameHistories = std::map<std::string, NameHistory>;  ///< by DNS name

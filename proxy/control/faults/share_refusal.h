@@ -1,6 +1,7 @@
 // The cases in which a fault cannot be limited to a share of the clients (Fault::clients).
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "consensus/cluster/cluster_map.h"
@@ -8,9 +9,9 @@
 
 namespace quorate::control {
 
-/// Returns why the fault's share of the clients has no meaning, or an empty string. `pool` is a
+/// Returns why the fault's share of the clients has no meaning, or nullopt. `pool` is a
 /// pool that has one of the fault's backends.
-std::string refusal_for_share(const Fault& fault, const std::string& pool,
-                              cluster::Consistency consistency);
+std::optional<std::string> refusal_for_share(const Fault& fault, const std::string& pool,
+                                             cluster::Consistency consistency);
 
 }  // namespace quorate::control

@@ -23,9 +23,10 @@ void Job::cancel(const char* why) {
   if (cancelled_ == nullptr) cancelled_ = why;
 }
 
-std::string Job::interruption() const {
+std::optional<std::string> Job::interruption() const {
   if (const char* why = cancelled_) return why;
-  return common::monotonic_now() - polled_at_.load() > poll_timeout_ ? kInterrupted : "";
+  if (common::monotonic_now() - polled_at_.load() > poll_timeout_) return kInterrupted;
+  return std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -35,8 +36,8 @@ class Job {
   uint64_t id() const { return id_; }
   /// After this has returned false, the caller may read what the work has written.
   bool is_running() const { return is_running_; }
-  /// Returns why the work must end now, or "". Any thread may call it.
-  std::string interruption() const;
+  /// Returns why the work must end now, or nullopt. Any thread may call it.
+  std::optional<std::string> interruption() const;
 
  private:
   static constexpr const char* kInterrupted = "the command was interrupted";

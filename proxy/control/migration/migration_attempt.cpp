@@ -124,8 +124,8 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
     is_over_ = true;
     return {};
   }
-  if (std::string change = change_of_servers(map, pool); !change.empty()) {
-    fail(std::move(change));
+  if (auto change = change_of_servers(map, pool)) {
+    fail(std::move(*change));
     return {};
   }
   max_pause_ = std::chrono::milliseconds(pool.migration->max_pause_ms);
@@ -156,8 +156,8 @@ base::Instant MigrationAttempt::deadline() const {
   return waits_until_.value_or(base::kNever);
 }
 
-std::string MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
-                                                const cluster::Pool& pool) const {
+std::optional<std::string> MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
+                                                               const cluster::Pool& pool) const {
   for (const auto& [index, used] : servers_) {
     const MigrationRoutes::Node& node = routes_->nodes()[index];
     const cluster::Backend& server = *cluster::server_of_node(map, pool, node.name);
@@ -184,7 +184,7 @@ std::string MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
              "so the sources keep their remaining copies, as of the cutover";
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap& map,
@@ -224,7 +224,8 @@ cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant no
     case Proposal::kConfirm:
       for (const auto& [node, used] : servers_) change.servers.push_back(used);
       break;
-    case Proposal::kCancel: return cluster::CancelMigration{pool_, id_, false, failure_};
+    case Proposal::kCancel:
+      return cluster::CancelMigration{pool_, id_, false, failure_.value_or("")};
     case Proposal::kEnd:
       progress_.problem = remark_;
       return cluster::EndMigration{pool_, epoch_, progress_};
@@ -316,7 +317,7 @@ void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant n
     case Proposal::kCancel:
     case Proposal::kEnd:
       progress_.problem.clear();
-      failure_.clear();
+      failure_.reset();
       is_over_ = true;
   }
 }

@@ -46,8 +46,8 @@ class MigrationAttempt {
   const std::shared_ptr<const MigrationRoutes>& routes() const { return routes_; }
   /// Returns true if the attempt has ended, and waits for no outcome.
   bool is_over() const { return is_over_ && !proposal_; }
-  /// Returns why the attempt has failed, or "".
-  const std::string& failure() const { return failure_; }
+  /// Returns why the attempt has failed, or nullopt.
+  const std::optional<std::string>& failure() const { return failure_; }
   /// Returns true once the map has made this attempt's session the runner.
   bool has_claimed() const { return has_claimed_; }
   /// Returns the newest Migration::epoch that the attempt knows.
@@ -72,8 +72,9 @@ class MigrationAttempt {
   void plan_copy(const cluster::Migration& migration);
   void plan_cleanup(const cluster::Pool& pool);
   void plan_pause();
-  /// Returns why the servers that the attempt uses are not those of the map any more, or "".
-  std::string change_of_servers(const cluster::ClusterMap& map, const cluster::Pool& pool) const;
+  /// Returns why the servers that the attempt uses are not those of the map any more, or nullopt.
+  std::optional<std::string> change_of_servers(const cluster::ClusterMap& map,
+                                               const cluster::Pool& pool) const;
   CopierTask task_for(CopierStep step, const cluster::ClusterMap& map, base::Instant now);
   cluster::Change change_for(Proposal proposal, base::Instant now);
   void on_round(const CopierResult& result, base::Instant now);
@@ -96,7 +97,7 @@ class MigrationAttempt {
   std::optional<base::Instant> waits_until_;
   bool has_claimed_ = false;
   bool is_over_ = false;
-  std::string failure_;
+  std::optional<std::string> failure_;
   std::string remark_;  // stays in the map after the end
 
   base::Instant task_began_{};

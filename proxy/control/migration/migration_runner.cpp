@@ -100,13 +100,13 @@ void MigrationRunner::on_outcome(const group::Outcome& outcome, base::Instant no
 
 void MigrationRunner::end_attempt(base::Instant now, Output& output) {
   known_epoch_ = attempt_->epoch();
-  has_failed_ = !attempt_->failure().empty();
+  const auto& failure = attempt_->failure();
+  has_failed_ = failure.has_value();
   const bool had_copier = std::exchange(has_copier_, false);
   output.ends_copier = output.ends_copier || had_copier;
-  if (has_failed_) {
-    if (had_copier && progress_.problem != attempt_->failure())
-      output.failure = attempt_->failure();
-    progress_.problem = attempt_->failure().substr(0, cluster::kMaxTextBytes);
+  if (failure) {
+    if (had_copier && progress_.problem != *failure) output.failure = *failure;
+    progress_.problem = failure->substr(0, cluster::kMaxTextBytes);
     failing_since_ = failing_since_.value_or(now);
     not_before_ = now + (had_copier ? kDelayAfterFailure : kDelayOfWait);
   }

@@ -125,7 +125,7 @@ bool OrphanFinder::Share::has(std::string_view key) const {
 
 bool OrphanFinder::is_on_ring() const { return std::ranges::count(now_.is_own, true) != 0; }
 
-std::string OrphanFinder::refusal(std::string_view run_id) const {
+std::optional<std::string> OrphanFinder::refusal(std::string_view run_id) const {
   return other_run_ids_.contains(run_id) ? "the same server is in use under another address"
                                          : refusal_;
 }

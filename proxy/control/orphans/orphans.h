@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -57,9 +58,9 @@ class OrphanFinder {
 
   const relay::BackendPlan& server() const { return *server_; }
   bool is_on_ring() const;
-  /// Returns why an apparent orphan may still be in use on this server, or "" if a sweep is safe.
-  /// `run_id` is the server's run_id, or empty.
-  std::string refusal(std::string_view run_id) const;
+  /// Returns why an apparent orphan may still be in use on this server, or nullopt if a sweep is
+  /// safe. `run_id` is the server's run_id, or empty.
+  std::optional<std::string> refusal(std::string_view run_id) const;
   /// Returns true if the pool's clients reach this Redis database, and no other backend names it.
   bool covers(uint32_t database) const;
   /// Returns true if the key is an orphaned key now. Adds the key to `counts`.
@@ -82,7 +83,7 @@ class OrphanFinder {
   std::string address_;
   Share now_;
   Share after_;
-  std::string refusal_;
+  std::optional<std::string> refusal_;
   std::set<uint32_t> other_databases_;
   std::set<std::string, std::less<>> other_run_ids_;
 };

@@ -25,16 +25,18 @@ cluster::OnEject on_eject_of(config::OnEject on_eject) {
 
 }  // namespace
 
-std::string refusal_for_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed) {
-  if (!agreed.is_quorum() || agreed.placement.hash == pool.hash) return {};
+std::optional<std::string> refusal_for_hash(const config::PoolSettings& pool,
+                                            const cluster::PoolSpec& agreed) {
+  if (!agreed.is_quorum() || agreed.placement.hash == pool.hash) return std::nullopt;
   return "pool " + pool.name + ": the cluster uses hash \"" +
          std::string(ring::name_of(agreed.placement.hash)) +
          "\", and the hash of a quorum pool cannot change; change the file, or create a new pool "
          "and run quorate import";
 }
 
-std::string refusal_for_mac_key(const cluster::PoolSpec& agreed, cluster::KeyId in_file) {
-  if (trusts_servers(agreed.consistency) || agreed.mac_key_id == in_file) return {};
+std::optional<std::string> refusal_for_mac_key(const cluster::PoolSpec& agreed,
+                                               cluster::KeyId in_file) {
+  if (trusts_servers(agreed.consistency) || agreed.mac_key_id == in_file) return std::nullopt;
   return "its mac_key cannot change: the cluster uses the key with the id " +
          to_string(agreed.mac_key_id) + ", and the file has " +
          (in_file == cluster::KeyId{} ? "none" : to_string(in_file)) +
@@ -82,12 +84,13 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   return seed;
 }
 
-std::string withheld_password(const config::Settings& settings, const std::string& pool_name,
-                              const std::string& name, const std::string& address) {
+std::optional<std::string> withheld_password(const config::Settings& settings,
+                                             const std::string& pool_name, const std::string& name,
+                                             const std::string& address) {
   const auto pool = std::ranges::find(settings.pools, pool_name, &config::PoolSettings::name);
   const auto parsed = config::parse_address(address);
-  if (pool == settings.pools.end() || !parsed.ok()) return {};
-  if (!config::login_for(*pool, parsed.value(), name).withheld) return {};
+  if (pool == settings.pools.end() || !parsed.ok()) return std::nullopt;
+  if (!config::login_for(*pool, parsed.value(), name).withheld) return std::nullopt;
   const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
   return "pool " + pool->name + ": " + address + " is sent no password: " +
          (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
@@ -100,15 +103,16 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
   std::vector<std::string> warnings;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.state == cluster::BackendState::kRemoved) continue;
-    std::string warning = withheld_password(settings, map.pools.at(backend.pool).spec.name,
-                                            backend.spec.name, backend.spec.address);
-    if (!warning.empty()) warnings.push_back(std::move(warning));
+    auto warning = withheld_password(settings, map.pools.at(backend.pool).spec.name,
+                                     backend.spec.name, backend.spec.address);
+    if (warning) warnings.push_back(std::move(*warning));
   }
   return warnings;
 }
 
-std::string refusal_for_reload(const config::Settings& running, const config::Settings& wanted,
-                               const cluster::ClusterMap& map) {
+std::optional<std::string> refusal_for_reload(const config::Settings& running,
+                                              const config::Settings& wanted,
+                                              const cluster::ClusterMap& map) {
   for (const config::PoolSettings& pool : wanted.pools) {
     if (!running.cluster.grouped()) {
       if (!wanted.cluster.grouped() || !(pool.is_quorum() || pool.has_shards())) continue;
@@ -118,12 +122,12 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
     const cluster::Pool* agreed = map.find_pool(pool.name);
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     if (agreed != nullptr && old != running.pools.end() && old->hash != pool.hash) {
-      if (std::string why = refusal_for_hash(pool, agreed->spec); !why.empty()) return why;
+      if (auto why = refusal_for_hash(pool, agreed->spec)) return why;
     }
     // A running coordinator keeps its key, so only a start can bring a wrong key.
     if (agreed != nullptr && (old == running.pools.end() || old->mac_key != pool.mac_key)) {
-      const std::string why = refusal_for_mac_key(agreed->spec, pool.mac_key_id());
-      if (!why.empty()) return "pool " + pool.name + ": " + why;
+      const auto why = refusal_for_mac_key(agreed->spec, pool.mac_key_id());
+      if (why) return "pool " + pool.name + ": " + *why;
     }
     const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
     if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;
@@ -132,16 +136,16 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
            "remove -p " +
            pool.name + " first";
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string wait_for_version(const config::Settings& settings, std::string_view name,
-                             const cluster::ClusterMap& map) {
+std::optional<std::string> wait_for_version(const config::Settings& settings, std::string_view name,
+                                            const cluster::ClusterMap& map) {
   const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
-  if (pool == settings.pools.end() || !map.cluster) return {};
+  if (pool == settings.pools.end() || !map.cluster) return std::nullopt;
   const cluster::ClusterVersion needed =
       cluster::version_needed_by(seed_of(*pool, settings.cluster));
-  if (needed <= map.cluster_version) return {};
+  if (needed <= map.cluster_version) return std::nullopt;
   return "not served, because its settings need cluster version " + std::to_string(needed) +
          " and the cluster uses version " + std::to_string(map.cluster_version) +
          "; see quorate member list";

@@ -42,7 +42,7 @@ bool writes_no_marks(const cluster::ClusterMap& map, const cluster::Backend& bac
 
 bool has_foreign_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
                       const OwnKeys& seen) {
-  return seen.mark && !mark_check_of(map, backend).refusal_for_deleting(seen.mark).empty();
+  return seen.mark && mark_check_of(map, backend).refusal_for_deleting(seen.mark);
 }
 
 bool has_suspicious_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,

@@ -155,9 +155,8 @@ std::optional<std::string> refusal_for(const control::Fault& fault, const Target
   }
   for (const Targets::Replica& replica : targets.replicas) {
     if (!control::hits_backend(fault, replica.address, replica.zone)) continue;
-    std::string why =
-        control::refusal_for_share(fault, replica.pool, cluster::Consistency::kQuorum);
-    if (!why.empty()) return why;
+    auto why = control::refusal_for_share(fault, replica.pool, cluster::Consistency::kQuorum);
+    if (why) return why;
   }
   if (fault.kind == control::FaultKind::kSlow && fault.delay == base::Duration{}) {
     return "a slow fault needs a delay of at least 1 ms";

@@ -38,8 +38,9 @@ std::string written(const AbortCondition& condition) {
                                           : fmt::format("{:.0f}", condition.limit));
 }
 
-std::string AbortMonitor::evaluate(const std::string& traffic, const TrafficReading& reading,
-                                   base::Instant now) {
+std::optional<std::string> AbortMonitor::evaluate(const std::string& traffic,
+                                                  const TrafficReading& reading,
+                                                  base::Instant now) {
   std::deque<Past>& past = pasts_[traffic];
   if (past.empty()) past.push_back({now, {}});
   // A sum falls when one of its proxies does not answer. The window then starts again.
@@ -54,7 +55,7 @@ std::string AbortMonitor::evaluate(const std::string& traffic, const TrafficRead
     const std::string metric = excess(condition, past.front().reading, reading);
     if (!metric.empty()) return fmt::format("{}: {} at {}", written(condition), metric, traffic);
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::drill

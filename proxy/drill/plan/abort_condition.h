@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -52,10 +53,10 @@ class AbortMonitor {
   explicit AbortMonitor(std::vector<AbortCondition> conditions)
       : conditions_(std::move(conditions)) {}
 
-  /// Returns why the drill must end, or an empty string. `traffic` names who was read, such as "the
+  /// Returns why the drill must end, or nullopt. `traffic` names who was read, such as "the
   /// canaries of pool cache".
-  std::string evaluate(const std::string& traffic, const TrafficReading& reading,
-                       base::Instant now);
+  std::optional<std::string> evaluate(const std::string& traffic, const TrafficReading& reading,
+                                      base::Instant now);
 
  private:
   struct Past {

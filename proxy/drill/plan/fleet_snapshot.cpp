@@ -6,7 +6,7 @@
 
 namespace quorate::drill {
 
-std::string still_missing(const FleetSnapshot& before, const FleetSnapshot& now) {
+std::optional<std::string> still_missing(const FleetSnapshot& before, const FleetSnapshot& now) {
   for (const FleetProxy& proxy : before.proxies) {
     const auto found = std::ranges::find(now.proxies, proxy.name, &FleetProxy::name);
     // Observers come and go.
@@ -34,7 +34,7 @@ std::string still_missing(const FleetSnapshot& before, const FleetSnapshot& now)
     }
     if (pool.healthy && !found->healthy) return "pool " + pool.name + " is not healthy";
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::drill

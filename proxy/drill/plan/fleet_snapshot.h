@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -70,8 +71,8 @@ struct FleetSnapshot {
   std::vector<FleetPool> pools;
 };
 
-/// Returns what `now` still lacks of `before`, such as "10.0.1.1:6379 is not in use". Returns an
-/// empty string if all is healthy again. What was down before does not have to come back.
-std::string still_missing(const FleetSnapshot& before, const FleetSnapshot& now);
+/// Returns what `now` still lacks of `before`, such as "10.0.1.1:6379 is not in use". Returns
+/// nullopt if all is healthy again. What was down before does not have to come back.
+std::optional<std::string> still_missing(const FleetSnapshot& before, const FleetSnapshot& now);
 
 }  // namespace quorate::drill

@@ -130,7 +130,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   if (still != nullptr) {
     still->write();
     if (still->connection() != nullptr && still->connection()->over()) {
-      lose(*still, still->connection()->problem());
+      lose(*still, still->connection()->problem().value_or(""));
       still = nullptr;
     }
   }
@@ -280,7 +280,7 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
 void PeerPort::flush() {
   links_.write_all();
   for (const uint64_t id : links_.failed()) {
-    if (PeerLink* link = links_.find(id)) lose(*link, link->connection()->problem());
+    if (PeerLink* link = links_.find(id)) lose(*link, link->connection()->problem().value_or(""));
   }
 }
 
@@ -325,8 +325,7 @@ void PeerPort::on_end(io::Stream& stream, int status) {
   auto& link = *static_cast<PeerLink*>(stream.owner);
   const std::string why = status == UV_EOF ? base::text_of(base::ErrorKind::kClosedByPeer)
                                            : stream.why_ended(status).text;
-  const bool said = link.connection() != nullptr && !link.connection()->problem().empty();
-  lose(link, said ? link.connection()->problem() : why);
+  lose(link, link.connection() != nullptr ? link.connection()->problem().value_or(why) : why);
   finish_event();
 }
 

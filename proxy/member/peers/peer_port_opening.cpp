@@ -90,8 +90,8 @@ void PeerPort::review_names() {
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
     if (link == nullptr) continue;
-    const std::string why = link->connection()->problem_with_name();
-    if (!why.empty()) expel(*link, "name", why);
+    const auto why = link->connection()->problem_with_name();
+    if (why) expel(*link, "name", *why);
   }
 }
 

@@ -46,8 +46,8 @@ void FileWatcher::on_read(const SourceFiles& files) {
 void FileWatcher::on_planned(Renewal renewal) {
   if (is_outdated()) return;
   if (renewal.sources.files != sources_->files) {
-    std::string why = reloader_.renew(std::move(renewal.sources));
-    if (!why.empty()) renewal.problems.push_back(std::move(why));
+    auto why = reloader_.renew(std::move(renewal.sources));
+    if (why) renewal.problems.push_back(std::move(*why));
     sources_ = reloader_.sources();
   }
   incident_tracker_.set_renewal_problems(std::move(renewal.problems));

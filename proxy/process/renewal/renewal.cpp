@@ -44,14 +44,14 @@ std::string refusal_for_renewal(const config::Settings& before, const config::Se
       return change.path + " changes only at a restart";
     if (!is_credential(change.path)) return change.path + " changes only by quorate reload";
     if (!change.path.ends_with(".mac_key")) continue;
-    if (std::string why = control::refusal_for_reload(before, after, map); !why.empty()) return why;
+    if (auto why = control::refusal_for_reload(before, after, map)) return *why;
   }
   // The first half of an ACL file is a valid ACL file.
   for (size_t i = 0; i < before.pools.size(); ++i) {
     if (limits_default_user(before.pools[i]) && !limits_default_user(after.pools[i]))
       return "pool." + after.pools[i].name + ".users would let clients in without a login";
   }
-  return control::refusal_for_policies(before, after, /*force=*/false);
+  return control::refusal_for_policies(before, after, /*force=*/false).value_or("");
 }
 
 /// Returns the paths of the files that must change together.

@@ -93,7 +93,7 @@ void Handover::when_voting(std::function<void(std::string)> done) {
   wake();
 }
 
-std::string Handover::refusal_for_upgrade() const {
+std::optional<std::string> Handover::refusal_for_upgrade() const {
   if (member_ != nullptr && member_->parts.local_member.stopped()) {
     return "a new process could not open the log: " + member_->parts.local_member.stopped()->text;
   }
@@ -103,7 +103,7 @@ std::string Handover::refusal_for_upgrade() const {
   }
   const member::MemberStatus now = membership_.member_status();
   if (now.is_disk_stalled) return "a new process could not open the log: the disk is stalled";
-  if (now.has_leader || !now.outdated.empty() || !now.stopped.empty()) return {};
+  if (now.has_leader || !now.outdated.empty() || !now.stopped.empty()) return std::nullopt;
   return "this proxy reaches no leader, so a new process would get no map; see quorate status";
 }
 
@@ -194,9 +194,9 @@ void Handover::step_log(base::Instant now) {
       if (wants_log_ && now >= retry_at_.value_or(now)) open_log(now);
       return;
     case Stage::kCatchingUp:
-      if (const std::string why = local_member.voter_problem(); !why.empty()) {
+      if (const auto why = local_member.voter_problem()) {
         local_member.close_log();
-        return end_log_takeover(why);
+        return end_log_takeover(*why);
       }
       // An outdated Voter never gets a session, but it votes.
       if (!on_voting_ && !membership_.member_status().outdated.empty()) {

@@ -65,8 +65,8 @@ class Handover {
   void when_voting(std::function<void(std::string problem)> done);
 
   // The old process.
-  /// Returns why no upgrade can begin now, or an empty text.
-  std::string refusal_for_upgrade() const;
+  /// Returns why no upgrade can begin now, or nullopt.
+  std::optional<std::string> refusal_for_upgrade() const;
   void give_up();
   /// Undoes give_up(), as soon as the data directory is free.
   void take_back();

@@ -14,8 +14,8 @@ namespace quorate::process::upgrade {
 Predecessor::Predecessor(uv_loop_t* loop, Upcalls upcalls)
     : loop_(loop), upcalls_(std::move(upcalls)), channel_(loop) {}
 
-std::string Predecessor::await_offer(common::Descriptor channel,
-                                     common::ListeningSockets& sockets) {
+std::optional<std::string> Predecessor::await_offer(common::Descriptor channel,
+                                                    common::ListeningSockets& sockets) {
   stage_ = Stage::kGreeted;
   ::fcntl(channel.number(), F_SETFD, FD_CLOEXEC);
   if (!channel_.open(std::move(channel), *this)) return "only a running proxy may pass --take-over";

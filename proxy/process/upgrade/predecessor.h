@@ -33,9 +33,10 @@ class Predecessor final : private Channel::Listener {
 
   Predecessor(uv_loop_t* loop, Upcalls upcalls);
 
-  /// Returns a problem, or an empty text. Runs the loop until the offer is there, and gives the
+  /// Returns a problem, or nullopt. Runs the loop until the offer is there, and gives the
   /// sockets to `sockets`.
-  std::string await_offer(common::Descriptor channel, common::ListeningSockets& sockets);
+  std::optional<std::string> await_offer(common::Descriptor channel,
+                                         common::ListeningSockets& sockets);
   /// Returns an empty offer if no upgrade has started this process.
   const Offer& offer() const { return offer_; }
   /// Returns the time of the message ReadySince, or 0.
@@ -69,7 +70,7 @@ class Predecessor final : private Channel::Listener {
   Upcalls upcalls_;
   Channel channel_;
   Stage stage_ = Stage::kNone;
-  std::string problem_;
+  std::optional<std::string> problem_;
   std::vector<common::ListeningSockets::Entry> sockets_;
   common::Descriptor error_output_;
   Offer offer_;

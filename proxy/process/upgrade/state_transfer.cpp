@@ -117,8 +117,8 @@ void StateTransfer::inherit_backend_ids(const upgrade::Offer& offer) {
   topology_.keep_backend_ids(std::move(ids));
 }
 
-std::string StateTransfer::inherit_map(const upgrade::Offer& offer) {
-  if (offer.map.empty()) return {};
+std::optional<std::string> StateTransfer::inherit_map(const upgrade::Offer& offer) {
+  if (offer.map.empty()) return std::nullopt;
   auto map = cluster::decode_map(offer.map);
   auto seeds = decode_seeds(offer.seeds);
   const auto dns_seeds = decode_seeds(offer.dns_seeds);
@@ -141,7 +141,7 @@ std::string StateTransfer::inherit_map(const upgrade::Offer& offer) {
     }
   }
   membership_.standalone()->resume(std::move(map).value(), std::move(*seeds));
-  return {};
+  return std::nullopt;
 }
 
 std::vector<std::string> StateTransfer::warnings(const upgrade::Offer& offer) const {
@@ -176,7 +176,7 @@ std::vector<std::string> StateTransfer::refusals() const {
   return lines;
 }
 
-std::string StateTransfer::blocker(const upgrade::Offer& offer) {
+std::optional<std::string> StateTransfer::blocker(const upgrade::Offer& offer) {
   auto blockers = blockers_in(pages_.readiness());
   for (const std::string& subject : offer.unready) blockers.erase(subject);
   if (!blockers.empty()) return blockers.begin()->second;
@@ -186,7 +186,7 @@ std::string StateTransfer::blocker(const upgrade::Offer& offer) {
       return "pool " + pool->name + ": no backend answers";
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 void StateTransfer::on_script(const upgrade::Script& script) {

@@ -3,6 +3,7 @@
 // Upgrader calls the half that writes this state, and Takeover the half that reads it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,15 +42,15 @@ class StateTransfer {
   // The new process.
   /// REQUIRES: no plan is built yet.
   void inherit_backend_ids(const upgrade::Offer& offer);
-  /// Returns an error text, or "". Continues the old process's map, so that the file's pools are
-  /// then defined as in a reload. REQUIRES: there is no cluster.
-  std::string inherit_map(const upgrade::Offer& offer);
+  /// Returns an error text, or nullopt. Continues the old process's map, so that the file's pools
+  /// are then defined as in a reload. REQUIRES: there is no cluster.
+  std::optional<std::string> inherit_map(const upgrade::Offer& offer);
   /// Returns a warning for each part of the old process's map that does not apply any more.
   std::vector<std::string> warnings(const upgrade::Offer& offer) const;
   /// Returns a warning for each pool whose keys this process refuses until an `apply`.
   std::vector<std::string> refusals() const;
-  /// Returns what works in the old process, but not yet in this one, or "".
-  std::string blocker(const upgrade::Offer& offer);
+  /// Returns what works in the old process, but not yet in this one, or nullopt.
+  std::optional<std::string> blocker(const upgrade::Offer& offer);
   void on_script(const upgrade::Script& script);
   void on_stages(const upgrade::Stages& stages);
   void on_commit(const upgrade::Commit& commit);

@@ -112,7 +112,7 @@ void Successor::on_hello(const Hello& hello) {
   stage_ = Stage::kSubscribed;
   outcome_.new_pid = hello.pid;
   outcome_.new_release = hello.release;
-  if (const std::string problem = upcalls_.send_offer(); !problem.empty()) give_up(problem);
+  if (const auto problem = upcalls_.send_offer()) give_up(*problem);
 }
 
 }  // namespace quorate::process::upgrade

@@ -18,7 +18,7 @@ namespace quorate::process::upgrade {
 class Successor final : private Channel::Listener {
  public:
   struct Upcalls {
-    std::function<std::string()> send_offer;  ///< returns a problem, or an empty text
+    std::function<std::optional<std::string>()> send_offer;  ///< returns a problem, or nullopt
     std::function<void()> on_subscribed;
     std::function<void()> send_commit;
     /// Ends each attempt. After a success, the callee takes the channel over.

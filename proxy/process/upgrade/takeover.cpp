@@ -16,8 +16,8 @@ upgrade::Predecessor::Upcalls Takeover::predecessor_upcalls() {
       .on_abandoned = [this] { upcalls_.fail("the old process has given up the upgrade", ""); }};
 }
 
-std::string Takeover::await_offer(common::Descriptor channel) {
-  std::string why = predecessor_.await_offer(std::move(channel), sockets_);
+std::optional<std::string> Takeover::await_offer(common::Descriptor channel) {
+  auto why = predecessor_.await_offer(std::move(channel), sockets_);
   const upgrade::Offer& offer = predecessor_.offer();
   state_.inherit_backend_ids(offer);
   admin_port_.begin_takeover(offer.admin_port, offer.token);
@@ -41,11 +41,11 @@ void Takeover::begin() {
 
 void Takeover::on_tick(const control::Tick&) {
   if (!predecessor_.is_taking_over()) return;
-  const std::string blocker = state_.blocker(predecessor_.offer());
-  if (blocker.empty() && predecessor_.has_joined()) {
+  const auto blocker = state_.blocker(predecessor_.offer());
+  if (!blocker && predecessor_.has_joined()) {
     for (std::string& warning : state_.refusals()) predecessor_.warn(std::move(warning));
   }
-  predecessor_.report(blocker);
+  predecessor_.report(blocker.value_or(""));
 }
 
 bool Takeover::on_commit(const upgrade::Commit& commit) {

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,8 +46,9 @@ class Takeover final : public control::Component {
         upcalls_(std::move(upcalls)),
         predecessor_(loop, predecessor_upcalls()) {}
 
-  /// Returns an error text, or "". Blocks until the old process has sent its sockets and its offer.
-  std::string await_offer(common::Descriptor channel);
+  /// Returns an error text, or nullopt. Blocks until the old process has sent its sockets and its
+  /// offer.
+  std::optional<std::string> await_offer(common::Descriptor channel);
   /// Takes the old process's place in the cluster. REQUIRES: the workers run.
   void begin();
   void on_tick(const control::Tick& tick) override;

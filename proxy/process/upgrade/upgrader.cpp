@@ -31,10 +31,10 @@ void Upgrader::begin(const std::string& body, Answer answer) {
   if (timeout == base::Duration::zero() || timeout > upgrade::kMaxTimeout) {
     return answer(400, upgrade::to_json({.problem = "the timeout must be from 1 ms to 1 hour"}));
   }
-  if (const std::string why = refusal_for_upgrade(); !why.empty()) {
-    common::log_warn("upgrade refused", {{"why", why}});
+  if (const auto why = refusal_for_upgrade()) {
+    common::log_warn("upgrade refused", {{"why", *why}});
     const bool serves = phase_ == control::Phase::kServing && !client_transfer_;
-    return answer(409, upgrade::to_json({.problem = why, .old_serves = serves}));
+    return answer(409, upgrade::to_json({.problem = *why, .old_serves = serves}));
   }
   common::log_info("upgrading", {{"program", command_.front()}});
   answer_ = std::move(answer);
@@ -47,9 +47,10 @@ void Upgrader::take_client(worker::TransferredClient client) {
   workers_[worker]->take_client(std::move(client));
 }
 
-std::string Upgrader::refusal_for_changes() const {
+std::optional<std::string> Upgrader::refusal_for_changes() const {
   if (client_transfer_) return "an upgrade has replaced this process";
-  return is_upgrading() ? "an upgrade is running; try again when it has ended" : "";
+  if (is_upgrading()) return "an upgrade is running; try again when it has ended";
+  return std::nullopt;
 }
 
 bool Upgrader::postpones_reload() {
@@ -59,14 +60,14 @@ bool Upgrader::postpones_reload() {
   return true;
 }
 
-std::string Upgrader::refusal_for_upgrade() const {
+std::optional<std::string> Upgrader::refusal_for_upgrade() const {
   if (phase_ != control::Phase::kServing) return "the proxy is shutting down";
   if (::getpid() == 1) {
     return "this process has pid 1, so its container would end with it; replace the container";
   }
-  if (std::string why = upcalls_.refusal(); !why.empty()) return why;
-  const std::string why = refusal_for_changes();
-  return why.empty() ? membership_.handover().refusal_for_upgrade() : why;
+  if (auto why = upcalls_.refusal()) return why;
+  if (auto why = refusal_for_changes()) return why;
+  return membership_.handover().refusal_for_upgrade();
 }
 
 upgrade::Successor::Upcalls Upgrader::successor_upcalls() {
@@ -80,7 +81,7 @@ upgrade::Successor::Upcalls Upgrader::successor_upcalls() {
               }};
 }
 
-std::string Upgrader::send_offer() {
+std::optional<std::string> Upgrader::send_offer() {
   for (const common::ListeningSockets::Entry& entry : sockets_.list()) {
     common::Descriptor copy = common::Descriptor::copy_of(entry.descriptor);
     if (!copy.is_open()) return "this process has too many open files";
@@ -94,7 +95,7 @@ std::string Upgrader::send_offer() {
                        .has_log = membership_.handover().has_log()};
   state_.fill_in(offer);
   channel_.send(offer);
-  return {};
+  return std::nullopt;
 }
 
 void Upgrader::on_failed() {

@@ -29,7 +29,7 @@ class Upgrader final : public control::Component {
   using Answer = std::function<void(int status, std::string json)>;
   struct Upcalls {
     /// Returns the running work that an upgrade must wait for, as a refusal; or "".
-    std::function<std::string()> refusal;
+    std::function<std::optional<std::string>()> refusal;
     /// Returns group::Readiness::since_ms. Tells the other proxies of the upgrade.
     std::function<uint64_t()> announce_upgrade;
     std::function<void()> renew_ready_file;
@@ -72,16 +72,16 @@ class Upgrader final : public control::Component {
   /// Returns true in both processes, until the new one serves.
   bool is_upgrading() const { return successor_.is_starting() || predecessor_.is_taking_over(); }
   bool is_replaced() const { return client_transfer_.has_value(); }
-  /// Returns why the state of this process must not change now, or "". A new process has copied
-  /// that state, and would miss the change.
-  std::string refusal_for_changes() const;
+  /// Returns why the state of this process must not change now, or nullopt. A new process has
+  /// copied that state, and would miss the change.
+  std::optional<std::string> refusal_for_changes() const;
   /// Returns true if a SIGHUP must wait. The process that serves after the upgrade then gets it.
   bool postpones_reload();
 
  private:
   upgrade::Successor::Upcalls successor_upcalls();
-  std::string refusal_for_upgrade() const;
-  std::string send_offer();  ///< returns a problem, or ""
+  std::optional<std::string> refusal_for_upgrade() const;
+  std::optional<std::string> send_offer();  ///< returns a problem, or nullopt
   void on_failed();
   void on_replaced();
   void send_answer();

@@ -44,7 +44,8 @@ void CopyErrorTracker::note_error(const AcceptorRequest& request, std::string_vi
     if (state.incompatibility.empty()) {
       // The server reads fewer dump formats than its release suggests, as forks of Redis do.
       servers_.note_release(request.backend, redis::kOldestRelease);
-      state.incompatibility = redis::rewrite_dump_for(redis::kOldestRelease, state.payload);
+      state.incompatibility =
+          redis::rewrite_dump_for(redis::kOldestRelease, state.payload).value_or("");
     }
     if (!state.incompatibility.empty()) problem = {std::string(state.incompatibility)};
   }

@@ -96,8 +96,8 @@ std::optional<std::string> Users::violation(const Command& command) {
     error = "NOPERM this user has no permissions to access one of the keys used as arguments";
   } else if (!user.allows_channels(spec, arguments)) {
     error = "NOPERM this user has no permissions to access one of the channels used as arguments";
-  } else if (const auto option = user.refused_pattern(spec, arguments); !option.empty()) {
-    error = "ERR " + std::string(option) +
+  } else if (const auto option = user.refused_pattern(spec, arguments)) {
+    error = "ERR " + std::string(*option) +
             " option of SORT denied due to insufficient ACL permissions.";
   } else {
     return std::nullopt;

@@ -63,7 +63,7 @@ bool append_cross_pool_sum(const Join& join, std::string& out) {
 
 }  // namespace
 
-std::string cross_pool_failure(const Core& relay, const Join& join) {
+std::optional<std::string> cross_pool_failure(const Core& relay, const Join& join) {
   std::string failure;
   bool is_any_done = false;
   for (const relay::Fragment& fragment : join.memory.fragments) {
@@ -84,7 +84,8 @@ std::string cross_pool_failure(const Core& relay, const Join& join) {
   }
   // Without memory, the join has also dropped the order of its keys.
   if (failure.empty() && join.lacks_memory) wire::append_error(failure, kNoMemoryForReply);
-  if (failure.empty() || !join.is_write || !is_any_done) return failure;
+  if (failure.empty()) return std::nullopt;
+  if (!join.is_write || !is_any_done) return failure;
   return "-INDETERMINATE executed in part: " + failure.substr(1);
 }
 
@@ -215,7 +216,7 @@ void CrossPoolCommands::send_part(const Command& command, const Part& part, Join
 
 void CrossPoolCommands::render(const Core& relay, const Session& session, const Join& join,
                                std::string& out) {
-  out = cross_pool_failure(relay, join);
+  out = cross_pool_failure(relay, join).value_or("");
   if (!out.empty()) return;
   if (is_join_of(join, RedisCommand::kMset)) {
     for (const relay::Fragment& fragment : join.memory.fragments)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,8 +21,8 @@
 
 namespace quorate::redis {
 
-/// Returns the RESP error that replaces the reply of a join of several pools, or an empty string.
-std::string cross_pool_failure(const Core& relay, const Join& join);
+/// Returns the RESP error that replaces the reply of a join of several pools, or nullopt.
+std::optional<std::string> cross_pool_failure(const Core& relay, const Join& join);
 
 class CrossPoolCommands {
  public:

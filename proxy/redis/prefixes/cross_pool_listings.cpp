@@ -226,7 +226,7 @@ DispatchResult CrossPoolListings::ask(const Command& command, Arguments words,
 
 void CrossPoolListings::render(const Core& relay, const Session& session, const Join& join,
                                std::string& out) {
-  out = cross_pool_failure(relay, join);
+  out = cross_pool_failure(relay, join).value_or("");
   if (!out.empty()) return;
   const bool scans = join.opcode == static_cast<uint16_t>(RedisCommand::kScan);
   std::optional<uint64_t> cursor = 0;

@@ -107,7 +107,7 @@ link::GreetingVerdict QuorumPools::judge_greeting(const relay::BackendPlan& back
   auto verdict =
       judge_replica_greeting(link.greeting_replies_left(), reply, identity, acceptor::kScripts);
   if (verdict.refusal.empty() && !identity.process.empty()) {
-    verdict.refusal = mismatch(identity, backend.run_id);
+    verdict.refusal = mismatch(identity, backend.run_id).value_or("");
     if (QuorumPool* pool = find(backend.pool)) {
       pool->coordinator.note_release(backend.serial, identity.release);
     }

@@ -18,13 +18,14 @@ namespace {
 
 /// Returns a refusal if the command removes a voter, and too few of the others run. The cluster
 /// could then not even undo the removal. The leader ends the session of a member that is down.
-std::string refusal_for_voters(const OperatorCommand& command, const cluster::ClusterMap& map,
-                               const group::Connectivity& table) {
+std::optional<std::string> refusal_for_voters(const OperatorCommand& command,
+                                              const cluster::ClusterMap& map,
+                                              const group::Connectivity& table) {
   const auto* step =
       command.steps.empty() ? nullptr : std::get_if<raft::Change>(&command.steps.front());
   const auto* removal = step != nullptr ? std::get_if<raft::Remove>(&step->front()) : nullptr;
   if (removal == nullptr || map.members.at(removal->id).role != cluster::MemberRole::kVoter)
-    return {};
+    return std::nullopt;
   size_t voters = 0;
   std::vector<std::string> down;
   for (const auto& [id, member] : map.members) {
@@ -35,21 +36,22 @@ std::string refusal_for_voters(const OperatorCommand& command, const cluster::Cl
     const bool runs = has_session && (table.members.empty() || table.find(id) != nullptr);
     if (!runs) down.push_back(member.name);
   }
-  if (down.empty() || 2 * down.size() < voters) return {};
+  if (down.empty() || 2 * down.size() < voters) return std::nullopt;
   return "the other voters would have no majority, because member " + down.front() +
          " is down: start or remove that member first";
 }
 
 /// Returns a refusal if the command adds a server that would get none of its pool's passwords.
-std::string refusal_for_logins(const OperatorCommand& command, const config::Settings& settings,
-                               const cluster::ClusterMap& map) {
+std::optional<std::string> refusal_for_logins(const OperatorCommand& command,
+                                              const config::Settings& settings,
+                                              const cluster::ClusterMap& map) {
   const std::vector<std::string> before = withheld_passwords(settings, map);
   for (const std::string& warning : withheld_passwords(settings, map_after(command, map))) {
     if (std::ranges::find(before, warning) == before.end()) {
       return warning + "; then repeat this command";
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace
@@ -66,8 +68,8 @@ void ChangeApi::close() {
 }
 
 void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
-  if (const std::string why = refusal_(); !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+  if (const auto why = refusal_()) {
+    return answer(409, outcome_json({}, "invalid", *why));
   }
   const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
   if (request.action == "pool release") {
@@ -158,8 +160,8 @@ void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorStep
 }
 
 OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
-  if (const std::string why = refusal_(); !why.empty()) {
-    return {409, outcome_json({}, "busy", why)};
+  if (const auto why = refusal_()) {
+    return {409, outcome_json({}, "busy", *why)};
   }
   return orphan_job_.answer(
       body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(), *membership_,
@@ -167,7 +169,7 @@ OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
 }
 
 base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::string& body) const {
-  if (std::string why = refusal_(); !why.empty()) return base::Failure{std::move(why)};
+  if (auto why = refusal_()) return base::Failure{std::move(*why)};
   const std::string expected = parse_operator_request(body).value_or(OperatorRequest{}).fingerprint;
   if (!expected.empty() && expected != fingerprint_of(topology_.map()))
     return base::Failure{std::string("the cluster has changed since the plan was made")};
@@ -177,31 +179,31 @@ base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::stri
   const OperatorCommand& command = parsed.value();
   const uint32_t max_pause_ms =
       parse_operator_request(body).value_or(OperatorRequest{}).number_or("max_pause_ms", 0);
-  for (const std::string& why :
+  for (const auto& why :
        {resolver_.refusal_for(command), refusal_for_removal(command),
         max_pause_refusal(settings_, command.pool, max_pause_ms),
         refusal_for_voters(command, topology_.map(), *membership_->connectivity()),
         refusal_for_logins(command, settings_, topology_.map())}) {
-    if (!why.empty()) return base::Failure{why};
+    if (why) return base::Failure{*why};
   }
   return parsed;
 }
 
-/// Returns why `command` must not remove a pool, or an empty text. A pool that is created anew
+/// Returns why `command` must not remove a pool, or nullopt. A pool that is created anew
 /// cannot use the keys of its servers if they have versions.
-std::string ChangeApi::refusal_for_removal(const OperatorCommand& command) const {
+std::optional<std::string> ChangeApi::refusal_for_removal(const OperatorCommand& command) const {
   const std::string& name = command.removed_pool;
-  if (name.empty()) return {};
+  if (name.empty()) return std::nullopt;
   if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
     return "this proxy still serves pool " + name +
            ": delete the pool from the file of each proxy, and run quorate reload first";
   }
-  if (!topology_.map().find_pool(name)->spec.is_quorum()) return {};
+  if (!topology_.map().find_pool(name)->spec.is_quorum()) return std::nullopt;
   const auto plan = topology_.plan_for_workers();
   const bool has_clients = std::ranges::any_of(plan->pools, [&](const auto& pool) {
     return pool != nullptr && pool->name == name && facts_.pool_clients[pool->id].load() != 0;
   });
-  if (!has_clients) return {};
+  if (!has_clients) return std::nullopt;
   return "pool " + name + " still has clients at this proxy; try again after drain_timeout";
 }
 

@@ -32,7 +32,7 @@ class ChangeApi final : public Component {
   ChangeApi(uv_loop_t* loop, const Phase& phase, const config::Settings& settings,
             const relay::ProcessFacts& facts, const Topology& topology, const Resolver& resolver,
             const ReplicaAdmission& admission, BusyScriptTracker& busy_scripts,
-            std::function<std::string()> refusal)
+            std::function<std::optional<std::string>()> refusal)
       : loop_(loop),
         phase_(phase),
         settings_(settings),
@@ -59,7 +59,7 @@ class ChangeApi final : public Component {
   ServerCheck::Survey survey_of(const OperatorCommand& command,
                                 const OperatorRequest& request) const;
   void found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer);
-  std::string refusal_for_removal(const OperatorCommand& command) const;
+  std::optional<std::string> refusal_for_removal(const OperatorCommand& command) const;
 
   uv_loop_t* loop_;
   const Phase& phase_;
@@ -69,7 +69,7 @@ class ChangeApi final : public Component {
   const Resolver& resolver_;
   const ReplicaAdmission& admission_;
   BusyScriptTracker& busy_scripts_;
-  const std::function<std::string()> refusal_;
+  const std::function<std::optional<std::string>()> refusal_;
   member::Membership* membership_ = nullptr;
   std::optional<OperatorSteps> steps_;  ///< set with the membership
   std::optional<PoolRelease> release_;  ///< likewise

@@ -71,9 +71,8 @@ struct InspectionJob {
     Inspection found = inspect_server(pool, server);
     if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
     if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
-      std::string twin =
-          failover::refusal_for_twin(*map, backend->serial, {.run_id = found.run_id});
-      if (!twin.empty()) found.problem = std::move(twin);
+      auto twin = failover::refusal_for_twin(*map, backend->serial, {.run_id = found.run_id});
+      if (twin) found.problem = std::move(*twin);
     }
     if (found.ok() && !found.warning().empty()) {
       failure = {.text = backend->spec.address + " " + found.warning(), .is_warning = true};

@@ -114,9 +114,10 @@ const FoundServers* Discoverer::found(const std::string& name) const {
   return &*pool->second->found();
 }
 
-std::string Discoverer::problem(const std::string& name) const {
+std::optional<std::string> Discoverer::problem(const std::string& name) const {
   const auto pool = pools_.find(name);
-  return pool != pools_.end() ? pool->second->discovery.problem() : std::string();
+  if (pool != pools_.end()) return pool->second->discovery.problem();
+  return std::nullopt;
 }
 
 std::map<std::string, FoundServers> Discoverer::all_found() const {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "proxy/client/async_client.h"
@@ -31,8 +32,8 @@ class Discoverer : public Component {
   void hint(const std::string& pool);
   /// Returns nullptr if the pool has no discovery or no result yet.
   const FoundServers* found(const std::string& pool) const;
-  /// Returns why the last round of the pool has failed, or "".
-  std::string problem(const std::string& pool) const;
+  /// Returns why the last round of the pool has failed, or nullopt.
+  std::optional<std::string> problem(const std::string& pool) const;
   /// Returns the discovered servers by pool name.
   std::map<std::string, FoundServers> all_found() const;
   /// The loop must keep running until the handles are closed.

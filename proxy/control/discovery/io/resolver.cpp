@@ -152,14 +152,14 @@ void Resolver::propose(member::Membership& membership, cluster::Change change, b
   });
 }
 
-std::string Resolver::refusal_for(const OperatorCommand& command) const {
+std::optional<std::string> Resolver::refusal_for(const OperatorCommand& command) const {
   for (const group::Request& step : command.steps) {
     const auto* change = std::get_if<cluster::Change>(&step);
     if (change == nullptr) continue;
-    std::string why = dns_refusal(settings_, names_, topology_.map(), *change);
-    if (!why.empty()) return why;
+    auto why = dns_refusal(settings_, names_, topology_.map(), *change);
+    if (why) return why;
   }
-  return {};
+  return std::nullopt;
 }
 
 void Resolver::close() {

@@ -29,8 +29,8 @@ class Resolver final : public Component {
   void on_tick(const Tick& tick) override;
   /// Returns why a pool does not follow DNS, by pool.
   const std::map<std::string, std::string>& problems() const { return problems_; }
-  /// Returns why an operator may not do this, or "".
-  std::string refusal_for(const OperatorCommand& command) const;
+  /// Returns why an operator may not do this, or nullopt.
+  std::optional<std::string> refusal_for(const OperatorCommand& command) const;
   /// The map of the process that this one replaces has the pool already, from the same entries.
   void keep(const config::PoolSettings& pool) { applied_[pool.name] = pool; }
   /// The loop must keep running until the lookups have ended.

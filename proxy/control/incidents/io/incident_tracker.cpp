@@ -300,9 +300,9 @@ ClusterCondition IncidentTracker::cluster_condition(
 std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
                                         const member::MemberStatus& member_status) const {
   if (pool.follows_servers) {
-    std::string problem = from_.discoverer.problem(pool.name);
-    if (from_.discoverer.found(pool.name) != nullptr) return problem;
-    return "discovery has not found its servers yet" + (problem.empty() ? "" : ": " + problem);
+    const auto problem = from_.discoverer.problem(pool.name);
+    if (from_.discoverer.found(pool.name) != nullptr) return problem.value_or("");
+    return "discovery has not found its servers yet" + (problem ? ": " + *problem : "");
   }
   const cluster::Pool* agreed = from_.topology.map().find_pool(pool.name);
   if (agreed != nullptr) {
@@ -316,8 +316,8 @@ std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
     return member_status.outdated.empty() ? "not served until the cluster is reachable"
                                           : "not served, because this proxy is too old";
   }
-  const std::string why = wait_for_version(from_.settings, pool.name, from_.topology.map());
-  return why.empty() ? "not defined in the cluster yet" : why;
+  return wait_for_version(from_.settings, pool.name, from_.topology.map())
+      .value_or("not defined in the cluster yet");
 }
 
 const IncidentList& IncidentTracker::fresh_incidents() {

@@ -28,7 +28,7 @@ failover::Capabilities try_commands(client::BlockingClient& connection, cluster:
   connection.send(redis::kBeginTrial);
   const std::string begun = connection.receive();
   if (!connection.ok()) return {};
-  if (auto refusal = redis::refusal_of_trial(begun); !refusal.empty()) return {refusal};
+  if (auto refusal = redis::refusal_of_trial(begun)) return {*refusal};
   return redis::read_trial(mode, ask_all(connection, redis::trial_commands(mode, names)));
 }
 
@@ -70,9 +70,9 @@ std::string inspect_shard_server(client::BlockingClient& connection,
   seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
   // The mark of a server that a migration has emptied protects no keys.
   if (has_migrated && seen.keys == 0) seen.mark.origin = {};
-  return first_of({seen.capabilities.refusal,
-                   seen.first_error.empty() ? "" : "refuses " + seen.first_error,
-                   refusal_for_role(seen), refusal_for_origin(pool, backend, seen.mark.origin)});
+  return first_of(
+      {seen.capabilities.refusal, seen.first_error.empty() ? "" : "refuses " + seen.first_error,
+       refusal_for_role(seen).value_or(""), refusal_for_origin(pool, backend, seen.mark.origin)});
 }
 
 /// Release 0.2.0 has left a fence on its servers, but no mark.
@@ -99,7 +99,8 @@ std::string inspect_quorum_server(client::BlockingClient& connection,
   if (has_migrated && who.all_keys <= own_keys) mark.origin = {};
   const bool has_other_keys = who.keys > own_keys && (mark.view != 0 || !has_fence(connection));
   return first_of(
-      {refusal_for(who), try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
+      {refusal_for(who).value_or(""),
+       try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
        refusal_for_origin(pool, backend, mark.origin),
        has_other_keys ? "has keys, and a quorum pool needs empty servers: use another server, or " +
                             cluster::advice_to_flush(who.all_keys - own_keys)
@@ -150,8 +151,8 @@ void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSe
                                     {.user = backend.user, .password = backend.password},
                                     pool.limits.connect_timeout);
   const std::vector<std::string> replies = ask_all(connection, commands);
-  found.problem =
-      connection.ok() ? redis::read_list_trial(commands, replies) : connection.problem();
+  found.problem = connection.ok() ? redis::read_list_trial(commands, replies).value_or("")
+                                  : connection.problem();
 }
 
 Inspection inspect_server(const config::PoolSettings& pool,

@@ -45,10 +45,10 @@ void compare_backwards(Inspection& primary, Inspection& replica) {
     return;
   }
   const std::string after = "would be the only copy after a failover, as the other server then ";
-  if (auto words = refusal_for_memory(promoted.settings, former.settings); !words.empty()) {
-    replica.problem = after + words;
-  } else if (words = refusal_for_software(promoted, former); !words.empty()) {
-    replica.note = after + words;  // this is the right order of an upgrade
+  if (auto words = refusal_for_memory(promoted.settings, former.settings)) {
+    replica.problem = after + *words;
+  } else if (words = refusal_for_software(promoted, former); words) {
+    replica.note = after + *words;  // this is the right order of an upgrade
   }
 }
 
@@ -75,7 +75,7 @@ void compare_servers_of_shard(std::span<Inspection* const> servers, Inspection* 
     server->problem = found && source.mark.origin && found != source.mark.origin
                           ? "has the data of " + to_string(found, source.mark.origin.cluster) +
                                 ", unlike its primary"
-                          : refusal_for_join(shard, source, {}, *server->shard.seen);
+                          : refusal_for_join(shard, source, {}, *server->shard.seen).value_or("");
     if (server->ok() && primary.ok() && known_primary == nullptr)
       compare_backwards(primary, *server);
   }

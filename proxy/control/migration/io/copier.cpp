@@ -24,9 +24,10 @@ CopierResult result_with(CopierResult::End end, base::Problem problem) {
 Copier::Copier(MigrationSite site, std::function<void(CopierResult)> on_result)
     : site_(std::move(site)),
       on_result_(std::move(on_result)),
-      retry_policy_(
-          std::nullopt,
-          {.interruption = [this] { return canceller_->is_cancelled() ? "stopped" : ""; }}),
+      retry_policy_(std::nullopt, {.interruption = [this]() -> std::optional<std::string> {
+                      if (canceller_->is_cancelled()) return "stopped";
+                      return std::nullopt;
+                    }}),
       thread_([this] { run(); }) {}
 
 void Copier::start(CopierTask task, OrphanFinder::Plan plan) {

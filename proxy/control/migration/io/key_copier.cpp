@@ -255,8 +255,8 @@ base::Problem KeyCopier::copy_changes() {
 void KeyCopier::copy_changed_keys(size_t node) {
   Source& source = sources_.at(node);
   NodeConnection& server = nodes_.at(node);
-  if (const std::string gap = source.feed.take_gap(); !gap.empty()) {
-    throw keys::TransientError(server.server().label + ": " + gap);
+  if (const auto gap = source.feed.take_gap()) {
+    throw keys::TransientError(server.server().label + ": " + *gap);
   }
   const keys::Words changed = source.feed.take_keys();
   if (changed.empty()) return;

@@ -90,7 +90,7 @@ uint64_t direct_writers(keys::Keyspace& server) {
 class Surveyor {
  public:
   explicit Surveyor(const MigrationSite& site)
-      : site_(site), once_(std::nullopt, {.interruption = [] { return std::string(); }}) {}
+      : site_(site), once_(std::nullopt, {.interruption = [] { return std::nullopt; }}) {}
 
   MigrationSurvey run(bool accepts_orphans) {
     try {

@@ -75,18 +75,18 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
                                keys::RetryPolicy& retry_policy)
     : site_(site), node_(node), endpoint_(std::move(endpoint)), keyspace_(endpoint_, retry_policy) {
   run_id_ = keys::info_field(keyspace_.info("server"), "run_id").substr(0, cluster::kMaxNameBytes);
-  const std::string refusal = run_id_.empty() ? "the server does not report its run_id"
-                                              : site.servers[node].refusal(run_id_);
-  if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);
+  const auto refusal = run_id_.empty() ? "the server does not report its run_id"
+                                       : site.servers[node].refusal(run_id_);
+  if (refusal) throw keys::Error(endpoint_.name + ": " + *refusal);
 }
 
 void NodeConnection::require_own_data() {
   const keys::Reply text = keyspace_.ask(
       0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
-  std::string refusal = server().mark_check.refusal_for_deleting(cluster::parse_mark(text.text));
-  if (refusal.empty() && keys::info_field(keyspace_.info("replication"), "role") != "master")
+  auto refusal = server().mark_check.refusal_for_deleting(cluster::parse_mark(text.text));
+  if (!refusal && keys::info_field(keyspace_.info("replication"), "role") != "master")
     refusal = "the server is a replica";
-  if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);
+  if (refusal) throw keys::Error(endpoint_.name + ": " + *refusal);
 }
 
 std::map<uint32_t, uint64_t> NodeConnection::sizes() {

@@ -105,7 +105,7 @@ std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions
   }
   if (!connection.ok()) return connection.problem();
   if (mark && !server.mark_check) return "the server has the data of a pool with replicas";
-  return server.mark_check.refusal_for_deleting(mark);
+  return server.mark_check.refusal_for_deleting(mark).value_or("");
 }
 
 class ServerSweep {
@@ -115,7 +115,7 @@ class ServerSweep {
 
   SweptServer run() {
     result_.label = finder_.server().label;
-    result_.problem = finder_.refusal({});
+    result_.problem = finder_.refusal({}).value_or("");
     if (goes_on()) order_.protocol == cluster::Protocol::kRedis ? sweep_redis() : sweep_memcached();
     return result_;
   }
@@ -124,7 +124,7 @@ class ServerSweep {
   BlockingClient connect() const { return connect_to(finder_.server(), order_); }
 
   bool goes_on() {
-    if (result_.problem.empty()) result_.problem = order_.interruption();
+    if (result_.problem.empty()) result_.problem = order_.interruption().value_or("");
     result_.is_partial = listed_ >= order_.max_keys || result_.counts.orphans >= order_.max_orphans;
     return result_.problem.empty() && !result_.is_partial;
   }
@@ -142,7 +142,7 @@ class ServerSweep {
     const std::string who = server.ask({"iNFO", "server"});
     const std::string keyspace = server.ask({"iNFO", "keyspace"});
     if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
-    result_.problem = finder_.refusal(redis::read_identity(who).run_id);
+    result_.problem = finder_.refusal(redis::read_identity(who).run_id).value_or("");
     for (const uint32_t database : databases_in(keyspace)) {
       if (!finder_.covers(database) || !goes_on()) continue;
       const std::string reply = server.ask({"SELECT", std::to_string(database)});
@@ -252,8 +252,7 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
   const auto identify = [&](const relay::BackendPlan& server,
                             bool may_store) -> const std::string& {
     const auto [known, is_new] = identities.try_emplace(client::address_of(server).text());
-    if (is_new && order.interruption().empty())
-      known->second = identity_of(server, key, may_store, order);
+    if (is_new && !order.interruption()) known->second = identity_of(server, key, may_store, order);
     return known->second;
   };
   for (const OrphanFinder& finder : finders) identify(finder.server(), true);

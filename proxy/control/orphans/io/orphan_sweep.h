@@ -25,7 +25,7 @@ struct SweepOptions {
   uint64_t keys_per_second = 0;
   base::Duration timeout{};  ///< time limit of each reply
   /// Returns why the sweep must end now, or an empty text. Called before each deletion, too.
-  std::function<std::string()> interruption;
+  std::function<std::optional<std::string>()> interruption;
   /// Redis: a later migration ends a connection of this name, so a frozen sweep cannot delete the
   /// keys that it brings. May be empty.
   std::string connection_name{};

@@ -78,16 +78,16 @@ void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::
   const AdmitTask& task = exchange.task;
   if (task.action == kRead) return end(exchange, {});
   if (task.action == kTry) return try_commands(exchange);
-  std::string other = redis::mismatch(result.who, task.process);
-  if (other.empty() && result.mark.origin != task.origin) other = "has got other data";
-  if (!other.empty()) return end(exchange, std::move(other));
+  auto other = redis::mismatch(result.who, task.process);
+  if (!other && result.mark.origin != task.origin) other = "has got other data";
+  if (other) return end(exchange, std::move(*other));
   task.action == kAdmit ? admit(exchange) : write_mark(exchange);
 }
 
 void AdmissionClient::try_commands(Exchange& exchange) {
   constexpr auto kMode = cluster::Consistency::kQuorum;
   async_client_.ask(exchange.visit, redis::kBeginTrial, 1, [this, &exchange](const auto& begun) {
-    exchange.result.refusal = redis::refusal_of_trial(begun[0]);
+    exchange.result.refusal = redis::refusal_of_trial(begun[0]).value_or("");
     if (!exchange.result.refusal.empty()) return end(exchange, {});
     const redis::Pipeline commands = redis::trial_commands(kMode, {});
     async_client_.ask(exchange.visit, commands.bytes, commands.count(),

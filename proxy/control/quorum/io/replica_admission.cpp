@@ -131,7 +131,7 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
   Seen& seen = seen_[result.backend];
   const redis::Identity& who = result.who;
   const bool is_known = !who.process.empty();
-  const bool is_other = is_known && !redis::mismatch(who, backend.run_id).empty();
+  const bool is_other = is_known && redis::mismatch(who, backend.run_id);
   const bool holds = is_known && !is_other && backend.incarnation &&
                      result.marker == redis::acceptor::to_text(backend.incarnation);
   seen.held_at = holds ? seen.asked.at : base::Instant{};

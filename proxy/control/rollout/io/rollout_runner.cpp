@@ -47,7 +47,7 @@ bool fences_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
 }
 
 void fence_redis(const ServerToFence& target, const std::string& pool, uint64_t fence) {
-  keys::RetryPolicy once(std::nullopt, {.interruption = [] { return std::string(); }});
+  keys::RetryPolicy once(std::nullopt, {.interruption = [] { return std::nullopt; }});
   keys::Keyspace server(target.endpoint, once);
   const auto has_fence = [&] {
     const keys::Reply score =
@@ -173,7 +173,7 @@ void RolloutRunner::begin_attempt(const cluster::Pool& pool) {
   attempt = {.fencing_epoch = pool.rollout.fencing_epoch, .state = attempt.state};
   job_.start([this, &attempt, served, all = std::move(servers)] {
     for (const ServerToFence& server : all) {
-      if (!job_.interruption().empty()) break;
+      if (job_.interruption()) break;
       std::string& problem = attempt.results[server.serial];
       try {
         if (served->protocol == cluster::Protocol::kRedis) {

@@ -11,15 +11,16 @@
 
 namespace quorate::control {
 
-std::string StagesFile::read(const std::string& data_dir) {
-  if (data_dir.empty()) return {};
+std::optional<std::string> StagesFile::read(const std::string& data_dir) {
+  if (data_dir.empty()) return std::nullopt;
   path_ = data_dir + "/encryption-stages";
   std::error_code error;
-  if (!std::filesystem::exists(path_, error)) return {};
+  if (!std::filesystem::exists(path_, error)) return std::nullopt;
   auto bytes = config::read_file(path_, 64 * limits::kMiB);
   if (!bytes) return path_ + ": " + bytes.error();
   saved_ = std::move(bytes).value();
-  return stages_.inherit(saved_) ? "" : path_ + " is damaged";
+  if (stages_.inherit(saved_)) return std::nullopt;
+  return path_ + " is damaged";
 }
 
 void StagesFile::on_tick(const Tick&) {
@@ -40,7 +41,7 @@ void StagesFile::save() {
   common::run_in_background<std::string>(
       loop_,
       [path = path_, bytes] {
-        return common::write_atomically(path, bytes, 0600, common::Durability::kName);
+        return common::write_atomically(path, bytes, 0600, common::Durability::kName).value_or("");
       },
       [this, bytes](const std::string& problem) {
         is_writing_ = false;

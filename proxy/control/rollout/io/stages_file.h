@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -19,8 +20,8 @@ class StagesFile final : public Component {
   StagesFile(uv_loop_t* loop, MinimumStages& stages, std::function<bool()> owns_data_dir)
       : loop_(loop), stages_(stages), owns_data_dir_(std::move(owns_data_dir)) {}
 
-  /// Returns an error text, or "". Does nothing without a `data_dir`.
-  std::string read(const std::string& data_dir);
+  /// Returns an error text, or nullopt. Does nothing without a `data_dir`.
+  std::optional<std::string> read(const std::string& data_dir);
   void on_plan() override { may_differ_ = !path_.empty(); }
   void on_tick(const Tick& tick) override;
   void close() override;

@@ -49,11 +49,11 @@ void LostFile::append(std::string_view bytes) {
   file_->append(bytes);
 }
 
-std::string LostFile::keep(uint64_t size) {
+std::optional<std::string> LostFile::keep(uint64_t size) {
   ASSERT(file_.has_value());
   file_->truncate(size);
-  std::string problem = file_->commit(path_, common::Durability::kName);
-  if (problem.empty()) drop_old_files(path_);
+  auto problem = file_->commit(path_, common::Durability::kName);
+  if (!problem) drop_old_files(path_);
   return problem;
 }
 

@@ -30,8 +30,9 @@ class LostFile {
 
   /// keep() reports an error.
   void append(std::string_view bytes);
-  /// Returns an error text, or "". Keeps the first `size` bytes. REQUIRES: 0 < size <= appended.
-  std::string keep(uint64_t size);
+  /// Returns an error text, or nullopt. Keeps the first `size` bytes. REQUIRES: 0 < size <=
+  /// appended.
+  std::optional<std::string> keep(uint64_t size);
 
  private:
   const std::filesystem::path path_;

@@ -84,9 +84,9 @@ ReadBack keep_tail(const redis::StreamTail& tail, LostFile& file) {
     result.problem = fmt::format("only the first {} fit into a file", tail.kept().writes);
   }
   if (tail.kept().writes == 0) return result;
-  const std::string problem = file.keep(tail.kept().bytes);
-  result.has_file = problem.empty();
-  if (!problem.empty()) result.problem = "the file cannot be written: " + problem;
+  const auto problem = file.keep(tail.kept().bytes);
+  result.has_file = !problem;
+  if (problem) result.problem = "the file cannot be written: " + *problem;
   return result;
 }
 

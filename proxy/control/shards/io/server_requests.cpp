@@ -123,8 +123,7 @@ void ServerRequests::try_commands(Server& server, const failover::Poll& asked) {
   async_client_.set_timeout(server.connection, kTimeout);
   async_client_.ask(
       server.connection, redis::kBeginTrial, 1, [this, &server, go_on](const auto& begun) {
-        if (auto refusal = redis::refusal_of_trial(begun[0]); !refusal.empty())
-          return go_on({refusal});
+        if (auto refusal = redis::refusal_of_trial(begun[0])) return go_on({*refusal});
         // `async` and `all` need the same, because one command turns one into the other.
         constexpr auto kMode = cluster::Consistency::kAll;
         const redis::Pipeline commands = redis::trial_commands(kMode, server.names);

@@ -16,7 +16,7 @@ void ReportService::on_message(const member::DrillMessage& message) {
   reports_.on_message(message, common::monotonic_now());
 }
 
-std::string ReportService::keep(std::string report) {
+std::optional<std::string> ReportService::keep(std::string report) {
   return reports_.publish(std::move(report), common::monotonic_now());
 }
 

@@ -38,7 +38,7 @@ class ReportService final : public admin::Drills {
   void observations(uint64_t number, bool is_brief, Answer answer) override {
     collector_.collect(number, is_brief, std::move(answer));
   }
-  std::string keep(std::string report) override;
+  std::optional<std::string> keep(std::string report) override;
   std::string list() const override { return reports_.store().list(); }
   const std::string* find(uint64_t number) const override { return reports_.store().find(number); }
   std::string html_of(std::string_view report) const override { return report_page(report); }

@@ -57,12 +57,11 @@ void ReportSync::update(const std::optional<control::RunningDrill>& running, bas
   if (now >= next_offer_ && now < offer_until_) offer(now);
 }
 
-std::string ReportSync::publish(std::string report, base::Instant now) {
-  std::string refusal = keep(std::move(report));
-  if (!refusal.empty()) return refusal;
+std::optional<std::string> ReportSync::publish(std::string report, base::Instant now) {
+  if (auto refusal = keep(std::move(report))) return refusal;
   offer_until_ = now + kOfferTime;
   offer(now);
-  return {};
+  return std::nullopt;
 }
 
 uint64_t ReportSync::highest_number() const {
@@ -70,14 +69,14 @@ uint64_t ReportSync::highest_number() const {
   return awaited_.empty() ? kept : std::max(kept, awaited_.rbegin()->first);
 }
 
-std::string ReportSync::keep(std::string report) {
+std::optional<std::string> ReportSync::keep(std::string report) {
   const auto change = store_.keep(std::move(report));
   if (!change.ok()) return change.error();
-  if (!files_) return {};
+  if (!files_) return std::nullopt;
   for (const uint64_t dropped : change.value().dropped) files_->write(dropped, "");
   const uint64_t number = change.value().kept;
   if (const std::string* kept = store_.find(number)) files_->write(number, *kept);
-  return {};
+  return std::nullopt;
 }
 
 void ReportSync::offer(base::Instant now) {

@@ -35,8 +35,8 @@ class ReportSync {
   /// Called when a drill begins or ends, and ten times a second.
   void update(const std::optional<control::RunningDrill>& running, base::Instant now);
   void on_message(const member::DrillMessage& message, base::Instant now);
-  /// Returns why the report is refused, or an empty string. Offers the report to all proxies.
-  std::string publish(std::string report, base::Instant now);
+  /// Returns why the report is refused, or nullopt. Offers the report to all proxies.
+  std::optional<std::string> publish(std::string report, base::Instant now);
 
   const ReportStore& store() const { return store_; }
   /// Returns the highest number of a drill that this proxy has kept or seen, or 0.
@@ -48,7 +48,7 @@ class ReportSync {
     base::Instant until{};
   };
 
-  std::string keep(std::string report);
+  std::optional<std::string> keep(std::string report);
   void offer(base::Instant now);
   void fetch_next(base::Instant now);
   void hand_out(const member::DrillMessage& message);

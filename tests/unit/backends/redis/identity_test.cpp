@@ -36,13 +36,13 @@ TEST_CASE("INFO tells who a server is, as a bulk and as a verbatim text") {
     CHECK(who.evicted_keys == 0);
     CHECK(who.keys == 12);
     CHECK_FALSE(who.loading);
-    CHECK(refusal_for(who).empty());
+    CHECK(!refusal_for(who));
   }
 }
 
 TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") {
   const auto refusal = [](std::string_view from, std::string_view to) {
-    return refusal_for(read_identity(with(from, to)));
+    return refusal_for(read_identity(with(from, to))).value_or("");
   };
   CHECK(refusal("noeviction", "allkeys-lru").find("evicts keys") != std::string::npos);
   CHECK(refusal("noeviction", "volatile-lru").empty());  // no key of ours has a TTL
@@ -52,20 +52,21 @@ TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") 
   CHECK(refusal("replid2:0", "replid2:a").empty());  // admission empties the server
   CHECK(refusal("\nloading:0", "\nloading:1").find("loading") != std::string::npos);
   CHECK(refusal("run_id", "other").find("run_id") != std::string::npos);
-  CHECK_FALSE(refusal_for(read_identity("-NOPERM no\r\n")).empty());
+  CHECK_FALSE(!refusal_for(read_identity("-NOPERM no\r\n")));
 }
 
 TEST_CASE("only the process that was admitted is the one") {
   const Identity who = read_identity(kInfo);
-  CHECK(mismatch(who, std::string(40, '1')).empty());
-  CHECK(mismatch(who, "").find("not admitted") != std::string::npos);
-  CHECK(mismatch(who, std::string(40, '3')).find("11111111") != std::string::npos);
+  CHECK(!mismatch(who, std::string(40, '1')));
+  CHECK(mismatch(who, "").value().find("not admitted") != std::string::npos);
+  CHECK(mismatch(who, std::string(40, '3')).value().find("11111111") != std::string::npos);
   // The server was a replica in the meantime, and is a primary again.
   const Identity promoted = read_identity(with("replid2:0", "replid2:a"));
-  CHECK(mismatch(promoted, who.process).find("another server's replica") != std::string::npos);
-  CHECK(mismatch(promoted, promoted.process).empty());
+  CHECK(mismatch(promoted, who.process).value().find("another server's replica") !=
+        std::string::npos);
+  CHECK(!mismatch(promoted, promoted.process));
   // An hour later, the server has forgotten that it was a replica.
-  CHECK(mismatch(who, promoted.process).empty());
+  CHECK(!mismatch(who, promoted.process));
 }
 
 }  // namespace quorate::redis

@@ -20,7 +20,9 @@ struct Applicant {
   ServerState primary{.run_id = "p", .keys = 9, .view = 5, .replid = "of p"};
   ServerState server{.run_id = "s", .replid = "of s"};
 
-  std::string refusal() const { return refusal_for_join(shard, primary, kBackend, server); }
+  std::string refusal() const {
+    return refusal_for_join(shard, primary, kBackend, server).value_or("");
+  }
   bool is_refused_with(const std::string& words) const {
     return refusal().find(words) != std::string::npos;
   }
@@ -75,12 +77,12 @@ TEST_CASE_FIXTURE(Applicant, "a server is refused while another backend has its 
   other.pool = cluster::PoolSerial{1};
   other.spec.name = "alias";
   other.state = cluster::BackendState::kUp;
-  CHECK(refusal_for_twin(map, kBackend, server).empty());
+  CHECK(!refusal_for_twin(map, kBackend, server));
   other.run_id = server.run_id;
   CHECK(refusal_for_twin(map, kBackend, server) == "is the same server as cache/alias");
-  CHECK(refusal_for_twin(map, cluster::BackendSerial{7}, server).empty());
+  CHECK(!refusal_for_twin(map, cluster::BackendSerial{7}, server));
   other.state = cluster::BackendState::kEjected;
-  CHECK(refusal_for_twin(map, kBackend, server).empty());
+  CHECK(!refusal_for_twin(map, kBackend, server));
 }
 
 TEST_CASE_FIXTURE(Applicant, "a replica must be able to keep all that its primary keeps") {

@@ -15,7 +15,7 @@ TEST_CASE("a file keeps its old content until the new one is complete, and follo
   CHECK(write_atomically(path, "", 0600, Durability::kNone) == "No such file or directory");
   fs::create_directory(folder);
   fs::create_symlink(folder / "other", path + ".new");
-  CHECK(write_atomically(path, "old", 0600, Durability::kName).empty());
+  CHECK(!write_atomically(path, "old", 0600, Durability::kName));
   CHECK_FALSE(fs::exists(folder / "other"));
   CHECK(fs::status(path).permissions() == (fs::perms::owner_read | fs::perms::owner_write));
 

@@ -79,7 +79,7 @@ TEST_CASE("host patterns match whole labels and whole bits") {
     CHECK_MESSAGE(!matches_host(patterns, host), host);
   }
   for (const char* pattern : {"", "a:1", "*a", "*.", "10.0.0.0/33", "10.0.0.0/", "a/8"}) {
-    CHECK_MESSAGE(!problem_with_host_pattern(pattern).empty(), pattern);
+    CHECK_MESSAGE(problem_with_host_pattern(pattern).has_value(), pattern);
   }
 }
 

@@ -82,7 +82,7 @@ TEST_CASE("a member cannot use another member's id, also if that name is learned
   early.settle();
   CHECK(early.listener.established());
   owner = "m1";
-  CHECK(early.listener.problem_with_name().empty());
+  CHECK(!early.listener.problem_with_name());
   owner = "c";
   const std::string why = "the certificate \"CN=m1\" does not name member c, whose id m1 claims";
   CHECK(early.listener.problem_with_name() == why);

@@ -15,7 +15,7 @@ TEST_CASE("a ready file is written whole, and nothing is left beside it") {
   std::filesystem::create_directory(folder);
   const auto path = folder / "ready.json";
   for (const char* text : {"first, and the longer one\n", "second\n"}) {
-    CHECK(write_ready_file(path, text).empty());
+    CHECK(!write_ready_file(path, text));
     std::stringstream written;
     written << std::ifstream(path).rdbuf();
     CHECK(written.str() == text);
@@ -29,7 +29,7 @@ TEST_CASE("a ready file that cannot be written says why") {
   const auto folder =
       std::filesystem::temp_directory_path() / ("quorate-ready-" + std::to_string(::getpid()));
   std::filesystem::create_directories(folder / "ready.json" / "in the way");
-  CHECK(!write_ready_file(folder / "ready.json", "{}").empty());
+  CHECK(write_ready_file(folder / "ready.json", "{}").has_value());
   std::filesystem::remove_all(folder);
 }
 

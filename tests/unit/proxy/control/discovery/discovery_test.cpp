@@ -181,7 +181,7 @@ TEST_CASE("without a healthy node the best answer is used, and a silent round ch
   discovery.on_answer({"b", 1}, silence);
   CHECK(discovery.on_answer({"c", 1}, silence));
   CHECK(port_of(discovery) == 1);
-  CHECK(discovery.problem().empty());
+  CHECK(!discovery.problem());
   discovery.begin_round(base::Instant{} + 1s);
   for (const char* name : {"a", "b", "c"}) CHECK_FALSE(discovery.on_answer({name, 1}, silence));
   CHECK(port_of(discovery) == 1);

@@ -146,7 +146,7 @@ TEST_CASE("any hundred consecutive clients have their share of a fault") {
 
 TEST_CASE("a share of the clients is refused only for a server of a quorum pool") {
   const auto is_refused = [](const Fault& fault, cluster::Consistency consistency) {
-    return !refusal_for_share(fault, "p", consistency).empty();
+    return refusal_for_share(fault, "p", consistency).has_value();
   };
   using cluster::Consistency;
   CHECK(is_refused({.clients = 0.5, .backends = {"h:1"}}, Consistency::kQuorum));

@@ -13,7 +13,7 @@ namespace {
 /// Starts work that ends at its interruption, and writes the reason to `why`.
 void start_endless_job(Job& job, std::string& why) {
   job.start([&job, &why] {
-    while ((why = job.interruption()).empty()) std::this_thread::yield();
+    while ((why = job.interruption().value_or("")).empty()) std::this_thread::yield();
   });
 }
 
@@ -34,7 +34,7 @@ TEST_CASE("a cancelled job learns the first reason, and the next job begins afre
   CHECK(why == "first");
   start_endless_job(job, why);  // the destructor ends it
   CHECK(job.id() == 2);
-  CHECK(job.interruption().empty());
+  CHECK(!job.interruption());
   CHECK(job.is_running());
 }
 

@@ -25,7 +25,7 @@ TEST_CASE("a file of lost writes is cut to its whole commands, and old files mak
   }
   LostFile file(folder / "p-1.resp");
   file.append("whole, half");
-  CHECK(file.keep(5).empty());
+  CHECK(!file.keep(5));
   CHECK(fs::file_size(folder / "p-1.resp") == 5);
   CHECK(fs::exists(folder / "newer.resp"));
   CHECK_FALSE(fs::exists(folder / "older.resp"));

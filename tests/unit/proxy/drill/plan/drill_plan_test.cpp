@@ -148,7 +148,7 @@ TEST_CASE("the fleet has not recovered while a server is newly named as faulty")
   FleetSnapshot now = before;
   now.pools[0].backends[0].is_faulty = true;
   CHECK(still_missing(before, now) == "1 is named as faulty");
-  CHECK(still_missing(now, now).empty());
+  CHECK(!still_missing(now, now));
 }
 
 TEST_CASE("a failover keeps the writes of all, and may lose those of async") {
@@ -324,7 +324,7 @@ TEST_CASE("all is healthy when what was in use is in use again") {
   before.pools[0].backends[2].in_use = before.pools[0].healthy = false;
   FleetSnapshot now = before;
   now.proxies.pop_back();
-  CHECK(still_missing(before, now).empty());
+  CHECK(!still_missing(before, now));
   now.pools[0].backends[0].in_use = false;
   CHECK(still_missing(before, now) == "1 is not in use");
   now.proxies[1].is_reachable = false;

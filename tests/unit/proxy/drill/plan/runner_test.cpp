@@ -137,9 +137,9 @@ TEST_CASE("errors are evaluated over the last seconds, for each kind of traffic 
   for (int second = 0; second < 1000; ++second, now += 1s) {
     reading.commands += 100;
     reading.errors += 1;
-    REQUIRE(evaluate.evaluate("old", reading, now).empty());
+    REQUIRE(!evaluate.evaluate("old", reading, now));
   }
-  CHECK(evaluate.evaluate("new", {.commands = 19, .errors = 19}, now).empty());
+  CHECK(!evaluate.evaluate("new", {.commands = 19, .errors = 19}, now));
   reading.commands += 100;
   reading.errors += 2;
   CHECK(evaluate.evaluate("old", reading, now) == "errors > 1%: 6 of 500 recent commands at old");
@@ -147,9 +147,9 @@ TEST_CASE("errors are evaluated over the last seconds, for each kind of traffic 
 
 TEST_CASE("a sum that falls, because a proxy is silent, does not abort a drill") {
   AbortMonitor evaluate({{.metric = AbortCondition::Metric::kUnknown, .limit = 5}});
-  CHECK(evaluate.evaluate("p", {.commands = 100, .unknown = 4}, base::Instant(0s)).empty());
-  CHECK(evaluate.evaluate("p", {.commands = 900, .unknown = 4}, base::Instant(9s)).empty());
-  CHECK(evaluate.evaluate("p", {.commands = 500, .unknown = 1}, base::Instant(10s)).empty());
+  CHECK(!evaluate.evaluate("p", {.commands = 100, .unknown = 4}, base::Instant(0s)));
+  CHECK(!evaluate.evaluate("p", {.commands = 900, .unknown = 4}, base::Instant(9s)));
+  CHECK(!evaluate.evaluate("p", {.commands = 500, .unknown = 1}, base::Instant(10s)));
   CHECK(evaluate.evaluate("p", {.commands = 600, .unknown = 7}, base::Instant(11s)) ==
         "unknown > 5: 6 at p");
 }
@@ -159,7 +159,7 @@ TEST_CASE("a lost write, a pause and a slow p99 abort a drill only above their l
   AbortMonitor evaluate({{.metric = Metric::kLost},
                          {.metric = Metric::kPause, .time = 500ms},
                          {.metric = Metric::kP99, .time = 20ms}});
-  CHECK(evaluate.evaluate("p", {.longest_pause = 500ms, .p99 = 20ms}, {}).empty());
+  CHECK(!evaluate.evaluate("p", {.longest_pause = 500ms, .p99 = 20ms}, {}));
   CHECK(evaluate.evaluate("p", {.lost = 1}, {}) == "lost > 0: 1 at p");
   CHECK(evaluate.evaluate("p", {.longest_pause = 501ms}, {}) == "pause > 500ms: 501.0 ms at p");
   CHECK(evaluate.evaluate("p", {.p99 = 21ms}, {}) == "p99 > 20ms: 21.0 ms at p");
