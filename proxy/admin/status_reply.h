@@ -186,15 +186,15 @@ struct PoolSettingsReply {
   common::OpenEnum<cluster::OnEject> on_eject = cluster::OnEject::kKeep;
   uint64_t min_up = 1;
   std::optional<uint64_t> probe_interval_ms{};
-  uint64_t probe_timeout_ms = 0;
-  uint64_t probe_failures = 0;
-  uint64_t readmit_after = 0;
+  /// The rows of control/plan/agreed_settings.h that the status shows. A row needs a member above
+  /// only if a reader computes with it.
+  common::JsonObject<common::RawJson> by_name{};
 
   /// Returns false for a pool that the map lacks, such as one with discovery.
   bool are_agreed() const { return probe_interval_ms.has_value(); }
 
   JSON_FIELDS(consistency, omit_empty(replicas), on_eject, min_up, probe_interval_ms,
-              probe_timeout_ms, probe_failures, readmit_after)
+              flatten(by_name))
 };
 
 /// How a pool meets a failure. The plan of a drill needs these times.

@@ -17,6 +17,7 @@
 #include "backends/link/pool_limits.h"
 #include "backends/tls/choice.h"
 #include "consensus/base/time.h"
+#include "consensus/cluster/cluster_map.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/key_policies.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -27,6 +28,7 @@ namespace quorate::config {
 
 using base::Duration;
 using cluster::Consistency;
+using cluster::OnEject;
 using cluster::Protocol;
 using cluster::RolloutStage;
 using link::PoolLimits;
@@ -36,7 +38,6 @@ using namespace std::chrono_literals;
 
 enum class LogLevel : uint8_t { kTrace, kDebug, kInfo, kWarn, kError };
 enum class LogFormat : uint8_t { kLogfmt, kJson };
-enum class OnEject : uint8_t { kKeep, kRehash, kSpare };
 /// The source of a pool's list of servers.
 enum class Discovery : uint8_t {
   kNone,      ///< the file, or the group

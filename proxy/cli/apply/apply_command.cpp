@@ -57,7 +57,7 @@ class Applier {
   int run() {
     const int code = plan_and_apply();
     if (code == kExitOk && !sides_.needs_restart.empty()) {
-      if (!options_.change.dry_run) outcome_ = "needs_restart";
+      if (!options_.change.request.dry_run) outcome_ = "needs_restart";
       progress_ << "this proxy still needs quorate upgrade, or a restart, for:\n";
       for (const std::string& line : sides_.needs_restart)
         progress_ << "  " << config::printable(line) << "\n";
@@ -81,9 +81,9 @@ class Applier {
     if (!options_.plan.empty() && options_.plan != id_) return refuse(kClusterHasChanged);
     if (const int problem = check_servers(/*is_reloaded=*/false); problem != kExitOk)
       return problem;
-    if (!is_json() || !(options_.change.dry_run || options_.change.yes)) write_plan();
+    if (!is_json() || !(options_.change.request.dry_run || options_.change.yes)) write_plan();
     if (const int problem = check_consent(); problem != kExitOk) return problem;
-    if (options_.change.dry_run) {
+    if (options_.change.request.dry_run) {
       outcome_ = "planned";
       return kExitOk;
     }
@@ -104,7 +104,7 @@ class Applier {
       options_.change.admin = sides_.admin;
       options_.takes_admin_from_file = false;
       const auto pool = control::migrating_pool(sides_.map, sides_.context);
-      if (!pool || options_.change.dry_run) break;
+      if (!pool || options_.change.request.dry_run) break;
       err_ << "waiting for the migration of pool " << *pool << "\n";
       const int code = await_migration(sides_.admin, *pool, 0, options_.change.terminal, err_);
       if (code != kExitOk) return code;
@@ -144,7 +144,7 @@ class Applier {
             i + 1));
       }
       if (step.hides_keys && !options_.allows_hidden_keys &&
-          !(step.changes_ring && options_.change.no_migrate)) {
+          !(step.changes_ring && options_.change.request.no_migrate)) {
         return refuse(fmt::format(
             "step {} hides keys, which do not migrate; --allow-hidden-keys does it anyway", i + 1));
       }
@@ -153,39 +153,21 @@ class Applier {
   }
 
   ChangeOptions options_for(const ApplyStep& step) const {
-    const control::OperatorRequest& request = step.request;
     ChangeOptions change;
     change.admin = sides_.admin;
     change.terminal = options_.change.terminal;
     change.yes = true;
-    change.fingerprint = step.fingerprint;
-    change.what = request.action;
-    change.pool = request.pool;
-    change.name = request.name;
-    change.new_name = request.new_name;
-    change.address = request.address;
-    change.shard = request.shard;
-    change.shard_replicas = request.shard_replicas;
-    change.replicate_from = request.replicate_from;
-    change.zone = request.zone;
-    change.weight = request.number_or("weight", change.weight);
-    change.pool_settings = request.numbers;
-    change.texts = request.texts;
-    change.on_eject = request.on_eject;
-    change.consistency = request.consistency;
-    change.bounded_loss = request.bounded_loss;
-    change.prefix = request.prefix;
-    change.listed_prefixes = request.listed_prefixes;
-    change.to_pool = request.to_pool;
-    change.spare = request.spare;
-    change.whole_shard = request.whole_shard;
-    change.force = request.force;
-    change.skips_check = options_.change.skips_check;
     change.moves_keys = step.changes_ring;
-    change.no_migrate = step.hides_keys || request.no_migrate;
-    change.keep_orphans = options_.change.keep_orphans;
-    change.max_pause = options_.change.max_pause;
-    change.delete_orphans = step.changes_ring && options_.change.delete_orphans;
+    const control::OperatorRequest& flags = options_.change.request;
+    control::OperatorRequest& request = change.request;
+    request = step.request;
+    request.dry_run = false;
+    request.fingerprint = step.fingerprint;
+    request.no_migrate = step.hides_keys || request.no_migrate;
+    request.skips_check = flags.skips_check;
+    request.keeps_orphans = flags.keeps_orphans;
+    request.deletes_orphans = step.changes_ring && flags.deletes_orphans;
+    request.numbers.insert(flags.numbers.begin(), flags.numbers.end());  // --max-pause
     return change;
   }
 
@@ -209,9 +191,9 @@ class Applier {
       const bool has_servers = step.changes_ring || !step.request.address.empty();
       if (!has_servers || !step.is_valid_now || needs_reload(step) != is_reloaded) continue;
       ChangeOptions change = options_for(step);
-      change.dry_run = true;
+      change.request.dry_run = true;
       change.form = OutputForm::kJson;
-      change.fingerprint = plan_.steps[is_reloaded ? 1 : 0].fingerprint;
+      change.request.fingerprint = plan_.steps[is_reloaded ? 1 : 0].fingerprint;
       std::ostringstream reply;
       std::ostringstream complaint;
       const int code = run_change(change, in_, reply, complaint);

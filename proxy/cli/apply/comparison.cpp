@@ -95,8 +95,8 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
     return base::Failure{int{kExitNoLeader}};
   }
   context.member = at(group, "member");
-  context.no_migrate = options.change.no_migrate;
-  context.only_pool = options.change.pool;
+  context.no_migrate = options.change.request.no_migrate;
+  context.only_pool = options.change.request.pool;
   for (const auto& pool : status.at("pools")) context.served.insert(at(pool, "name"));
   auto map = fetch_map(sides.admin, err);
   if (!map.ok()) return base::Failure{map.error()};

@@ -34,6 +34,7 @@ namespace quorate::cli {
 namespace {
 
 using Json = nlohmann::ordered_json;
+using control::OperatorRequest;
 
 // Tells the operator when the server of a drained backend may be stopped.
 
@@ -190,40 +191,9 @@ int exit_code_of(int status) {
   }
 }
 
-Json body_of(const ChangeOptions& options, bool dry_run) {
-  Json body;
-  body["do"] = options.what;
-  if (!options.name.empty()) body["name"] = options.name;
-  if (!options.address.empty()) body["address"] = options.address;
-  if (!options.pool.empty()) body["pool"] = options.pool;
-  if (!options.zone.empty()) body["zone"] = options.zone;
-  if (!options.new_name.empty()) body["new_name"] = options.new_name;
-  if (options.replicas != 0) body["replicas"] = options.replicas;
-  for (const auto& [key, number] : options.pool_settings) body[key] = number;
-  if (!options.texts.empty()) body["set"] = options.texts;
-  if (!options.fingerprint.empty()) body["fingerprint"] = options.fingerprint;
-  if (!options.on_eject.empty()) body["on_eject"] = options.on_eject;
-  if (!options.without.empty()) body["without"] = options.without;
-  if (!options.shard_replicas.empty()) body["shard_replicas"] = options.shard_replicas;
-  if (!options.shard.empty()) body["shard"] = options.shard;
-  if (!options.replicate_from.empty()) body["replicate_from"] = options.replicate_from;
-  if (!options.consistency.empty()) body["consistency"] = options.consistency;
-  if (!options.prefix.empty()) body["prefix"] = options.prefix;
-  if (!options.listed_prefixes.empty()) body["prefixes"] = options.listed_prefixes;
-  if (!options.to_pool.empty()) body["to_pool"] = options.to_pool;
-  if (options.bounded_loss) body["bounded_loss"] = *options.bounded_loss;
-  if (options.whole_shard) body["whole_shard"] = true;
-  body["weight"] = options.weight;
-  body["spare"] = options.spare;
-  body["force"] = options.force;
-  if (options.skips_check) body["skip_check"] = true;
-  if (options.no_migrate || options.over) body["no_migrate"] = true;
-  if (options.keep_orphans) body["keep_orphans"] = true;
-  if (options.delete_orphans) body["delete_orphans"] = true;
-  if (options.max_pause) body["max_pause_ms"] = *options.max_pause / std::chrono::milliseconds(1);
-  if (options.skips_rewrite) body["no_rewrite"] = true;
-  body["dry_run"] = dry_run;
-  return body;
+OperatorRequest as_dry_run(OperatorRequest request) {
+  request.dry_run = true;
+  return request;
 }
 
 /// Prints the reply as one line of JSON.
@@ -232,9 +202,10 @@ void write_line(const Json& answered, std::ostream& out) {
 }
 
 /// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
-int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ostream& out,
-        std::ostream& err) {
-  const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", body.dump(), err);
+int ask(const ChangeOptions& options, const OperatorRequest& body, Json& answered,
+        std::ostream& out, std::ostream& err) {
+  const AdminAnswer answer =
+      admin_post(options.admin, "/api/v1/change", common::write_json(body), err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   if (!answer.body.is_object() || !answer.body.contains("ok")) {
     err << "quorate: " << options.admin << " answered " << answer.status << ": "
@@ -256,7 +227,7 @@ void show_plan(const Json& plan, std::ostream& out) {
 /// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
 /// plan of `member raise-version`. Only the leader knows these proxies.
 int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
-  if (options.what != "member raise-version") return kExitOk;
+  if (options.request.action != "member raise-version") return kExitOk;
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
   int result = problem_with(answer, options.admin, err);
   if (result != kExitOk) return result;
@@ -274,38 +245,38 @@ int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream
 
 /// Gets the plan, shows it and asks, as far as the options need that. Completes `body`, the request
 /// for the change. Returns the exit code if the command ends here.
-std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::istream& in,
-                               std::ostream& out, std::ostream& err) {
-  const bool shows = options.dry_run || (options.dangerous && !options.yes);
+std::optional<int> review_plan(const ChangeOptions& options, OperatorRequest& body,
+                               std::istream& in, std::ostream& out, std::ostream& err) {
+  const bool shows = options.request.dry_run || (options.dangerous && !options.yes);
   if (!shows && !options.moves_keys) return std::nullopt;
   Json plan;
-  Json question = body_of(options, true);
-  if (options.over) question["do"] = kRampAction;
+  OperatorRequest question = as_dry_run(body);
+  if (options.over) question.action = kRampAction;
   int problem = ask(options, question, plan, out, err);
   if (problem == kExitOk) problem = complete_version_plan(options, plan, err);
   if (problem != kExitOk) return problem;
   const bool hides_keys = plan.value("hides_keys", false);
   const bool counts_orphans = options.moves_keys && !plan.value("migrates", false);
   const KeysInPlan keys =
-      counts_orphans ? keys_in_plan(options, body_of(options, true), hides_keys) : KeysInPlan();
+      counts_orphans ? keys_in_plan(options, as_dry_run(body), hides_keys) : KeysInPlan();
   for (const std::string& line : keys.lines) plan["consequences"].push_back(line);
-  if (options.dry_run && options.form == OutputForm::kJson) {
+  if (options.request.dry_run && options.form == OutputForm::kJson) {
     write_line(plan, out);
     return kExitOk;
   }
-  const bool lacks_consent = hides_keys && keys.may_have_keys && !options.no_migrate;
+  const bool lacks_consent = hides_keys && keys.may_have_keys && !options.request.no_migrate;
   if (shows || lacks_consent) {
-    show_plan(plan, options.dry_run ? out : err);
-  } else if (!options.delete_orphans) {
+    show_plan(plan, options.request.dry_run ? out : err);
+  } else if (!options.request.deletes_orphans) {
     for (const std::string& line : keys.lines) err << "warning: " << line << "\n";
   }
-  if (options.dry_run) return kExitOk;
+  if (options.request.dry_run) return kExitOk;
   if (lacks_consent) {
     err << "quorate: nothing was changed, because pool " << at(plan, "pool")
         << " has keys, and they do not move with their data; --no-migrate does it anyway\n";
     return kExitFailed;
   }
-  if (hides_keys) body["no_migrate"] = true;
+  if (hides_keys) body.no_migrate = true;
   problem = shows ? confirm(options, in, err) : kExitOk;
   return problem == kExitOk ? std::nullopt : std::optional(problem);
 }
@@ -313,7 +284,7 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
 int await_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
-  if (options.what == control::kRolloutAction) return await_rollout(options, done, err);
+  if (options.request.action == control::kRolloutAction) return await_rollout(options, done, err);
   if (done.value("lacks_new_server", false)) {
     err << "the keys migrate when the new server answers; quorate pool migration shows the "
            "progress\n";
@@ -332,9 +303,9 @@ int await_change(const ChangeOptions& options, const Json& done, std::ostream& e
   return await_moves({.admin = options.admin,
                       .pool = at(done, "moves_slots_of"),
                       .index = done.value("index", uint64_t{0}),
-                      .all = options.what != "pool recover",
+                      .all = options.request.action != "pool recover",
                       // The operator replaces lost servers one after the other.
-                      .ends_if_one_is_down = options.what == "backend replace",
+                      .ends_if_one_is_down = options.request.action == "backend replace",
                       .terminal = options.terminal},
                      err);
 }
@@ -343,7 +314,7 @@ void write_step(const ChangeOptions& options, const Json& answered, std::ostream
   if (options.form == OutputForm::kJson) return write_line(answered, out);
   out << at(answered, "what");
   if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
-  if (options.what == "pool release") {
+  if (options.request.action == "pool release") {
     for (const Json& line : answered.at("consequences")) out << "\n  - " << shown(line);
   }
   out << "\n" << std::flush;
@@ -358,7 +329,8 @@ int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
   const auto poll = [&](base::Duration waited) -> JobStatus {
     std::ostringstream ignored;
     Json plan;
-    const bool is_planned = ask(options, body_of(options, true), plan, ignored, ignored) == kExitOk;
+    const bool is_planned =
+        ask(options, as_dry_run(options.request), plan, ignored, ignored) == kExitOk;
     if (std::exchange(last, plan) != plan) since = waited;
     const bool is_founded = !plan.contains("then");
     if (waited < 30s && (!is_founded || waited - since < (is_planned ? 1s : 5s)))
@@ -372,19 +344,19 @@ int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
 
 /// Returns the exit code. Sends the steps of control/changes/ramp_command.h, evenly spread over
 /// `time`.
-int add_in_steps(const ChangeOptions& options, base::Duration time, Json body, std::ostream& out,
-                 std::ostream& err) {
-  body["do"] = kRampAction;
+int add_in_steps(const ChangeOptions& options, base::Duration time, OperatorRequest body,
+                 std::ostream& out, std::ostream& err) {
+  body.action = kRampAction;
   Json answered;
   for (uint32_t step = 1; step <= control::kRampSteps; ++step) {
     if (step > 1) std::this_thread::sleep_for(time / (control::kRampSteps - 1));
-    body["step"] = step;
+    body.numbers["step"] = step;
     if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
       return problem;
     write_step(options, answered, out);
     if (step == 1) err << "if this command ends early, the share stays; the same command goes on\n";
   }
-  return options.delete_orphans ? delete_orphans_after(options, answered, err) : kExitOk;
+  return options.request.deletes_orphans ? delete_orphans_after(options, answered, err) : kExitOk;
 }
 
 }  // namespace
@@ -406,9 +378,10 @@ int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
 
 int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
                std::ostream& err) {
-  Json body = body_of(options, false);
+  OperatorRequest body = options.request;
+  if (options.over) body.no_migrate = true;
   if (const auto ended = review_plan(options, body, in, out, err)) return *ended;
-  if (options.delete_orphans) {
+  if (options.request.deletes_orphans) {
     if (const int problem = delete_orphans_before(options, body, err); problem != kExitOk)
       return problem;
   }
@@ -419,17 +392,17 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       return problem;
     write_step(options, answered, out);
     const bool goes_on = answered.contains("then");
-    if (goes_on && options.what == "pool adopt") {
+    if (goes_on && options.request.action == "pool adopt") {
       const int founded = await_adoption_plan(options, err);
       return founded == kExitOk ? run_change(options, in, out, err) : founded;
     }
     const int followed = options.wait ? await_change(options, answered, err) : kExitOk;
     if (!goes_on) {
-      if (options.what == "backend drain" && options.wait && followed == kExitOk) {
-        report_drained(options.admin, options.name, answered, err);
+      if (options.request.action == "backend drain" && options.wait && followed == kExitOk) {
+        report_drained(options.admin, options.request.name, answered, err);
       }
-      const bool drops =
-          options.delete_orphans && followed == kExitOk && !answered.value("migrates", false);
+      const bool drops = options.request.deletes_orphans && followed == kExitOk &&
+                         !answered.value("migrates", false);
       return drops ? delete_orphans_after(options, answered, err) : followed;
     }
     if (!options.wait || followed != kExitOk) {
@@ -437,7 +410,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
           << ", run: quorate backend remove " << at(answered.at("then"), "name") << "\n";
       return followed;
     }
-    body = answered.at("then");
+    body = control::parse_operator_request(answered.at("then").dump()).value_or(OperatorRequest{});
   }
 }
 

@@ -84,16 +84,17 @@ void show_migrations(const std::vector<admin::PoolReply>& pools, OutputForm form
 
 int cancel_migration(ChangeOptions change, uint64_t id, std::istream& in, std::ostream& out,
                      std::ostream& err) {
-  change.what = "pool migration cancel";
-  if (change.force && !change.dry_run) {  // the plan says what is left where
+  change.request.action = "pool migration cancel";
+  if (change.request.force && !change.request.dry_run) {  // the plan says what is left where
     ChangeOptions plan = change;
-    plan.dry_run = true;
+    plan.request.dry_run = true;
     plan.form = OutputForm::kLines;
     if (const int problem = run_change(plan, in, err, err); problem != kExitOk) return problem;
   }
   const int code = run_change(change, in, out, err);
-  if (code != kExitOk || change.dry_run || change.force || !change.wait) return code;
-  return await_cancellation(change.admin, change.pool, id, change.terminal, err);
+  if (code != kExitOk || change.request.dry_run || change.request.force || !change.wait)
+    return code;
+  return await_cancellation(change.admin, change.request.pool, id, change.terminal, err);
 }
 
 }  // namespace
@@ -104,12 +105,12 @@ int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& 
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk)
     return problem;
   const admin::StatusReply status = admin::read_reply<admin::StatusReply>(answer.body).value();
-  const std::vector<admin::PoolReply> pools = pools_meant(status.pools, options.pool);
+  const std::vector<admin::PoolReply> pools = pools_meant(status.pools, options.request.pool);
   if (pools.empty()) {
-    err << "quorate: this proxy serves no pool \"" << options.pool << "\"\n";
+    err << "quorate: this proxy serves no pool \"" << options.request.pool << "\"\n";
     return kExitFailed;
   }
-  if (!options.cancels && !options.max_pause) {
+  if (!options.cancels && !options.request.numbers.contains("max_pause_ms")) {
     show_migrations(pools, options.form, out);
     if (status.cluster.has_leader || status.cluster.is_alone()) return kExitOk;
     err << "quorate: no leader answers; showing the last known state\n";
@@ -121,9 +122,9 @@ int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& 
     return kExitFailed;
   }
   ChangeOptions change = options;
-  change.pool = pools.front().name;
+  change.request.pool = pools.front().name;
   if (options.cancels) return cancel_migration(change, pools.front().migration->id, in, out, err);
-  change.what = "pool migration set";
+  change.request.action = "pool migration set";
   return run_change(change, in, out, err);
 }
 

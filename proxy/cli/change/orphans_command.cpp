@@ -100,9 +100,10 @@ int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& e
   const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
   if (status.exit_code != kExitOk) return status.exit_code;
   const bool is_too_early =
-      status.body.is_object() && has_joining_backend(status.body, options.pool);
-  const AdminAnswer answer =
-      await_sweep(options.admin, {{"pool", options.pool}, {"delete", options.delete_orphans}}, err);
+      status.body.is_object() && has_joining_backend(status.body, options.request.pool);
+  const AdminAnswer answer = await_sweep(
+      options.admin, {{"pool", options.request.pool}, {"delete", options.request.deletes_orphans}},
+      err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   const Json& servers = answer.body.at("servers");
   Table table({"ADDRESS", "KEYS", "ORPHANS", "DELETED"});
@@ -112,15 +113,17 @@ int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& e
   }
   write(table, servers, options.form, out);
   const int code = print_sweep_problems(servers, err);
-  if (!is_too_early || !options.delete_orphans) return code;
+  if (!is_too_early || !options.request.deletes_orphans) return code;
   err << "quorate: a backend is still joining and will leave more orphans. Repeat this when it is "
          "up\n";
   return kExitFailed;
 }
 
-KeysInPlan keys_in_plan(const ChangeOptions& options, const Json& change, bool hides_keys) {
+KeysInPlan keys_in_plan(const ChangeOptions& options, const control::OperatorRequest& change,
+                        bool hides_keys) {
   std::ostringstream ignored;  // the change itself will report these errors
-  const AdminAnswer answer = await_sweep(options.admin, {{"change", change}}, ignored);
+  const AdminAnswer answer =
+      await_sweep(options.admin, {{"change", Json::parse(common::write_json(change))}}, ignored);
   if (answer.exit_code != kExitOk) {
     if (answer.body.value("outcome", "invalid") == "invalid") return {};
     return {.lines = {"orphans were not counted: " + answer.body.value("text", "")}};
@@ -135,12 +138,12 @@ KeysInPlan keys_in_plan(const ChangeOptions& options, const Json& change, bool h
       lines.push_back(fmt::format("{}{} {}", is_partial ? "at least " : "", count, what));
   };
   tell("orphans", "keys are orphaned: they are on a server that does not own them");
-  if (!options.delete_orphans)
+  if (!options.request.deletes_orphans)
     tell("returning", "orphans are served again: their old values come back");
   tell("leaving", hides_keys ? "keys would not be found: their old owner keeps them"
                              : "keys become orphans: their old owner keeps its copy");
   if (!lines.empty()) {
-    lines.emplace_back(options.delete_orphans
+    lines.emplace_back(options.request.deletes_orphans
                            ? "all orphans are deleted, before the change and after it"
                            : "orphans are deleted only with --delete-orphans, or by quorate "
                              "backend orphans --delete");
@@ -157,8 +160,10 @@ KeysInPlan keys_in_plan(const ChangeOptions& options, const Json& change, bool h
   return {std::move(lines), is_partial || !problems.empty() || sum_over(servers, "keys") > 0};
 }
 
-int delete_orphans_before(const ChangeOptions& options, const Json& change, std::ostream& err) {
-  const int code = delete_orphans(options.admin, {{"change", change}}, "before", err);
+int delete_orphans_before(const ChangeOptions& options, const control::OperatorRequest& change,
+                          std::ostream& err) {
+  const int code = delete_orphans(
+      options.admin, {{"change", Json::parse(common::write_json(change))}}, "before", err);
   if (code != kExitOk) err << "quorate: the ring was not changed\n";
   return code;
 }

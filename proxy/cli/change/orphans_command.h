@@ -13,8 +13,9 @@
 
 namespace quorate::cli {
 
-/// Prints the counts of each server of `options.pool`; deletes with `options.delete_orphans`.
-/// Returns the exit code, which is kExitFailed if a server could not be swept.
+/// Prints the counts of each server of `options.request.pool`; deletes with
+/// `options.request.deletes_orphans`. Returns the exit code, which is kExitFailed if a server could
+/// not be swept.
 int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& err);
 
 struct KeysInPlan {
@@ -24,11 +25,11 @@ struct KeysInPlan {
 
 /// Counts the keys that `change`, a body for /api/v1/change, affects. With `hides_keys`, the lines
 /// say how many keys would not be found.
-KeysInPlan keys_in_plan(const ChangeOptions& options, const nlohmann::ordered_json& change,
+KeysInPlan keys_in_plan(const ChangeOptions& options, const control::OperatorRequest& change,
                         bool hides_keys);
 
 /// Deletes the orphaned keys that are there before `change` is made. Returns the exit code.
-int delete_orphans_before(const ChangeOptions& options, const nlohmann::ordered_json& change,
+int delete_orphans_before(const ChangeOptions& options, const control::OperatorRequest& change,
                           std::ostream& err);
 /// Returns the exit code. Waits until the ring has the change, then deletes the newly orphaned
 /// keys. `done` is the proxy's reply to the change.

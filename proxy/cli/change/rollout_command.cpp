@@ -34,16 +34,18 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
     std::string flag = "--" + key;
     std::ranges::replace(flag, '_', '-');
     return command.add_option_function<std::string>(
-        flag, [&change, key](const std::string& text) { change.texts[key] = text; }, what);
+        flag, [&change, key](const std::string& text) { change.request.texts[key] = text; }, what);
   };
-  command.add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  command.add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
   command
       .add_option("--prefix",
                   "the start of the keys, '' for all keys; may be repeated\n"
                   "(default: the list in the cluster and in the proxy's file)")
       ->type_name("TEXT")
       ->take_all()
-      ->each([&change](const std::string& prefix) { change.listed_prefixes.push_back(prefix); });
+      ->each([&change](const std::string& prefix) {
+        change.request.listed_prefixes.push_back(prefix);
+      });
   auto* compress = add_text("compress", "the next stage of compression, up or down")
                        ->check(CLI::IsMember({"off", "read", "on"}));
   add_text("encrypt", "the next stage of encryption, up or down")
@@ -56,7 +58,7 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
       ->check(CLI::IsMember({"on", "off"}));
   add_text("near_cache", "add the prefixes to near_cache_prefixes, or remove them")
       ->check(CLI::IsMember({"on", "off"}));
-  command.add_flag("--force", change.force,
+  command.add_flag("--force", change.request.force,
                    "go on although proxies or values are not ready;\n"
                    "without a change, end the rollout that runs");
   command.footer("Without a change, the command waits for the rollout that runs.");

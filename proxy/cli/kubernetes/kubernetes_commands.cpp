@@ -1,6 +1,5 @@
 #include "proxy/cli/kubernetes/kubernetes_commands.h"
 
-#include <chrono>
 #include <iostream>
 #include <memory>
 
@@ -58,10 +57,11 @@ void add_upgrade_hook_command(CLI::App& group, int& result) {
                          "servers or voters leave");
   apply->add_flag("--allow-hidden-keys", options->allows_hidden_keys, "as for quorate apply");
   apply->add_flag("--allow-plaintext", options->allows_plaintext, "as for quorate apply");
-  apply->add_flag("--delete-orphans", options->change.delete_orphans, "as for quorate apply");
+  apply->add_flag("--delete-orphans", options->change.request.deletes_orphans,
+                  "as for quorate apply");
   apply->add_option_function<unsigned>(
       "--max-pause-ms",
-      [options](unsigned count) { options->change.max_pause = std::chrono::milliseconds(count); },
+      [options](unsigned count) { options->change.request.numbers["max_pause_ms"] = count; },
       "as --max-pause of quorate apply");
   apply->callback([options, before, &result] {
     result = *before ? kubernetes::run_before_upgrade(*options, std::cerr)

@@ -81,13 +81,13 @@ class Agent {
   bool change(const char* what) {
     const auto observer = start_observer(options_.observer_file, 10s, err_);
     if (!observer) return false;
-    ChangeOptions request;
-    request.admin = observer->admin;
-    request.what = what;
-    request.name = options_.address;
-    request.wait = false;
+    ChangeOptions options;
+    options.admin = observer->admin;
+    options.request.action = what;
+    options.request.name = options_.address;
+    options.wait = false;
     std::istringstream no_input;
-    return run_change(request, no_input, err_, err_) == kExitOk;
+    return run_change(options, no_input, err_, err_) == kExitOk;
   }
 
   /// Returns true when the server is seen in service. A later drain is an operator's, and stays.

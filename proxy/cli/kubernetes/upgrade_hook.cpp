@@ -36,7 +36,7 @@ std::optional<OwnObserver> begin_hook(ApplyOptions& options, base::Duration time
   auto observer = start_observer(options.file, timeout, err);
   if (!observer) return std::nullopt;
   options.change.admin = observer->admin;
-  options.change.pool = observer->file.pools.front().name;
+  options.change.request.pool = observer->file.pools.front().name;
   options.change.yes = true;
   return observer;
 }
@@ -98,15 +98,13 @@ int begin_encryption(const std::string& admin, const config::PoolSettings& file,
     if (pool == nullptr || !config::newly_plain_keys(wanted, pool->spec.policies)) return kExitOk;
     const auto step = control::next_policy_step(*pool, wanted, /*are_rules_set=*/false);
     if (!step) return kExitOk;
-    ChangeOptions request;
-    request.admin = admin;
-    request.yes = true;
-    request.what = step->action;
-    request.pool = file.name;
-    request.texts = step->texts;
-    request.listed_prefixes = step->listed_prefixes;
+    ChangeOptions options;
+    options.admin = admin;
+    options.yes = true;
+    options.request = *step;
+    options.request.pool = file.name;
     std::istringstream no_input;
-    if (const int code = run_change(request, no_input, err, err); code != kExitOk) {
+    if (const int code = run_change(options, no_input, err, err); code != kExitOk) {
       err << "quorate: a new prefix to encrypt needs two upgrades: first one with only the key in "
              "pool.encrypt_keys, and, when every proxy has it, one with pool.encrypt_prefixes\n";
       return code;
@@ -121,12 +119,12 @@ int remove_unlisted_voters(const FileAndCluster& sides, const config::ClusterSet
         std::ranges::count(wanted.join, member.address, &config::Address::text) != 0) {
       continue;
     }
-    ChangeOptions request;
-    request.admin = sides.admin;
-    request.what = "member remove";
-    request.name = member.name;
+    ChangeOptions options;
+    options.admin = sides.admin;
+    options.request.action = "member remove";
+    options.request.name = member.name;
     std::istringstream no_input;
-    if (const int code = run_change(request, no_input, err, err); code != kExitOk) return code;
+    if (const int code = run_change(options, no_input, err, err); code != kExitOk) return code;
   }
   return kExitOk;
 }

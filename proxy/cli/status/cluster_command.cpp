@@ -74,6 +74,12 @@ ListedPool listed_pool(const admin::PoolReply& pool) {
 std::vector<std::string> pool_cells(const ListedPool& row) {
   const admin::PoolSettingsReply settings = row.settings.value_or(admin::PoolSettingsReply{});
   const auto agreed = [&row](const std::string& cell) { return row.settings ? cell : "-"; };
+  const auto number = [&settings](std::string_view name) -> std::string {
+    for (const auto& [key, value] : settings.by_name) {
+      if (key == name) return cell_of(common::read_json_loosely<uint64_t>(value.text));
+    }
+    return "-";
+  };
   std::string replicas = row.shards != 0 ? cell_of(row.fewest_copies) : cell_of(settings.replicas);
   if (row.most_copies != row.fewest_copies) replicas += "-" + cell_of(row.most_copies);
   return {row.name,
@@ -84,9 +90,9 @@ std::vector<std::string> pool_cells(const ListedPool& row) {
           agreed(cell_of(settings.min_up)),
           agreed(settings.on_eject.name),
           agreed(cell_of(settings.probe_interval_ms) + "ms"),
-          agreed(cell_of(settings.probe_timeout_ms) + "ms"),
-          agreed(cell_of(settings.probe_failures)),
-          agreed(cell_of(settings.readmit_after)),
+          agreed(number("probe_timeout_ms") + "ms"),
+          number("probe_failures"),
+          number("readmit_after"),
           cell_of(row.epoch)};
 }
 

@@ -14,6 +14,7 @@
 #include "proxy/control/apply/plan_simulator.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {
@@ -31,7 +32,7 @@ class PoolSteps {
     if (differences_in(now_).empty()) return;
     refuse_impossible();
     await_joining();
-    set_health_checks(/*is_last=*/false);
+    set_plain_settings(/*is_last=*/false);
     for_each_node(&PoolSteps::remove_spare);
     if (now_.current.is_quorum()) replace_quorum_servers();
     if (!now_.current.is_quorum()) replace_only_node();
@@ -50,7 +51,7 @@ class PoolSteps {
     for_each_node(&PoolSteps::set_servers);
     set_prefix_rules();
     set_consistency();
-    set_health_checks(/*is_last=*/true);
+    set_plain_settings(/*is_last=*/true);
     if (const auto left = differences_in(now_); !left.empty())
       simulator_.refuse("no command makes this change: " + left.front().text());
   }
@@ -147,37 +148,38 @@ class PoolSteps {
 
   // ---- Settings.
 
+  /// Returns a `pool set` with the settings of `step` in which `wanted` differs from the pool.
+  OperatorRequest request_for(AgreedSetting::Step step, const cluster::PoolSpec& wanted) const {
+    OperatorRequest request{.action = "pool set"};
+    for (const AgreedSetting& setting : agreed_settings()) {
+      if (setting.step == step && setting.differs(now_.current, wanted))
+        request.set(setting, setting.members.get(wanted));
+    }
+    return request;
+  }
+
   /// Keys migrate only with on_eject = "keep", and min_up may forbid a removal. So "keep" and a
   /// lower min_up come first, and other values last.
-  void set_health_checks(bool is_last) {
-    OperatorRequest request{.action = "pool set"};
-    const auto set = [&request](const char* key, uint32_t current, uint32_t wanted) {
-      if (current != wanted) request.numbers[key] = wanted;
-    };
+  void set_plain_settings(bool is_last) {
     const cluster::PoolSpec& current = now_.current;
-    const cluster::PoolSpec& wanted = now_.wanted;
-    set("probe_interval_ms", current.detection.interval_ms, wanted.detection.interval_ms);
-    set("probe_timeout_ms", current.detection.deadline_ms, wanted.detection.deadline_ms);
-    set("probe_failures", current.detection.count, wanted.detection.count);
-    set("readmit_after", current.detection.readmit_count, wanted.detection.readmit_count);
-    if (is_last || wanted.min_up < current.min_up) set("min_up", current.min_up, wanted.min_up);
-    const bool is_due = is_last || wanted.on_eject == cluster::OnEject::kKeep ||
-                        current.on_eject == cluster::OnEject::kSpare;
-    if (is_due && current.on_eject != wanted.on_eject)
-      request.on_eject = to_string(wanted.on_eject);
-    if (!request.numbers.empty() || !request.on_eject.empty()) add(std::move(request));
+    cluster::PoolSpec next = now_.wanted;
+    if (!is_last) {
+      next.min_up = std::min(next.min_up, current.min_up);
+      if (next.on_eject != cluster::OnEject::kKeep && current.on_eject != cluster::OnEject::kSpare)
+        next.on_eject = current.on_eject;
+    }
+    OperatorRequest request = request_for(AgreedSetting::Step::kPlain, next);
+    if (request.sets(AgreedSetting::Step::kPlain)) add(std::move(request));
   }
 
   void set_consistency() {
-    OperatorRequest request{.action = "pool set"};
     const cluster::PoolSpec wanted = now_.wanted;
+    OperatorRequest request = request_for(AgreedSetting::Step::kConsistency, wanted);
     const bool begins_replication =
         !has_shard_replicas(now_.current.consistency) && has_shard_replicas(wanted.consistency);
     if (now_.current.consistency != wanted.consistency)
       request.consistency = to_string(wanted.consistency);
-    if (now_.current.bounded_loss != wanted.bounded_loss)
-      request.bounded_loss = wanted.bounded_loss;
-    if (request.consistency.empty() && !request.bounded_loss) return;
+    if (request.consistency.empty() && !request.sets(AgreedSetting::Step::kConsistency)) return;
     add(std::move(request));
     if (!begins_replication) return;
     for (const NodeMatch& node : now_.nodes) {
@@ -188,16 +190,8 @@ class PoolSteps {
   }
 
   void set_placement() {
-    const ring::PlacementSpec& current = now_.current.placement;
-    const ring::PlacementSpec& wanted = now_.wanted.placement;
-    if (current == wanted) return;
-    OperatorRequest request{.action = "pool set"};
-    if (current.hash != wanted.hash) request.texts["hash"] = ring::name_of(wanted.hash);
-    if (current.distribution != wanted.distribution)
-      request.texts["distribution"] = ring::name_of(wanted.distribution);
-    if (current.hash_tag != wanted.hash_tag) request.texts["hash_tag"] = wanted.hash_tag;
-    if (current.points != wanted.points) request.numbers["points"] = wanted.points;
-    add(std::move(request));
+    OperatorRequest request = request_for(AgreedSetting::Step::kRing, now_.wanted);
+    if (request.sets(AgreedSetting::Step::kRing)) add(std::move(request));
   }
 
   void set_replicas() {

@@ -15,6 +15,7 @@
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {
@@ -124,26 +125,17 @@ class DifferenceList {
   }
 
   void compare_settings(const cluster::PoolSpec& current, const cluster::PoolSpec& wanted) {
-    const auto time = [](uint32_t ms) -> base::Duration { return std::chrono::milliseconds(ms); };
     compare("protocol", current.protocol, wanted.protocol);
     compare("consistency", current.consistency, wanted.consistency);
     compare("replicas", current.replicas, wanted.replicas);
     if (current.consistency == wanted.consistency)
       compare("mac_key", "id " + to_string(current.mac_key_id),
               "id " + to_string(wanted.mac_key_id));
-    compare("bounded_loss", current.bounded_loss, wanted.bounded_loss);
-    compare("hash", current.placement.hash, wanted.placement.hash);
-    compare("distribution", current.placement.distribution, wanted.placement.distribution);
-    compare("hash_tag", current.placement.hash_tag, wanted.placement.hash_tag);
-    compare("points", current.placement.points, wanted.placement.points);
-    compare<std::string>("on_eject", to_string(current.on_eject), to_string(wanted.on_eject));
-    compare("min_up", current.min_up, wanted.min_up);
-    const cluster::DetectionSpec& was = current.detection;
-    const cluster::DetectionSpec& is = wanted.detection;
-    compare("readmit_after", was.readmit_count, is.readmit_count);
-    compare("cluster.probe_interval", time(was.interval_ms), time(is.interval_ms));
-    compare("cluster.probe_timeout", time(was.deadline_ms), time(is.deadline_ms));
-    compare("cluster.probe_failures", was.count, is.count);
+    for (const AgreedSetting& setting : agreed_settings()) {
+      if (!setting.differs(current, wanted)) continue;
+      add((setting.members.is_of_cluster ? "cluster." : "") + setting.key,
+          shown(setting.message_text(current)) + " -> " + shown(setting.message_text(wanted)));
+    }
   }
 
   void compare_rules(const char* sign, const cluster::PoolSpec& in,
@@ -254,9 +246,11 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
                         .nodes = {},
                         .secrets = secrets_of(pool)};
   if (!file.cluster.grouped() || file.cluster.role == config::MemberRole::kObserver) {
-    // Only a voter's file has the settings of the probes.
-    result.wanted.detection = agreed.spec.detection;
-    result.wanted.detection.readmit_count = pool.readmit_after;
+    // Only a voter's file has the settings of [cluster].
+    for (const AgreedSetting& setting : agreed_settings()) {
+      if (setting.members.is_of_cluster)
+        setting.members.set(result.wanted, setting.members.get(agreed.spec));
+    }
   }
   std::vector<cluster::BackendSpec> backends = definition_of(map, agreed).backends;
   // DNS decides which addresses an entry has. The file decides the rest.

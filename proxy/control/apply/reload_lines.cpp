@@ -14,15 +14,15 @@
 #include "proxy/config/policies.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/apply/policy_steps.h"
+#include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {
 
 namespace {
 
-constexpr std::array kAgreedPoolKeys{"consistency",  "replicas", "bounded_loss",  "hash",
-                                     "distribution", "points",   "hash_tag",      "on_eject",
-                                     "min_up",       "rule",     "readmit_after", "backends",
-                                     "compress",     "encrypt",  "lease",         "near_cache"};
+/// The agreed keys that have no row in agreed_settings().
+constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backends",
+                                     "compress",    "encrypt",  "lease", "near_cache"};
 constexpr std::array kAgreedBackendKeys{"address", "name",  "weight",        "zone",
                                         "spare",   "shard", "replicate_from"};
 
@@ -33,6 +33,9 @@ std::string_view table_key(std::string_view key) {
 
 /// Returns true if the cluster keeps this key of a pool's table.
 bool is_agreed_key(std::string_view key) {
+  for (const AgreedSetting& setting : agreed_settings()) {
+    if (setting.key == key) return !setting.members.is_of_cluster;
+  }
   if (key.find('[') == key.npos) return std::ranges::count(kAgreedPoolKeys, table_key(key)) != 0;
   return std::ranges::count(kAgreedBackendKeys, key.substr(key.rfind('.') + 1)) != 0;
 }

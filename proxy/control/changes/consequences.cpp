@@ -7,6 +7,7 @@
 
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/slot_targets.h"
+#include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {
 
@@ -128,18 +129,16 @@ std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
 
 std::string describe_rule_changes(const cluster::PoolSpec& before, const cluster::PoolSpec& after) {
   std::string text;
-  const auto compare = [&text](const char* key, const auto& was, const auto& is) {
+  const auto compare = [&text](const std::string& key, const std::string& was,
+                               const std::string& is) {
     if (was != is)
       text += fmt::format("{}{} from {} to {}", text.empty() ? "" : ", ", key, was, is);
   };
-  compare("consistency", std::string(to_string(before.consistency)), to_string(after.consistency));
-  compare("bounded_loss", before.bounded_loss, after.bounded_loss);
-  compare("probe_interval_ms", before.detection.interval_ms, after.detection.interval_ms);
-  compare("probe_timeout_ms", before.detection.deadline_ms, after.detection.deadline_ms);
-  compare("probe_failures", before.detection.count, after.detection.count);
-  compare("readmit_after", before.detection.readmit_count, after.detection.readmit_count);
-  compare("min_up", before.min_up, after.min_up);
-  compare("on_eject", std::string(to_string(before.on_eject)), to_string(after.on_eject));
+  compare("consistency", to_string(before.consistency), to_string(after.consistency));
+  for (const AgreedSetting& setting : agreed_settings_by_position()) {
+    compare(setting.api_name(), plain_text(setting.members.get(before)),
+            plain_text(setting.members.get(after)));
+  }
   return text;
 }
 

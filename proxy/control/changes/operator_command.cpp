@@ -24,6 +24,7 @@
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/control/changes/settings_commands.h"
 #include "proxy/control/changes/shard_commands.h"
+#include "proxy/control/plan/agreed_settings.h"
 #include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {
@@ -355,31 +356,20 @@ class Planner {
     return {};
   }
 
-  /// Changes the pool's consistency, and its settings for health checks and ejection.
+  /// Changes the pool's consistency, and its agreed settings that move no keys.
   std::string set_rules() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
     cluster::DefinePool definition = definition_of(map_, *pool.value());
     cluster::PoolSpec& spec = definition.spec;
-    const auto set = [this](const char* key, uint32_t& value) {
-      value = request_.number_or(key, value);
-    };
-    set("probe_interval_ms", spec.detection.interval_ms);
-    set("probe_timeout_ms", spec.detection.deadline_ms);
-    set("probe_failures", spec.detection.count);
-    set("readmit_after", spec.detection.readmit_count);
-    set("min_up", spec.min_up);
-    if (const std::string& word = request_.on_eject; !word.empty()) {
-      if (spec.is_quorum()) {
-        return "pool " + spec.name +
-               " keeps replicas: an ejected backend's keys stay where they are";
-      }
-      const auto known = {cluster::OnEject::kKeep, cluster::OnEject::kRehash,
-                          cluster::OnEject::kSpare};
-      const auto* const wanted =
-          std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
-      if (wanted == known.end()) return "on_eject must be \"keep\", \"rehash\" or \"spare\"";
-      spec.on_eject = *wanted;
+    if (!request_.on_eject.empty() && spec.is_quorum())
+      return "pool " + spec.name + " keeps replicas: an ejected backend's keys stay where they are";
+    for (const AgreedSetting& setting : agreed_settings()) {
+      const auto value = request_.value_of(setting);
+      if (!value || setting.members.set(spec, *value)) continue;
+      const std::vector<std::string>& words = setting.members.words;
+      return fmt::format(R"({} must be "{}" or "{}")", setting.key,
+                         fmt::join(words.begin(), words.end() - 1, R"(", ")"), words.back());
     }
     if (std::string problem = set_consistency(*pool.value(), spec); !problem.empty())
       return problem;

@@ -1,23 +1,43 @@
 #include "proxy/control/changes/operator_request.h"
 
-#include <nlohmann/json.hpp>
+#include <algorithm>
+#include <concepts>
 
-#include "proxy/common/untrusted_json.h"
+#include "consensus/base/text.h"
 
 namespace quorate::control {
 
 namespace {
 
-std::string string_or_empty(const nlohmann::json& value) {
-  return value.is_string() ? value.get<std::string>() : "";
-}
+// Of the agreed settings that are no numbers, these two have fields of their own in the admin API.
+// The others are in `texts`.
+constexpr const char* kOnEjectField = "on_eject";
+constexpr const char* kBoundedLossField = "bounded_loss";
 
-std::vector<std::string> strings_of(const nlohmann::json& list) {
-  std::vector<std::string> strings;
-  if (!list.is_array()) return strings;
-  for (const auto& element : list) strings.push_back(string_or_empty(element));
-  return strings;
-}
+using RawFields = std::map<std::string, common::RawJson>;
+
+/// Finds a field that the loose reader has skipped, although the request means something else
+/// without it: a flag, or an item of a list.
+struct SkippedField : common::json_detail::FieldVisitor<SkippedField> {
+  const RawFields& given;
+  std::optional<std::string> error{};
+
+  template <class T>
+  void field(const T& /*value*/, const common::JsonRules& rules) {
+    const auto found = given.find(std::string(rules.name));
+    if (found == given.end()) return;
+    const std::string& text = found->second.text;
+    if constexpr (std::same_as<T, bool> || std::same_as<T, std::optional<bool>>) {
+      if (!common::read_json<std::optional<bool>>(text).ok())
+        error = found->first + " must be true or false";
+    } else if constexpr (!std::same_as<T, std::string>) {
+      if ((text.starts_with('[') || text.starts_with('{')) && !common::read_json<T>(text).ok())
+        error = found->first + " must have only texts";
+    }
+  }
+
+  void flat(const auto& /*numbers*/) {}
+};
 
 }  // namespace
 
@@ -26,51 +46,56 @@ uint32_t OperatorRequest::number_or(const std::string& key, uint32_t fallback) c
   return found != numbers.end() ? found->second : fallback;
 }
 
-std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
-  auto body = common::parse_untrusted_json<nlohmann::json>(json);
-  if (!body.is_object()) return std::nullopt;
-  OperatorRequest request;
-  request.action = string_or_empty(body["do"]);
-  request.pool = string_or_empty(body["pool"]);
-  request.name = string_or_empty(body["name"]);
-  request.address = string_or_empty(body["address"]);
-  request.new_name = string_or_empty(body["new_name"]);
-  request.zone = string_or_empty(body["zone"]);
-  request.shard = string_or_empty(body["shard"]);
-  request.replicate_from = string_or_empty(body["replicate_from"]);
-  request.consistency = string_or_empty(body["consistency"]);
-  request.prefix = string_or_empty(body["prefix"]);
-  request.to_pool = string_or_empty(body["to_pool"]);
-  request.on_eject = string_or_empty(body["on_eject"]);
-  const auto flag = [&](const std::string& key) {
-    if (!body[key].is_null() && !body[key].is_boolean())
-      request.error = key + " must be true or false";
-    return body[key] == true;
-  };
-  request.spare = flag("spare");
-  request.force = flag("force");
-  request.rewrites = !flag("no_rewrite");
-  request.dry_run = flag("dry_run");
-  request.whole_shard = flag("whole_shard");
-  request.skips_check = flag("skip_check");
-  request.no_migrate = flag("no_migrate");
-  request.keeps_orphans = flag("keep_orphans");
-  request.deletes_orphans = flag("delete_orphans");
-  if (!body["bounded_loss"].is_null()) request.bounded_loss = flag("bounded_loss");
-  request.fingerprint = string_or_empty(body["fingerprint"]);
-  if (body["set"].is_object()) {
-    for (const auto& [key, value] : body["set"].items())
-      request.texts[key] = string_or_empty(value);
+std::optional<AgreedSetting::Value> OperatorRequest::value_of(const AgreedSetting& setting) const {
+  if (setting.is_number()) {
+    if (numbers.contains(setting.api_name())) return numbers.at(setting.api_name());
+  } else if (setting.key == kOnEjectField) {
+    if (!on_eject.empty()) return on_eject;
+  } else if (setting.key == kBoundedLossField) {
+    if (bounded_loss) return std::string(*bounded_loss ? "true" : "false");
+  } else if (texts.contains(setting.key)) {
+    return texts.at(setting.key);
   }
-  request.without = strings_of(body["without"]);
-  request.listed_prefixes = strings_of(body["prefixes"]);
-  request.shard_replicas = strings_of(body["shard_replicas"]);
-  for (const auto& [key, value] : body.items()) {
-    if (value.is_number_unsigned() && value.get<uint64_t>() <= UINT32_MAX) {
-      request.numbers[key] = value.get<uint32_t>();
-    } else if (value.is_number()) {
+  return std::nullopt;
+}
+
+void OperatorRequest::set(const AgreedSetting& setting, const AgreedSetting::Value& value) {
+  if (setting.is_number()) {
+    numbers[setting.api_name()] = std::get<uint32_t>(value);
+  } else if (setting.key == kOnEjectField) {
+    on_eject = plain_text(value);
+  } else if (setting.key == kBoundedLossField) {
+    bounded_loss = plain_text(value) == "true";
+  } else {
+    texts[setting.key] = plain_text(value);
+  }
+}
+
+bool OperatorRequest::sets(AgreedSetting::Step step) const {
+  return std::ranges::any_of(agreed_settings(), [&](const AgreedSetting& setting) {
+    return setting.step == step && value_of(setting).has_value();
+  });
+}
+
+const AgreedSetting* setting_of_text(const std::string& key) {
+  if (key == kOnEjectField || key == kBoundedLossField) return nullptr;
+  for (const AgreedSetting& setting : agreed_settings()) {
+    if (setting.key == key && !setting.is_number()) return &setting;
+  }
+  return nullptr;
+}
+
+std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
+  const auto given = common::read_json<RawFields>(json);
+  if (!given.ok()) return std::nullopt;
+  auto request = common::read_json_loosely<OperatorRequest>(json);
+  SkippedField skipped{{}, given.value()};
+  request.json_fields(skipped);
+  request.error = skipped.error;
+  for (const auto& [key, value] : given.value()) {
+    const bool is_number = value.text.find_first_of("-0123456789") == 0;
+    if (is_number && !base::parse_integer<uint32_t>(value.text))
       request.error = key + " is out of range or not a whole number";
-    }
   }
   return request;
 }

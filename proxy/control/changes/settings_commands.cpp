@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "proxy/config/address.h"
+#include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {
 
@@ -24,8 +25,11 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
   std::vector<std::string> values;
   for (const auto& [key, text] : request.texts)
     values.push_back(fmt::format("{} to \"{}\"", key, text));
-  if (request.numbers.contains("points"))
-    values.push_back(fmt::format("points to {}", request.numbers.at("points")));
+  for (const AgreedSetting& setting : agreed_settings()) {
+    const auto value = request.value_of(setting);
+    if (value && setting.is_number() && setting.step == AgreedSetting::Step::kRing)
+      values.push_back(fmt::format("{} to {}", setting.api_name(), plain_text(*value)));
+  }
   command.text = fmt::format("{}: set {}", subject, fmt::join(values, ", "));
   return command;
 }
@@ -33,36 +37,29 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
 }  // namespace
 
 bool sets_placement(const OperatorRequest& request) {
-  return request.action == "pool set" &&
-         (!request.texts.empty() || request.numbers.contains("points"));
+  // plan_placement() refuses a text that is no setting.
+  const auto is_unknown = [](const auto& one) { return setting_of_text(one.first) == nullptr; };
+  return request.action == "pool set" && (request.sets(AgreedSetting::Step::kRing) ||
+                                          std::ranges::any_of(request.texts, is_unknown));
 }
 
 OrMessage<OperatorCommand> plan_placement(const OperatorRequest& request,
                                           const cluster::ClusterMap& map) {
   const auto pool = pool_named(map, request.pool);
   if (!pool.ok()) return base::Failure{pool.error()};
-  const bool sets_more = std::ranges::any_of(request.numbers, [](const auto& one) {
-    return one.first.starts_with("probe_") || one.first == "readmit_after" || one.first == "min_up";
-  });
-  if (sets_more || !request.consistency.empty() || !request.on_eject.empty() ||
-      request.bounded_loss) {
+  if (request.sets(AgreedSetting::Step::kPlain) ||
+      request.sets(AgreedSetting::Step::kConsistency) || !request.consistency.empty()) {
     return base::Failure{std::string("change the ring and the other settings in two commands")};
   }
   cluster::DefinePool definition = definition_of(map, *pool.value());
-  ring::PlacementSpec& placement = definition.spec.placement;
-  placement.points = request.number_or("points", placement.points);
   for (const auto& [key, text] : request.texts) {
-    const auto hash = ring::hash_named(text);
-    const auto distribution = ring::distribution_named(text);
-    if (key == "hash" && hash) {
-      placement.hash = *hash;
-    } else if (key == "distribution" && distribution) {
-      placement.distribution = *distribution;
-    } else if (key == "hash_tag") {
-      placement.hash_tag = text;
-    } else {
+    const AgreedSetting* setting = setting_of_text(key);
+    if (setting == nullptr || !setting->members.set(definition.spec, text))
       return base::Failure{fmt::format("there is no {} \"{}\"", key, text)};
-    }
+  }
+  for (const AgreedSetting& setting : agreed_settings()) {
+    const auto value = request.value_of(setting);
+    if (value && setting.is_number()) setting.members.set(definition.spec, *value);
   }
   return plan_definition(request, map, definition, "pool " + definition.spec.name);
 }

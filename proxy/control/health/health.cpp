@@ -4,6 +4,14 @@
 
 namespace quorate::control {
 
+HealthOptions health_options(const config::PoolSettings& pool, bool alone) {
+  // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
+  const bool judges = alone && pool.discovery == config::Discovery::kNone;
+  return {.eject_after = judges ? pool.eject_after : 0,
+          .readmit_after = pool.readmit_after,
+          .min_up = pool.min_up};
+}
+
 namespace {
 
 /// This many failed probes follow each other quickly, to notice the end of a restart at once.

@@ -14,6 +14,7 @@
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/topology.h"
+#include "proxy/config/settings.h"
 
 namespace quorate::control {
 
@@ -22,6 +23,9 @@ struct HealthOptions {
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;
 };
+
+/// Health ejects only without a cluster: in a cluster the voters decide.
+HealthOptions health_options(const config::PoolSettings& pool, bool alone);
 
 struct HealthChange {
   cluster::BackendId backend;

@@ -1,29 +1,14 @@
 #include "proxy/control/plan/seed.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
+#include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {
-
-namespace {
-
-uint32_t milliseconds(base::Duration duration) {
-  return static_cast<uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
-}
-
-cluster::OnEject on_eject_of(config::OnEject on_eject) {
-  switch (on_eject) {
-    case config::OnEject::kKeep: return cluster::OnEject::kKeep;
-    case config::OnEject::kRehash: return cluster::OnEject::kRehash;
-    case config::OnEject::kSpare: return cluster::OnEject::kSpare;
-  }
-  return cluster::OnEject::kKeep;
-}
-
-}  // namespace
 
 std::optional<std::string> refusal_for_hash(const config::PoolSettings& pool,
                                             const cluster::PoolSpec& agreed) {
@@ -68,20 +53,23 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   spec.consistency = pool.consistency;
   spec.replicas = pool.replicas;
   spec.mac_key_id = pool.mac_key_id();
-  spec.bounded_loss = pool.bounded_loss;
   spec.prefixes = pool.prefix_rules();
   spec.policies = pool.policies();
-  spec.on_eject = on_eject_of(pool.on_eject);
-  spec.min_up = pool.min_up;
-  spec.placement = pool.placement_spec();
-  spec.detection.interval_ms = milliseconds(cluster.probe_interval);
-  spec.detection.deadline_ms = milliseconds(cluster.probe_timeout);
-  spec.detection.count = cluster.probe_failures;
-  spec.detection.readmit_count = pool.readmit_after;
+  copy_agreed_settings(pool, cluster, spec);
   for (const config::BackendSettings& backend : pool.backends) {
     if (!config::is_expanded(pool, backend)) seed.backends.push_back(spec_of(backend));
   }
   return seed;
+}
+
+cluster::DetectionSpec detection_without_cluster(const config::PoolSettings& pool) {
+  config::ClusterSettings probes;
+  probes.probe_interval = std::chrono::floor<std::chrono::milliseconds>(pool.probe_interval);
+  probes.probe_timeout = std::chrono::floor<std::chrono::milliseconds>(pool.probe_timeout);
+  probes.probe_failures = pool.eject_after;
+  cluster::PoolSpec spec;
+  copy_agreed_settings(pool, probes, spec);
+  return spec.detection;
 }
 
 std::optional<std::string> withheld_password(const config::Settings& settings,

@@ -19,6 +19,8 @@ bool has_seed(const config::PoolSettings& pool);
 /// (control/discovery/dns_changes.h).
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
+/// Returns the health checks of a proxy without a cluster, which has them in the pool's own table.
+cluster::DetectionSpec detection_without_cluster(const config::PoolSettings& pool);
 
 /// Returns why the cluster cannot adopt the file's pool `name` at its cluster version, or nullopt.
 std::optional<std::string> wait_for_version(const config::Settings& settings, std::string_view name,

@@ -16,6 +16,8 @@
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/plan/agreed_settings.h"
+#include "proxy/control/plan/seed.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/group_log.h"
@@ -232,24 +234,19 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
 
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
-admin::PoolSettingsReply settings_reply(const cluster::PoolSpec& spec,
-                                        const config::Settings& settings) {
+admin::PoolSettingsReply settings_reply(cluster::PoolSpec spec, const config::Settings& settings) {
+  const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
+  if (!settings.cluster.grouped() && own != settings.pools.end())
+    spec.detection = control::detection_without_cluster(*own);
   admin::PoolSettingsReply reply{.consistency = spec.consistency,
                                  .replicas = spec.replicas,
                                  .on_eject = spec.on_eject,
-                                 .min_up = spec.min_up};
-  const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
-  if (!settings.cluster.grouped() && own != settings.pools.end()) {
-    reply.probe_interval_ms = own->probe_interval / std::chrono::milliseconds(1);
-    reply.probe_timeout_ms = own->probe_timeout / std::chrono::milliseconds(1);
-    reply.probe_failures = own->eject_after;
-    reply.readmit_after = own->readmit_after;
-    return reply;
+                                 .min_up = spec.min_up,
+                                 .probe_interval_ms = spec.detection.interval_ms};
+  for (const control::AgreedSetting& setting : control::agreed_settings_by_position()) {
+    if (setting.step == control::AgreedSetting::Step::kPlain)
+      reply.by_name.emplace_back(setting.api_name(), common::RawJson{setting.json_text(spec)});
   }
-  reply.probe_interval_ms = spec.detection.interval_ms;
-  reply.probe_timeout_ms = spec.detection.deadline_ms;
-  reply.probe_failures = spec.detection.count;
-  reply.readmit_after = spec.detection.readmit_count;
   return reply;
 }
 

@@ -12,6 +12,7 @@
 #include "proxy/config/print.h"
 #include "proxy/config/text_of.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::process {
@@ -120,6 +121,23 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
          "  # only ids: in a proxy's own file, keep the line that has the keys\n";
 }
 
+/// Returns a comment with the pool's settings that a file has in [cluster], or "" if `in_file` has
+/// the same values.
+std::string note_on_cluster_keys(const cluster::PoolSpec& spec, const cluster::PoolSpec& in_file) {
+  std::vector<std::string> values;
+  bool differs = false;
+  for (const control::AgreedSetting& setting : control::agreed_settings()) {
+    if (!setting.members.is_of_cluster) continue;
+    values.push_back(setting.key + " = " + setting.toml_text(spec));
+    differs = differs || setting.differs(spec, in_file);
+  }
+  if (!differs) return {};
+  return fmt::format(
+      "# This pool has {}.\n"
+      "# A file has these in [cluster], and `quorate apply` gives them to ALL pools.\n",
+      fmt::join(values, ", "));
+}
+
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
   const cluster::PoolSpec& spec = pool.spec;
@@ -141,26 +159,19 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
         "key\n",
         config::kKeyIdMark, to_string(spec.mac_key_id));
   }
-  add("bounded_loss", spec.bounded_loss, false);
-  add("distribution", spec.placement.distribution, ring::Distribution::kRing);
-  add("hash", spec.placement.hash, usual.hash);
-  add("hash_tag", spec.placement.hash_tag, usual.hash_tag);
-  add("points", spec.placement.points, usual.points);
-  add("on_eject", std::string(to_string(spec.on_eject)), "keep");
-  add("min_up", spec.min_up, usual.min_up);
-  add("readmit_after", spec.detection.readmit_count, usual.readmit_after);
+  cluster::PoolSpec defaults;
+  control::copy_agreed_settings(usual, settings.cluster, defaults);
+  for (const control::AgreedSetting& setting : control::agreed_settings()) {
+    // The distribution decides the default of the hash. So it comes first, and `usual` has it.
+    if (setting.key == "hash")
+      add("distribution", spec.placement.distribution, ring::Distribution::kRing);
+    if (!setting.members.is_of_cluster && setting.differs(spec, defaults))
+      text += setting.key + " = " + setting.toml_text(spec) + "\n";
+  }
   add("resolve", own.resolve, usual.resolve);
   text += "backends = " + exported_backends(exported_entries(map, pool, own), pool) + "\n";
   text += exported_policies(spec.policies);
-  const cluster::DetectionSpec& probes = spec.detection;
-  const cluster::DetectionSpec seeded = control::seed_of(own, settings.cluster).spec.detection;
-  if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||
-      probes.count != seeded.count) {
-    text += fmt::format(
-        "# This pool has probe_interval = \"{}ms\", probe_timeout = \"{}ms\", probe_failures = "
-        "{}.\n# A file has these in [cluster], and `quorate apply` gives them to ALL pools.\n",
-        probes.interval_ms, probes.deadline_ms, probes.count);
-  }
+  text += note_on_cluster_keys(spec, defaults);
   for (const cluster::PrefixRule& rule : spec.prefixes) {
     text += fmt::format("[[pool.{}.rule]]\nprefix = {}\n", spec.name, config::literal(rule.prefix));
     add("pool", rule.pool, "");

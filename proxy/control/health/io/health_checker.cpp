@@ -20,15 +20,6 @@ namespace {
 /// Marks the id of a backend whose pool is not in this proxy's file. No plan uses this bit.
 constexpr cluster::BackendId kForeignBackend = 0x8000'0000;
 
-/// Health ejects only without a cluster: in a cluster the voters decide.
-HealthOptions health_options(const config::PoolSettings& pool, bool alone) {
-  // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
-  const bool judges = alone && pool.discovery == config::Discovery::kNone;
-  return {.eject_after = judges ? pool.eject_after : 0,
-          .readmit_after = pool.readmit_after,
-          .min_up = pool.min_up};
-}
-
 std::string_view why(const relay::LinkEvent& event) {
   switch (event.loss) {
     case relay::LinkLoss::kRefused: return "cannot connect";

@@ -154,6 +154,25 @@ TEST_CASE("a number that does not fit its field is refused, not truncated or ign
   }
 }
 
+TEST_CASE("an item that is not a text is refused, so a request never does only a part") {
+  CHECK(refusal(R"({"do":"backend add","pool":"p","address":"h:1","shard_replicas":[1]})") ==
+        "shard_replicas must have only texts");
+  CHECK(refusal(R"({"do":"pool set","pool":"p","set":{"hash":1}})") == "set must have only texts");
+}
+
+TEST_CASE("a request keeps the JSON of release 0.3.0") {
+  const std::string json =
+      R"({"do":"d","name":"n","address":"a","pool":"p","zone":"z","new_name":"m","weight":2,)"
+      R"("set":{"hash":"md5"},"fingerprint":"f","on_eject":"keep","without":["w"],)"
+      R"("shard_replicas":["r"],"shard":"s","replicate_from":"h:1","consistency":"all",)"
+      R"("prefix":"x","prefixes":[""],"to_pool":"q","spare":true,"force":true,"no_rewrite":true,)"
+      R"("dry_run":true,"whole_shard":true,"skip_check":true,"no_migrate":true,)"
+      R"("keep_orphans":true,"delete_orphans":true,"bounded_loss":false})";
+  const OperatorRequest request = parse_operator_request(json).value();
+  CHECK(!request.error);
+  CHECK(common::write_json(request) == json);
+}
+
 TEST_CASE("a flag that is not a boolean is refused, so a dry run never becomes a change") {
   for (const std::string flag : {"dry_run", "force", "spare"}) {
     for (const char* value : {"1", "\"true\""}) {
