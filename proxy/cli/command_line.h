@@ -1,5 +1,5 @@
 // The command line: every command with its options, --help and exit code. Parses with CLI11 and
-// calls the command; decides nothing itself.
+// calls the command; decides nothing itself. The files of options/ declare most of the commands.
 #pragma once
 
 #include <string_view>

@@ -1,0 +1,161 @@
+// Takes each row of agreed_settings() through everything that walks the table.
+#include "proxy/control/plan/agreed_settings.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+
+#include <CLI/CLI.hpp>
+
+#include "consensus/base/error.h"
+#include "consensus/cluster/cluster_codec.h"
+#include "proxy/cli/options/change_options.h"
+#include "proxy/config/load.h"
+#include "proxy/control/apply/apply_plan.h"
+#include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/changes/operator_command.h"
+#include "proxy/control/plan/seed.h"
+#include "proxy/process/status/pool_export.h"
+
+namespace quorate::control {
+namespace {
+
+/// For each agreed setting, a valid value that is not the default, as a file has it.
+const std::map<std::string, std::string> kOtherValues = {
+    {"bounded_loss", "true"},
+    {"hash", R"("md5")"},
+    {"distribution", R"("ketama")"},
+    {"hash_tag", R"("[]")"},
+    {"points", "80"},
+    {"on_eject", R"("rehash")"},
+    {"min_up", "2"},
+    {"readmit_after", "7"},
+    {"probe_interval", R"("300ms")"},
+    {"probe_timeout", R"("400ms")"},
+    {"probe_failures", "5"},
+};
+
+config::Settings voter_file(const std::string& cluster_lines, const std::string& pools) {
+  auto loaded = config::load(
+      "[cluster]\nmember = 'a'\nlisten = '127.0.0.1:7000'\ndata_dir = 'data'\n"
+      "bootstrap = ['a=127.0.0.1:7000']\n" +
+          cluster_lines + pools,
+      "quorate.toml", config::Environment{});
+  const std::string errors = loaded.ok() ? "" : render(loaded.error(), config::Colour::kNever);
+  REQUIRE(errors == "");
+  return loaded.value().settings;
+}
+
+/// A cluster whose pool has the defaults, and a file that differs from it in one setting.
+struct OneDifference {
+  explicit OneDifference(const AgreedSetting& setting)
+      : value(kOtherValues.at(setting.key)), line(setting.key + " = " + value) {
+    const std::string pool =
+        std::string("[pool.p]\nprotocol = 'redis'\nlisten = '127.0.0.1:6379'\n") +
+        (setting.step == AgreedSetting::Step::kConsistency
+             ? "consistency = 'async'\nbackends = [['a:1', 'b:1']]\n"
+             : "backends = ['a:1', 'b:1']\n");
+    usual = voter_file("", pool);
+    other = setting.members.is_of_cluster ? voter_file(line + "\n", pool)
+                                          : voter_file("", pool + line + "\n");
+    for (const cluster::Change& change : std::initializer_list<cluster::Change>{
+             cluster::FoundCluster{{1, 1}}, cluster::RaiseVersion{cluster::kNewestClusterVersion},
+             seed_of(usual.pools.front(), usual.cluster)}) {
+      REQUIRE(cluster::apply(map, map.index + 1, change).ok());
+    }
+    wanted = seed_of(other.pools.front(), other.cluster).spec;
+  }
+
+  /// Returns the map after the proxy has carried out the request.
+  cluster::ClusterMap after(OperatorRequest request) const {
+    request.no_migrate = true;
+    const auto command = parse_operator_command(common::write_json(request), map);
+    const std::string refusal = command.ok() ? "" : command.error();
+    REQUIRE(refusal == "");
+    return map_after(command.value(), map);
+  }
+
+  std::string value;
+  std::string line;
+  config::Settings usual;
+  config::Settings other;
+  cluster::ClusterMap map;
+  cluster::PoolSpec wanted;
+};
+
+void for_each_agreed_setting(const auto& test) {
+  for (const AgreedSetting& setting : agreed_settings()) {
+    CAPTURE(setting.key);
+    REQUIRE_MESSAGE(kOtherValues.contains(setting.key), "add the setting to kOtherValues");
+    test(setting, OneDifference(setting));
+  }
+}
+
+}  // namespace
+
+TEST_CASE("each agreed setting has a position of its own") {
+  std::set<int> positions;
+  for (const AgreedSetting& setting : agreed_settings())
+    CHECK(positions.insert(setting.position).second);
+}
+
+TEST_CASE("each agreed setting goes from the file into the seed, and through the codec") {
+  for_each_agreed_setting([](const AgreedSetting& setting, const OneDifference& pool) {
+    CHECK(setting.toml_text(pool.wanted) == pool.value);
+    const cluster::Change seed = seed_of(pool.other.pools.front(), pool.other.cluster);
+    const auto decoded = cluster::decode_change(cluster::encode(seed));
+    REQUIRE(decoded.ok());
+    CHECK(std::get<cluster::DefinePool>(decoded.value()).spec == pool.wanted);
+  });
+}
+
+TEST_CASE("the flag of each agreed setting does what its key in the file does") {
+  for_each_agreed_setting([](const AgreedSetting& setting, const OneDifference& pool) {
+    OperatorRequest request{.action = "pool set"};
+    CLI::App command;
+    cli::add_agreed_settings(command, request);
+    command.parse(setting.flag() + " " + pool.value);
+    CHECK(pool.after(request).find_pool("p")->spec == pool.wanted);
+  });
+}
+
+TEST_CASE("each agreed setting is a drift, which a reload leaves and apply ends") {
+  for_each_agreed_setting([](const AgreedSetting& setting, const OneDifference& pool) {
+    CHECK(drift_of(pool.usual, pool.map).empty());
+    const std::vector<Difference> drift = drift_of(pool.other, pool.map);
+    REQUIRE(drift.size() == 1);
+    CHECK(drift.front().key == (setting.members.is_of_cluster ? "cluster." : "") + setting.key);
+
+    const std::vector<std::string> lines = reload_lines(pool.usual, pool.other, pool.map);
+    REQUIRE(!lines.empty());
+    CHECK(base::tells_of(lines.front(), base::ErrorKind::kLeftToApply));
+
+    const auto plan = plan_apply(pool.other, pool.map, {});
+    REQUIRE(plan.ok());
+    REQUIRE(plan.value().steps.size() == 1);
+    const OperatorRequest& request = plan.value().steps.front().request;
+    CHECK(command_line_of(request).find(" " + setting.flag() + " ") != std::string::npos);
+    CHECK(drift_of(pool.other, pool.after(request)).empty());
+  });
+}
+
+TEST_CASE("the export has each agreed setting, unless it has its default") {
+  for_each_agreed_setting([](const AgreedSetting& setting, const OneDifference& pool) {
+    const std::string usual = process::export_pools(pool.map, pool.usual, "p").value();
+    CHECK(usual.find(setting.key + " = ") == std::string::npos);
+    OperatorRequest request{.action = "pool set"};
+    request.set(setting, setting.members.get(pool.wanted));
+    const cluster::ClusterMap changed = pool.after(request);
+    const std::string other = process::export_pools(changed, pool.usual, "p").value();
+    CHECK(other.find(pool.line) != std::string::npos);
+    // A key of [cluster] is only in a comment.
+    const config::Settings file =
+        voter_file(setting.members.is_of_cluster ? pool.line : "", "\n" + other);
+    CHECK(drift_of(file, changed).empty());
+  });
+}
+
+}  // namespace quorate::control
