@@ -4,13 +4,13 @@ applied, and published to the workers."""
 import http.client
 import json
 import os
-import threading
 import time
 
+from harness.threads import Background
 from stage import percentile, stage
 
 
-class Client(threading.Thread):
+class Client(Background):
     """Ejects and readies one backend of its own, over and over."""
 
     def __init__(self, member, backend, deadline):
@@ -24,7 +24,7 @@ class Client(threading.Thread):
         self.latencies = []
         self.failures = 0
 
-    def run(self):
+    def loop(self):
         verbs = ["backend eject", "backend ready"]
         number = 0
         while time.monotonic() < self.deadline:

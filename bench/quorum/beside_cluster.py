@@ -12,12 +12,12 @@ import binascii
 import contextlib
 import random
 import socket
-import threading
 import time
 
 from harness import HOST, Server, wait_until
 from harness.links import Links
 from harness.resp import Error, Resp
+from harness.threads import Background, stop_all
 from quorum.moves import MovesTest
 
 RATE = 1000
@@ -33,21 +33,20 @@ REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONL
             b"MISCONF", b"NOREPLICAS", b"ERR backend")
 
 
-class Adder(threading.Thread):
+class Adder(Background):
     """Adds numbers to sets at its share of the rate, and records each outcome."""
 
     def __init__(self, number, store):
-        super().__init__(daemon=True)
+        super().__init__()
         self.number = number
         self.store = store
-        self.stopping = False
         self.ends = []  # (set, value, how)
         self.start()
 
-    def run(self):
+    def loop(self):
         client = self.store.client(self.number)
         begin, count = time.monotonic(), 0
-        while not self.stopping:
+        while not self.stopping.is_set():
             count += 1
             # A delayed client does not catch up, because a burst would change the load.
             begin = max(begin, time.monotonic() - 1)
@@ -308,10 +307,7 @@ def torment(store, seconds, faults):
             time.sleep(max(0.0, begin + PERIOD - time.monotonic()))
             marks.append([len(one.ends) for one in adders])
     finally:
-        for one in adders:
-            one.stopping = True
-        for one in adders:
-            one.join()
+        stop_all(adders)
     marks[-1] = [len(one.ends) for one in adders]
     store.wait_until_healed()
     periods = [(name, [end for one, first, last in zip(adders, firsts, lasts)

@@ -2,11 +2,10 @@
 by the delay is its number of round trips."""
 import contextlib
 import queue
-import socket
 import threading
 import time
 
-from harness import HOST, connect, free_port
+from harness.tcp import TcpRelay
 
 
 class Distance(contextlib.ExitStack):
@@ -14,38 +13,25 @@ class Distance(contextlib.ExitStack):
 
     def front(self, address):
         """Returns the address of a new relay to the server at `address`."""
-        listener = self.enter_context(socket.create_server((HOST, free_port())))
-        _start(self._accept, listener, address)
-        return "%s:%d" % listener.getsockname()
+        return self.enter_context(contextlib.closing(_Delaying(self, address))).address
 
-    def _accept(self, listener, address):
-        while True:
-            proxy, server = listener.accept()[0], connect(address)
-            proxy.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            server.settimeout(None)
-            for source, target in ((proxy, server), (server, proxy)):
-                pieces = queue.SimpleQueue()
-                _start(self._receive, source, pieces, source is server)
-                _start(self._send, pieces, target)
 
-    def _receive(self, source, pieces, is_delayed):
-        try:
-            while data := source.recv(1 << 16):
-                pieces.put((time.monotonic() + is_delayed * self.delay, data))
-        finally:
-            pieces.put(None)
+class _Delaying(TcpRelay):
+    def __init__(self, distance, target):
+        self.distance = distance
+        super().__init__(None, target)
 
-    @staticmethod
-    def _send(pieces, target):
-        for due, data in iter(pieces.get, None):
+    def replies(self, pieces, number):
+        # Another thread receives, so that the delays of pieces in a row do not add up.
+        waiting = queue.SimpleQueue()
+        threading.Thread(target=self._receive, args=(pieces, waiting), daemon=True).start()
+        for due, data in iter(waiting.get, None):
             if (left := due - time.monotonic()) > 0:
                 time.sleep(left)
-            target.sendall(data)
-        target.shutdown(socket.SHUT_RDWR)
+            yield data
 
-
-def _start(function, *arguments):
-    def until_closed():
+    def _receive(self, pieces, waiting):
         with contextlib.suppress(OSError):
-            function(*arguments)
-    threading.Thread(target=until_closed, daemon=True).start()
+            for data in pieces:
+                waiting.put((time.monotonic() + self.distance.delay, data))
+        waiting.put(None)

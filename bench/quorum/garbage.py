@@ -3,11 +3,11 @@ each second, and as many new ones are written. The servers' entries must stay le
 import collections
 import socket
 import statistics
-import threading
 import time
 
 from closed_loop import processes
 from harness.resp import Resp
+from harness.threads import Background
 from setting import VALUE, cpu_ns, key_name, reference_set_us, setting
 from transactions import Calm
 
@@ -16,17 +16,16 @@ KINDS = {"expire": "every key expires", "delete": "every key is deleted by DEL",
          "kill": "every key expires, and one of three proxies is killed every minute"}
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Writes `rate` new keys in each second. A key ends when `live` newer ones have been written.
     A pipeline with an error is sent again, through the next proxy."""
 
     def __init__(self, on, live, rate, deletes):
-        super().__init__(daemon=True)
+        super().__init__()
         self.on, self.live, self.rate, self.deletes = on, live, rate, deletes
         self.written = 0
         self.turn = 0
         self.connection = self.replies = None
-        self.is_stopping = False
         self.start()
 
     def commands(self, number):
@@ -51,9 +50,9 @@ class Writer(threading.Thread):
         self.connection, self.turn = None, self.turn + 1
         return False
 
-    def run(self):
+    def loop(self):
         began = time.monotonic()
-        while not self.is_stopping:
+        while not self.stopping.is_set():
             time.sleep(TICK)
             due = min(int((time.monotonic() - began) * self.rate), self.written + 1000)
             if self.send([one for n in range(self.written, due) for one in self.commands(n)]):
@@ -90,8 +89,7 @@ def steady_state(kind, live, rate, seconds):
         written = writer.written - written
         # The CPU time of the killed proxies is gone with them.
         used = None if kind == "kill" else (sum(map(cpu_ns, processes(on))) - used) / written / 1000
-        writer.is_stopping = True
-        writer.join()
+        writer.stop()
     third = seconds // 3
     row = {"what": KINDS[kind], "live": live, "seconds": seconds, "rate": written / seconds,
            "thirds": [statistics.mean(ratios[i * third:(i + 1) * third]) for i in range(3)],

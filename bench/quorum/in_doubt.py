@@ -1,11 +1,11 @@
 """Counts the writes that end as -INDETERMINATE while another proxy is upgraded, killed or frozen.
 Each client counts up keys of its own, so a write that is lost or runs twice shows."""
 import collections
-import threading
 import time
 
 from harness import wait_until
 from harness.resp import Error, Resp
+from harness.threads import Background, stop_all
 from harness.upgrades import upgrade
 from pauses import owned
 from setting import Setting, reference, setting
@@ -15,21 +15,20 @@ KEYS = 16  # of a client, in one pipeline
 SCRIPT = "return redis.call('INCR', KEYS[1])"
 
 
-class Counter(threading.Thread):
+class Counter(Background):
     def __init__(self, address):
-        super().__init__(daemon=True)
+        super().__init__()
         self.address = address
-        self.stopping = False
         self.ends = collections.Counter()
         self.start()
 
-    def run(self):
+    def loop(self):
         forms = (lambda key: ("INCR", key), lambda key: ("HINCRBY", key, "f", 1),
                  lambda key: ("RPUSH", key, "x"), lambda key: ("EVAL", SCRIPT, 1, key))
         commands = [forms[i % len(forms)](f"{self.name}-{i}") for i in range(KEYS)]
         least, most = [0] * KEYS, [0] * KEYS
         with Resp(self.address, 60) as client:
-            while not self.stopping:
+            while not self.stopping.is_set():
                 for i, reply in enumerate(client.ask_all(commands)):
                     if not isinstance(reply, Error):
                         self.ends["succeeded" if least[i] < reply <= most[i] + 1 else "wrong"] += 1
@@ -64,10 +63,7 @@ def ends_during(on, fault, victim):
     fault(on, victim)
     wait_until(lambda: all(1000 < owned(one) < 1800 for one in on.members), "the slots to be spread", 60)
     time.sleep(1)
-    for one in counters:
-        one.stopping = True
-    for one in counters:
-        one.join()
+    stop_all(counters)
     return sum((one.ends for one in counters), collections.Counter())
 
 

@@ -1,30 +1,29 @@
 """Measures how long clients wait after kill -9 of a proxy that owns slots, and after kill -9 of one
 of three backends. Every client sets its own key in a loop."""
-import threading
 import time
 
 from harness import wait_until
 from harness.resp import Error, Resp
+from harness.threads import Background, stop_all
 from setting import serves, setting
 
 CLIENTS = 32
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Sets one key in a loop, through one proxy at a time."""
 
     def __init__(self, number, addresses):
-        super().__init__(daemon=True)
+        super().__init__()
         self.number = number
         self.addresses = addresses
-        self.stopping = False
         self.ends = []  # (asked, answered, how)
         self.start()
 
-    def run(self):
+    def loop(self):
         connection = None
         written = 0
-        while not self.stopping:
+        while not self.stopping.is_set():
             written += 1
             asked = time.monotonic()
             try:
@@ -80,10 +79,7 @@ def coordinators(kills):
             moment = time.monotonic()
             victim.kill()
             resumed = until_all_resume(writers, moment)
-            for one in writers:
-                one.stopping = True
-            for one in writers:
-                one.join()
+            stop_all(writers)
             found["leader" if victim is leader else "other"].append(resumed)
             for how, more in count(writers, began).items():
                 ended[how] = ended.get(how, 0) + more
@@ -116,10 +112,7 @@ def backends(kills):
             on.quorum_servers[number % 3].kill()
             time.sleep(3)
             end = time.monotonic()
-            for one in writers:
-                one.stopping = True
-            for one in writers:
-                one.join()
+            stop_all(writers)
             pauses.append([one.longest_pause(moment, end) for one in writers])
             for how, more in count(writers, moment).items():
                 ended[how] = ended.get(how, 0) + more

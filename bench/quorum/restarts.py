@@ -1,11 +1,11 @@
 """Measures the longest pause of a client when a proxy gets SIGTERM or SIGKILL, and is started again
 at once or later. The clients write to keys of all slots, and move on when their proxy closes."""
 import signal
-import threading
 import time
 
 from harness import wait_until
 from harness.resp import Error, Resp
+from harness.threads import Background, stop_all
 from pauses import owned
 from setting import setting
 
@@ -15,20 +15,19 @@ WATCHED = 1.2  # seconds after the proxy has its slots again
 SIGNALS = {"SIGTERM": signal.SIGTERM, "SIGKILL": signal.SIGKILL}
 
 
-class Rover(threading.Thread):
+class Rover(Background):
     """Sets ever other keys through the first of `addresses` that takes its connection."""
 
     def __init__(self, addresses):
-        super().__init__(daemon=True)
+        super().__init__()
         self.addresses = addresses
-        self.stopping = False
         self.acknowledged = []  # the moments
         self.errors = 0
         self.start()
 
-    def run(self):
+    def loop(self):
         connection, moves, written = None, 0, 0
-        while not self.stopping:
+        while not self.stopping.is_set():
             written += 1
             try:
                 connection = connection or Resp(self.addresses[moves % len(self.addresses)], 8)
@@ -60,10 +59,7 @@ def restart(members, victim, number, pause):
     wait_until(lambda: owned(victim) > 1000, "the proxy to own slots again", 30)
     time.sleep(WATCHED)
     end = time.monotonic()
-    for one in rovers:
-        one.stopping = True
-    for one in rovers:
-        one.join()
+    stop_all(rovers)
     return max(one.longest_pause(begin, end) for one in rovers), sum(one.errors for one in rovers)
 
 

@@ -1,49 +1,29 @@
 """What applications_suite.py sees of an application from outside: its error replies and its data."""
 
 import collections
-import contextlib
 import re
-import socket
-import threading
 
-import harness
 from harness.resp import Resp
+from harness.tcp import TcpRelay
 
 ERROR = re.compile(rb"(?:^|\r\n)-([A-Z]{3,} [^\r\n]*)")
 RANDOM = re.compile(rb"[0-9a-z-]{32,}|\d+:[0-9a-f]{12}$")
 SIZE = {b"list": "LLEN", b"set": "SCARD", b"zset": "ZCARD", b"hash": "HLEN"}
 
 
-class ErrorTap:
+class ErrorTap(TcpRelay):
     """Passes connections on to `address`, and collects the error replies in `errors`."""
 
+    piece_size = 1 << 20
+
     def __init__(self, address):
-        host, port = address.rsplit(":", 1)
         self.errors = []
-        self.listener = socket.create_server((harness.HOST, 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, args=[(host, int(port))], daemon=True).start()
+        super().__init__(None, address)
 
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-    def accept(self, address):
-        with contextlib.suppress(OSError):
-            while True:
-                client, server = self.listener.accept()[0], socket.create_connection(address)
-                for way in ((client, server, []), (server, client, self.errors)):
-                    way[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=self.copy, args=way, daemon=True).start()
-
-    @staticmethod
-    def copy(source, sink, errors):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 20):
-                errors += [one.decode(errors="replace") for one in ERROR.findall(data)]
-                sink.sendall(data)
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
+    def replies(self, pieces, number):
+        for data in pieces:
+            self.errors += [one.decode(errors="replace") for one in ERROR.findall(data)]
+            yield data
 
 
 def data_at(address):

@@ -3,42 +3,28 @@ proxy with another mac_key stays out, and backups and upgrades work."""
 
 import json
 import base64
-import socket
-import threading
 
 import harness
 from byzantine.byzantine_operations import KEYS, OperationsTest
-from harness import HOST, slow, wait_until
-from harness.fakes import Fake
+from harness import slow, wait_until
 from harness.quorum import MAC_KEY
 from harness.resp import Resp
+from harness.tcp import TcpRelay
 from harness.upgrades import upgrade
 from quorum.moves import META
 
 OTHER_KEY = base64.b64encode(b"another key, which has 32 bytes.").decode()
 
 
-class Impostor(Fake):
+class Impostor(TcpRelay):
     """Stands in front of a server, and reports the run_id that it is told to."""
 
-    def __init__(self, server):
-        self.server = server
+    def __init__(self, test, server):
         self.real = self.reported = run_id(server)
-        super().__init__()
+        super().__init__(test, server.address)
 
-    def talk(self, file, connection, number):
-        with socket.create_connection((HOST, self.server.port)) as behind:
-            threading.Thread(target=self.answer, args=(behind, connection), daemon=True).start()
-            while data := file.read1(65536):
-                behind.sendall(data)
-            behind.shutdown(socket.SHUT_RDWR)
-
-    def answer(self, behind, connection):
-        try:
-            while data := behind.recv(65536):
-                connection.sendall(data.replace(self.real, self.reported))
-        except OSError:
-            pass
+    def replies(self, pieces, number):
+        return (data.replace(self.real, self.reported) for data in pieces)
 
 
 def run_id(server):
@@ -103,8 +89,7 @@ class FaultyServer(OperationsTest):
 
     def test_a_false_run_id_keeps_neither_a_correct_server_nor_the_replacement_out(self):
         servers = [self.redis() for _ in range(5)]
-        liar, new = Impostor(servers[0]), servers.pop()
-        self.addCleanup(liar.close)
+        liar, new = Impostor(self, servers[0]), servers.pop()
         member, = self.found("a", {"consistency": "byzantine", "mac_key": MAC_KEY,
                                    "backends": [one.address for one in (liar, *servers[1:])]})
         self.wait_until_settled([member])

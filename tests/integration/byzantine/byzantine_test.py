@@ -2,7 +2,6 @@
 one server. byzantine_liar_test.py has a server that lies all the time."""
 
 import base64
-import threading
 
 import redis
 
@@ -10,6 +9,7 @@ import harness
 from byzantine.byzantine_pools import MODE, ByzantineTest, scanned
 from harness import MiB, effort, slow, wait_until
 from harness.resp import Error, Resp
+from harness.threads import Threads
 
 FAR = 4_000_000_000  # seconds since the epoch
 
@@ -214,12 +214,7 @@ class ByHand(ByzantineTest):
         rounds = effort(10)
         commands = [("INCR", key) for key in keys] * rounds
         replies = []
-        threads = [threading.Thread(target=lambda client=client: replies.extend(zip(commands, client.ask_all(commands))))
-                   for client in self.clients]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
+        Threads(lambda client: replies.extend(zip(commands, client.ask_all(commands))), self.clients).join()
         self.assertEqual({key: reply for (_, key), reply in reversed(replies) if not isinstance(reply, int)}, {})
         for key in keys:
             self.assertEqual(int(self.clients[2].ask("GET", key)), int(self.right_value(key) or 0) + 3 * rounds, key)

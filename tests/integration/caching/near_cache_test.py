@@ -8,6 +8,7 @@ import threading
 import harness
 from harness import HOST, free_port, slow, wait_until
 from harness.resp import Error, Resp
+from harness.tcp import TcpRelay
 from harness.upgrades import UpgradeTest, upgrade
 from migration.migrations import MigrationTest
 
@@ -15,42 +16,30 @@ from migration.migrations import MigrationTest
 CACHE = {"near_cache_prefixes": ["n:"], "near_cache_admit_after": 1, "near_cache_max_staleness": "10s"}
 
 
-class Tap:
+class Tap(TcpRelay):
     """Stands before a server. While `flowing` is clear, its tracking connections get no bytes."""
 
+    shutdown = socket.SHUT_WR
+    piece_size = 1 << 20
+
     def __init__(self, test, server):
-        self.server = server
+        self.tracking = set()  # the numbers of connections
         self.flowing = threading.Event()
         self.flowing.set()
-        self.listener = socket.create_server((HOST, 0))
-        self.address = f"{HOST}:{self.listener.getsockname()[1]}"
-        test.addCleanup(self.listener.close)
+        super().__init__(test, server.address)
         test.addCleanup(self.flowing.set)
-        threading.Thread(target=self._accept, daemon=True).start()
 
-    def _accept(self):
-        try:
-            while True:
-                near, far = self.listener.accept()[0], harness.connect(self.server.address, 600)
-                near.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                tracks = threading.Event()
-                for ends in ((near, far, tracks, False), (far, near, tracks, True)):
-                    threading.Thread(target=self._copy, args=ends, daemon=True).start()
-        except OSError:
-            pass
+    def requests(self, pieces, number):
+        for data in pieces:
+            if b"TRACKING" in data:
+                self.tracking.add(number)
+            yield data
 
-    def _copy(self, source, sink, tracks, is_from_server):
-        with source:
-            try:
-                while data := source.recv(1 << 20):
-                    if b"TRACKING" in data:
-                        tracks.set()
-                    if is_from_server and tracks.is_set():
-                        self.flowing.wait()
-                    sink.sendall(data)
-                sink.shutdown(socket.SHUT_WR)
-            except OSError:
-                pass
+    def replies(self, pieces, number):
+        for data in pieces:
+            if number in self.tracking:
+                self.flowing.wait()
+            yield data
 
 
 class Caching:
@@ -117,7 +106,7 @@ class Hits(Caching, harness.Test):
         direct = self.watch(former, present)
         client.ask("SET", "n:k", "old")
         self.cached(client, "GET", "n:k")
-        tap.server = present
+        tap.target = present.address
         for line in direct.ask("CLIENT", "LIST").splitlines():  # as an idle timeout would
             if b"flags=t" not in line:
                 direct.ask("CLIENT", "KILL", "ID", line.split()[0][len("id="):])

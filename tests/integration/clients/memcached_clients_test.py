@@ -3,7 +3,6 @@ pylibmc (text and binary), pymemcache and libmemcached's tools."""
 
 import os
 import struct
-import threading
 
 import pylibmc
 from pymemcache.client.base import Client, PooledClient
@@ -12,6 +11,7 @@ from pymemcache.exceptions import MemcacheClientError, MemcacheServerError
 import harness
 from harness import effort, run, slow
 from harness.fakes import BinaryLogin
+from harness.threads import Threads
 
 
 class Pools:
@@ -156,11 +156,7 @@ class Pools:
                     problems.append((number, i))
                 pool.incr("shared", 1)
 
-        threads = [threading.Thread(target=work, args=(n,)) for n in range(16)]
-        for one in threads:
-            one.start()
-        for one in threads:
-            one.join()
+        Threads(work, range(16)).join()
         self.assertEqual(problems, [])
         self.assertEqual(int(pool.get("shared")), 16 * effort(150))
 
@@ -262,9 +258,7 @@ class Users(harness.Test):
             self.assertEqual(ask(b"set k 0 0 1\r\nv\r\n"), b"STORED\r\n")
 
     def test_servers_that_want_a_login_in_the_binary_protocol(self):
-        doors = [BinaryLogin(self.memcached(), "app", "secret") for _ in range(2)]
-        for door in doors:
-            self.addCleanup(door.close)
+        doors = [BinaryLogin(self, self.memcached(), "app", "secret") for _ in range(2)]
         proxy = self.quorate({"p": {"protocol": "memcached", "probe_interval": "500ms", "eject_after": 2,
                                     "backends": [{"address": door.address, "user": "app",
                                                   "password": "secret"} for door in doors]}})

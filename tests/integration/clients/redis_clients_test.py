@@ -5,7 +5,6 @@ import os
 import pty
 import select
 import subprocess
-import threading
 import time
 
 import redis
@@ -13,6 +12,7 @@ import redis
 import harness
 from harness import effort, run, slow
 from harness.resp import Resp, encode
+from harness.threads import Threads
 
 
 class Pools:
@@ -245,11 +245,7 @@ class Pools:
             except redis.RedisError as problem:
                 problems.append(problem)
 
-        threads = [threading.Thread(target=work, args=(n,)) for n in range(16)]
-        for one in threads:
-            one.start()
-        for one in threads:
-            one.join()
+        Threads(work, range(16)).join()
         self.assertEqual(problems, [])
         self.assertEqual(int(r.get("shared")), 16 * effort(150))
 

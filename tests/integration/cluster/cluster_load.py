@@ -4,12 +4,14 @@ be present and every refused change absent. A change with an unknown outcome may
 import random
 import threading
 
+from harness.threads import Background, stop_all
+
 KEPT = 160  # names kept in the map, whose size is limited; older names are removed
 
 
-class Client(threading.Thread):
+class Client(Background):
     def __init__(self, load, number):
-        super().__init__(daemon=True)
+        super().__init__(load.stopping)
         self.load = load
         self.number = number
         self.chance = random.Random(number)
@@ -19,15 +21,15 @@ class Client(threading.Thread):
         self.in_doubt = set()  # names whose last change has an unknown outcome
         self.kept = []
 
-    def run(self):
+    def loop(self):
         count = 0
-        while not self.load.stopping.is_set():
+        while not self.stopping.is_set():
             if len(self.kept) < KEPT // len(self.load.clients):
                 count += 1
                 self.add(f"n{self.number}-{count}")
             else:
                 self.remove(self.kept[0])
-            self.load.stopping.wait(self.load.pause)
+            self.stopping.wait(self.load.pause)
 
     def ask(self, **body):
         running = [one for one in self.load.members if one.runs()]
@@ -68,9 +70,7 @@ class Load:
             one.start()
 
     def end(self):
-        self.stopping.set()
-        for one in self.clients:
-            one.join()
+        stop_all(self.clients)
 
     def goes_on(self, count=10):
         """Returns a condition that holds once `count` more changes are acknowledged."""

@@ -9,6 +9,7 @@ from harness import QUORATE, run, wait_until
 from harness.counting_load import Counter
 from harness.resp import Resp
 from harness.shards import ShardsTest
+from harness.threads import stop_all
 from migration.migrations import MigrationTest
 
 KEYS = [f"key:{number}" for number in range(300)]
@@ -122,9 +123,7 @@ class RandomFiles(ApplyTest):
         self.fill(members[0].proxy)
         wait_until(lambda: all(one["healthy"] for one in members[0].proxy.status()["pools"]), "the pool to be whole", 60)
         counters = [Counter(member.proxy.address(), False) for member in members]
-        for counter in counters:
-            self.addCleanup(counter.join)
-            self.addCleanup(setattr, counter, "stopping", True)
+        self.addCleanup(stop_all, counters)
         outcomes = Tally()
         for _ in range(files):
             wanted = self.random_pool(copy.deepcopy(pool))

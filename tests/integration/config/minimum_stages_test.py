@@ -155,7 +155,7 @@ class Start(StagesTest):
         members = self.found("abc", {"backends": [server.address]})
         loads = [Load(one.proxy.address(), one.name) for one in members]
         for load in loads:
-            self.addCleanup(load.end)
+            self.addCleanup(load.stop)
         self.reload(members, **ENCRYPTED)
         self.apply(members[0])
         self.assert_encrypts(members[1], server)

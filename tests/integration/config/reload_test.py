@@ -6,7 +6,6 @@ import os
 import signal
 import socket
 import stat
-import threading
 import urllib.request
 
 import harness
@@ -14,6 +13,7 @@ from harness import HOST, QUORATE, TIME_FACTOR, connect, free_port, listens, run
 from harness.neighbours import listener_of_a_proxy, neighbour_of
 from harness.resp import Error, Resp, encode
 from harness.shards import ShardsTest
+from harness.threads import Background
 
 
 def free_address():
@@ -45,46 +45,40 @@ def connections_to(server):
         return client.ask("CLIENT", "LIST").count(b"\n") - 1
 
 
-class Bystanders:
+class Bystanders(Background):
     """Clients that must notice nothing: one pipelines, one connects again and again, one is blocked
     and one has subscribed."""
 
     def __init__(self, test, address):
+        super().__init__()
         self.test = test
         self.address = address
-        self.problems = []
         self.rounds = 0
-        self.done = threading.Event()
 
     def __enter__(self):
         self.blocked, self.subscriber = Resp(self.address, 120), Resp(self.address)
         self.blocked.send("BLPOP", "bystanders", "0")
         self.subscriber.ask("SUBSCRIBE", "bystanders")
-        self.thread = threading.Thread(target=self.work)
-        self.thread.start()
-        wait_until(lambda: self.rounds or self.problems, "the first round")
+        self.start()
+        wait_until(lambda: self.rounds or self.failure, "the first round")
         return self
 
-    def work(self):
-        try:
-            with Resp(self.address) as steady:
-                steady.ask("DEL", "count")
-                while not self.done.wait(0.02):
-                    first = self.rounds * 10 + 1
-                    self.test.assertEqual(steady.ask_all([("INCR", "count")] * 10), list(range(first, first + 10)))
-                    with Resp(self.address) as fresh:
-                        self.test.assertEqual(fresh.ask("GET", "count"), b"%d" % (first + 9))
-                    self.rounds += 1
-        except Exception as problem:  # the main thread reports it
-            self.problems.append(repr(problem))
+    def loop(self):
+        with Resp(self.address) as steady:
+            steady.ask("DEL", "count")
+            while not self.stopping.wait(0.02):
+                first = self.rounds * 10 + 1
+                self.test.assertEqual(steady.ask_all([("INCR", "count")] * 10), list(range(first, first + 10)))
+                with Resp(self.address) as fresh:
+                    self.test.assertEqual(fresh.ask("GET", "count"), b"%d" % (first + 9))
+                self.rounds += 1
 
     def __exit__(self, failure, *_):
-        self.done.set()
-        self.thread.join()
+        self.stop()
         with self.blocked, self.subscriber:
             if failure:
                 return
-            self.test.assertEqual(self.problems, [])
+            self.test.assertIsNone(self.failure)
             with Resp(self.address) as client:
                 client.ask("RPUSH", "bystanders", "x")
                 client.ask("PUBLISH", "bystanders", "y")

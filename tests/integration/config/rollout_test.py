@@ -115,7 +115,7 @@ class Rotation(RolloutTest):
         client.ask_all([("SET", key, key, "EX", 5000) for key in keys])
         loads = [Load(one.proxy.address(), one.name) for one in others + [victim]]
         for load in loads:
-            self.addCleanup(load.end)
+            self.addCleanup(load.stop)
         wait_until(lambda: all(load.rounds > 7 for load in loads), "the load to run")
         old_id, new_id = id_of(OLD), id_of(NEW)
         self.reload(members, encrypt_keys=[NEW, OLD])
@@ -126,7 +126,7 @@ class Rotation(RolloutTest):
         self.reencrypt(others[0])
         self.roll_out(others[0], "--keys", new_id)
         for load in loads[:-1]:
-            load.end()
+            load.stop()
             self.assertEqual(load.wrong, [])
         self.assertEqual(self.policies(others[0])["key_ids"], [new_id])
         self.assertEqual(client.ask_all([("GET", key) for key in keys]), [key.encode() for key in keys])

@@ -16,6 +16,7 @@ from deployment.packages import PackageTest, read
 from harness import REPORTS, SOURCE, kubernetes_program, newer_redis, run, wait_until
 from harness.firewall import Firewall
 from harness.resp import Resp
+from harness.threads import Background
 
 FOLDER = os.path.join(SOURCE, "conf", "kubernetes")
 CHART = os.path.join(FOLDER, "chart")
@@ -27,20 +28,20 @@ def manifests(text):
     return [one for one in yaml.load_all(text, yaml.CSafeLoader) if one]
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Writes the keys 0, 1, 2 … After an error it connects again, and repeats the write."""
 
     def __init__(self, connect):
-        super().__init__(daemon=True)
+        super().__init__()
         self.connect, self.count, self.errors = connect, 0, []
-        self.lock, self.has_ended = threading.Lock(), False
+        self.lock = threading.Lock()
         self.start()
 
-    def run(self):
-        while not self.has_ended:
+    def loop(self):
+        while not self.stopping.is_set():
             try:
                 with self.connect() as client:
-                    while not self.has_ended:
+                    while not self.stopping.is_set():
                         with self.lock:
                             if (reply := client.ask("SET", self.count, self.count)) != b"OK":
                                 raise OSError(reply)
@@ -153,7 +154,7 @@ class ChartTest(PackageTest):
             return client
 
         self.writer = Writer(connect)
-        self.addCleanup(setattr, self.writer, "has_ended", True)
+        self.addCleanup(self.writer.stopping.set)
         self.wait(lambda: self.writer.count > 300, "the first keys")
 
     def check_keys(self, allows_errors=False):

@@ -9,6 +9,7 @@ import harness
 from discovery.redis_nodes import RedisNodes, slot_of
 from harness import HOST, effort, free_port, slow, wait_until
 from harness.resp import Error, Resp
+from harness.threads import Threads
 
 
 class Cluster(RedisNodes):
@@ -144,15 +145,12 @@ class Cluster(RedisNodes):
                             problems.append((key, expected, reply))
                             return
 
-        threads = [threading.Thread(target=count, args=[i]) for i in range(8)]
-        for thread in threads:
-            thread.start()
+        threads = Threads(count, range(8))
         for turn in range(effort(4)):
             for slot in slots:
                 self.move_slot(slot, (self.owner(slot) + 1) % 3)
         stop.set()
-        for thread in threads:
-            thread.join()
+        threads.join()
         self.assertEqual(problems, [])
 
     @slow

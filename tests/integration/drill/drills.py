@@ -9,10 +9,10 @@ import http.client
 import json
 import os
 import re
-import threading
 import uuid
 
 from harness import TIME_FACTOR, wait_until
+from harness.threads import Background
 
 
 def _process(proxy):
@@ -67,21 +67,20 @@ def faults(proxy):
     return [fault["text"] for fault in (running(proxy) or {"faults": []})["faults"]]
 
 
-class Drill:
+class Drill(Background):
     """Begins a drill, and sends its heartbeat until end() or abandon(). A test may set `api_proxy` to
     another proxy, which then gets all requests."""
 
     def __init__(self, proxy, title="a test", by="tester", seconds=3600):
+        super().__init__()
         self.api_proxy = proxy
         reply = done(proxy, "begin", title=title, by=by, length_ms=int(seconds * 1000),
                      id=uuid.uuid4().hex)
         self.number, self.secret, self.began_ms = reply["number"], reply["secret"], reply["began_ms"]
-        self._over = threading.Event()
-        self._thread = threading.Thread(target=self._keep_alive, daemon=True)
-        self._thread.start()
+        self.start()
 
-    def _keep_alive(self):
-        while not self._over.wait(1):
+    def loop(self):
+        while not self.stopping.wait(1):
             post_drill(self.api_proxy, "alive", number=self.number)
 
     def fault(self, kind, seconds, **fields):
@@ -96,8 +95,7 @@ class Drill:
 
     def abandon(self):
         """Falls silent, like a command that was killed."""
-        self._over.set()
-        self._thread.join()
+        self.stop()
 
     def end(self):
         self.abandon()

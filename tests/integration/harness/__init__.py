@@ -7,7 +7,8 @@ QUORATE_TLS=1.2 or 1.3, pools listen with TLS, and connect() speaks it to them.
 
 Every child dies with this process. A child listens on a loopback address that no other run uses, or
 on a unix socket in its own folder. Tests use wait_until() instead of sleeping. A test fails if
-quorate prints a failed assertion or a sanitizer report, or does not exit with 0 on SIGTERM.
+quorate prints a failed assertion or a sanitizer report, or does not exit with 0 on SIGTERM. It also
+fails if one of its threads ends with an exception.
 """
 
 import ctypes
@@ -22,7 +23,9 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+import traceback
 import unittest
 import urllib.error
 import urllib.request
@@ -401,9 +404,22 @@ class Test(unittest.TestCase):
         self.proxies = []
         self.addCleanup(self._end_children)
         self.env = dict(os.environ, XDG_RUNTIME_DIR=self.folder)
+        self._watch_threads()
+
+    def _watch_threads(self):
+        """Collects the exceptions of the threads that start from now on."""
+        older = set(threading.enumerate())
+        self.thread_failures = []
+
+        def collect(failure):
+            if failure.thread not in older:
+                text = "".join(traceback.format_exception(failure.exc_value))
+                self.thread_failures.append(f"the thread {failure.thread.name} has failed:\n{text[-4000:]}")
+            threading.__excepthook__(failure)
+        threading.excepthook = collect
 
     def _end_children(self):
-        problems = []
+        problems = list(self.thread_failures)  # later ones may be caused by the end of a child
         for proxy in self.proxies:
             try:
                 proxy.check()

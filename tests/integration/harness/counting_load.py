@@ -2,29 +2,28 @@
 connection, so a lost, repeated or refused write, a stale read and a closed connection all show."""
 
 import itertools
-import threading
 import time
 
 from harness import wait_until
 from harness.resp import Resp
+from harness.threads import Background, stop_all
 
 KEYS = 24
 STALLS = ("silent for too long", "the handshake took too long")
 _numbers = itertools.count()
 
 
-class Counter(threading.Thread):
+class Counter(Background):
     """Raises KEYS keys in each round: by a pipeline, or in pairs by transactions."""
 
     def __init__(self, address, in_transactions):
-        super().__init__(daemon=True)
+        super().__init__()
         self.client = Resp(address)
         number = next(_numbers)
         self.keys = [f"count-{number}-{i}" for i in range(4 if in_transactions else KEYS)]
         self.in_transactions = in_transactions
         self.rounds = 0
         self.problem = None
-        self.stopping = False
         self.start()
 
     def round(self, count):
@@ -35,9 +34,9 @@ class Counter(threading.Thread):
         return ([*[("INCR", key) for key in self.keys], ("GET", self.keys[count % KEYS])],
                 [*[count] * KEYS, b"%d" % count])
 
-    def run(self):
+    def loop(self):
         with self.client:
-            while not self.stopping and self.problem is None:
+            while not self.stopping.is_set() and self.problem is None:
                 commands, expected = self.round(self.rounds + 1)
                 try:
                     replies = self.client.ask_all(commands)
@@ -76,10 +75,7 @@ class CountingLoad:
         self.test.assertEqual(problems, [])
 
     def stop(self):
-        for one in self.counters:
-            one.stopping = True
-        for one in self.counters:
-            one.join()
+        stop_all(self.counters)
 
     def finish(self):
         self.goes_on()

@@ -7,12 +7,13 @@ is False.
 """
 
 import collections
+import contextlib
 import random
 import socket
 import struct
 import threading
 
-from harness import HOST, connect, free_port
+from harness.tcp import TcpRelay, TcpServer
 
 SERVE = "serve"
 DROP_BEFORE = "drop before"  # close without executing the command
@@ -26,40 +27,19 @@ def serve(words, connection):
     return SERVE
 
 
-class Fake:
+class Fake(TcpServer):
     def __init__(self, behaviour=serve, spares_greetings=True, address=None):
         self.behaviour = behaviour
         self.spares_greetings = spares_greetings
         self.executed = []  # (connection's number, words), in order
         self.data = {}
-        self.lock = threading.RLock()
-        self.connections = []
-        self.accepted = 0
         self.resets = False  # close with RST instead of FIN
-        self.listener = socket.socket()
-        self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self.listener.bind((HOST, int(address.rsplit(":", 1)[1]) if address else free_port()))
-        self.listener.listen(128)
-        self.address = "%s:%d" % self.listener.getsockname()
         self.released = threading.Event()
-        threading.Thread(target=self._accept, daemon=True).start()
+        super().__init__(address=address)
 
     def close(self):
         self.released.set()
-        try:
-            self.listener.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
-        self.listener.close()
-        self.cut_all()
-
-    def cut_all(self):
-        with self.lock:
-            for connection in self.connections:
-                try:
-                    connection.shutdown(socket.SHUT_RDWR)
-                except OSError:
-                    pass
+        super().close()
 
     def count(self, *words):
         """Returns how many executed commands begin with these words."""
@@ -68,32 +48,13 @@ class Fake:
             return sum(1 for _, done in self.executed
                        if [done[0].upper(), *done[1:len(wanted)]] == wanted)
 
-    def _accept(self):
-        while True:
-            try:
-                connection, _ = self.listener.accept()
-            except OSError:
-                return
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            with self.lock:
-                self.accepted += 1
-                number = self.accepted
-                self.connections.append(connection)
-            threading.Thread(target=self._serve, args=(connection, number), daemon=True).start()
-
-    def _serve(self, connection, number):
-        file = connection.makefile("rb", buffering=65536)
+    def serve(self, connection, number):
         try:
-            self.talk(file, connection, number)
-        except (OSError, ValueError):
-            pass
+            with connection.makefile("rb", buffering=65536) as file, contextlib.suppress(ValueError):
+                self.talk(file, connection, number)
         finally:
             if self.resets:
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-            with self.lock:
-                self.connections.remove(connection)
-            file.close()
-            connection.close()
 
     def talk(self, file, connection, number):
         while True:
@@ -245,34 +206,22 @@ class Speaks(Fake):
             seen += len(data)
 
 
-class BinaryLogin(Fake):
+class BinaryLogin(TcpRelay):
     """Adds the login of `memcached -S` in front of a server. Rejects clients that do not use the
     binary protocol or have wrong credentials."""
 
-    def __init__(self, server, user, password):
-        self.server = server
+    def __init__(self, test, server, user, password):
         self.login = b"PLAIN\0%s\0%s" % (user.encode(), password.encode())
-        super().__init__()
+        super().__init__(test, server.address)
 
-    def talk(self, file, connection, number):
-        header = file.read(24)
+    def serve(self, client, number):
+        header = client.recv(24, socket.MSG_WAITALL)
         if header[:2] != b"\x80\x21":
             return
-        if file.read(struct.unpack(">I", header[8:12])[0]) != self.login:
+        if client.recv(struct.unpack(">I", header[8:12])[0], socket.MSG_WAITALL) != self.login:
             return
-        connection.sendall(b"\x81\x21" + bytes(22))
-        with connect(self.server.address) as server:
-            threading.Thread(target=self.pass_on, args=(server, connection), daemon=True).start()
-            while data := file.read1(65536):
-                server.sendall(data)
-
-    @staticmethod
-    def pass_on(server, connection):
-        try:
-            while data := server.recv(65536):
-                connection.sendall(data)
-        except OSError:
-            pass
+        client.sendall(b"\x81\x21" + bytes(22))
+        super().serve(client, number)
 
 
 class Chance:

@@ -13,24 +13,25 @@ import time
 from harness import TIME_FACTOR
 from harness.linearizable import UNKNOWN, GaveUp, Operation, explain
 from harness.resp import Error, Resp
+from harness.threads import Background
 
 CERTAINLY_NOT = (b"TRYAGAIN", b"CLUSTERDOWN", b"LOADING")
 
 
-class Client(threading.Thread):
+class Client(Background):
     """A client that sends one command at a time, over one connection to any of the proxies."""
 
     def __init__(self, number, record):
-        super().__init__(daemon=True)
+        super().__init__(record.stopping)
         self.number = number
         self.record = record
         self.draw = random.Random(record.seed * 1000 + number)
         self.connection = None
         self.written = 0
 
-    def run(self):
+    def loop(self):
         try:
-            while not self.record.stopping.is_set():
+            while not self.stopping.is_set():
                 self.turn()
                 if self.record.pause:
                     time.sleep(self.draw.random() * 2 * self.record.pause)

@@ -9,13 +9,13 @@ import contextlib
 import glob
 import os
 import shutil
-import threading
 import time
 
 from harness import wait_until
 from harness.links import Links
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
+from harness.threads import Background
 
 VIEW = "~q:view"
 
@@ -78,19 +78,18 @@ def restart_empty(server):
     server.start()
 
 
-class Adder(threading.Thread):
+class Adder(Background):
     """Adds 0, 1, 2, … to the set `key`, one at a time, until stop()."""
 
     def __init__(self, address, key="added"):
-        super().__init__(daemon=True)
+        super().__init__()
         self.address = address
         self.key = key
         self.acknowledged = []  # (number, time at which it was sent, time of its reply)
         self.errors = []
-        self.stopping = threading.Event()
         self.start()
 
-    def run(self):
+    def loop(self):
         number = 0
         while not self.stopping.is_set():
             try:
@@ -112,10 +111,6 @@ class Adder(threading.Thread):
         known, now = len(self.acknowledged), time.monotonic()
         return wait_until(lambda: next((answered for _, sent, answered in self.acknowledged[known:]
                                         if sent > now), None), "a write to be acknowledged", 30)
-
-    def stop(self):
-        self.stopping.set()
-        self.join()
 
 
 class FaultsTest(ShardsTest):

@@ -3,11 +3,11 @@ that works meanwhile."""
 
 import selectors
 import socket
-import threading
 import time
 
 from harness import MiB, TIME_FACTOR, connect
 from harness.resp import encode
+from harness.threads import Background
 
 PIECE = bytes(range(256)) * 4096  # 1 MiB
 
@@ -79,37 +79,30 @@ def attack(hoarders, is_over, seconds=120, replace=None):
                 hoarder.socket.close()
 
 
-class Neighbour(threading.Thread):
+class Neighbour(Background):
     """Calls `work(number)` again and again, inside a `with` block. The block raises what `work` has
     raised. `work` has run at least once before and once after the block's body."""
 
     def __init__(self, work):
-        super().__init__(daemon=True)
+        super().__init__()
         self.work = work
-        self.stopping = threading.Event()
-        self.failure = None
         self.rounds = 0
         self.longest = 0  # seconds of the slowest round
 
     def __enter__(self):
         self.work(0)
-        self.start()
-        return self
+        return super().__enter__()
 
-    def run(self):
-        try:
-            while not self.stopping.wait(0.002):
-                self.rounds += 1
-                began = time.monotonic()
-                self.work(self.rounds)
-                self.longest = max(self.longest, time.monotonic() - began)
-            self.work(0)
-        except Exception as failure:  # reported by the main thread
-            self.failure = failure
+    def loop(self):
+        while not self.stopping.wait(0.002):
+            self.rounds += 1
+            began = time.monotonic()
+            self.work(self.rounds)
+            self.longest = max(self.longest, time.monotonic() - began)
+        self.work(0)
 
     def __exit__(self, *_):
-        self.stopping.set()
-        self.join()
+        self.stop()
         if self.failure is not None:
             raise AssertionError(f"the neighbour was harmed in round {self.rounds}") from self.failure
 

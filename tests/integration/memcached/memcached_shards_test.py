@@ -5,33 +5,32 @@ import base64
 import os
 import socket
 import struct
-import threading
 import time
 import unittest.mock
 
 from harness import main, run, slow, wait_until
 from harness.links import Links
 from harness.shards import ShardsTest
+from harness.threads import Background
 from memcached.cache_client import DELETE, DELETEQ, FLUSH, GET, INCREMENT, SASL, SET, SETQ, TOUCH, Cache
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Sets its keys to rising numbers, in pipelines, and keeps the last acknowledged numbers."""
 
     def __init__(self, test, member, keys):
-        super().__init__(daemon=True)
+        super().__init__()
         self.cache = Cache(test, member.proxy.address())
         self.keys = keys
         self.acknowledged = {}
         self.errors = []
         self.rounds = 0
-        self.ended = threading.Event()
-        test.addCleanup(self.end)
+        test.addCleanup(self.stop)
         self.start()
 
-    def run(self):
+    def loop(self):
         try:
-            while not self.ended.wait(0.002):
+            while not self.stopping.wait(0.002):
                 value = b"%d" % (self.rounds + 1)
                 replies = self.cache.ask(b"\r\n".join(
                     b"set %s 0 0 %d\r\n%s" % (key, len(value), value) for key in self.keys))
@@ -47,10 +46,6 @@ class Writer(threading.Thread):
     def go_on(self, rounds=50):
         goal = self.rounds + rounds
         wait_until(lambda: self.rounds >= goal, "the writer to go on")
-
-    def end(self):
-        self.ended.set()
-        self.join()
 
 
 class MemcachedShards(ShardsTest):
@@ -147,7 +142,7 @@ class MemcachedShards(ShardsTest):
             writer.go_on()
         servers[0].kill()
         for writer in writers:
-            writer.end()
+            writer.stop()
         self.wait_for_primary(members, servers[1])
         for writer in writers:
             for key, value in proxy.get(writer.keys).items():
@@ -188,9 +183,9 @@ class MemcachedShards(ShardsTest):
         members[2].kill()
         for writer in hot[:2]:
             writer.go_on()
-            writer.end()
+            writer.stop()
             self.assertEqual(writer.errors, [])
-        doomed.end()
+        doomed.stop()
         self.wait_for_same(proxy, primary, replica, b"hot")
         wait_until(lambda: all(int(value) >= doomed.acknowledged[key]
                                for key, value in replica.get(keys).items()),
@@ -208,7 +203,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: not self.shards(members[0])[0]["replicas"], "the old primary to leave")
         for writer in writers:
             writer.go_on()
-            writer.end()
+            writer.stop()
             self.assertEqual(writer.errors, [])
         self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
 

@@ -7,6 +7,7 @@ import threading
 import harness
 from harness import slow, wait_until
 from harness.resp import Error, Resp, encode
+from harness.threads import Threads
 from migration.migrations import MigrationTest, keys_on
 
 # With so many keys, some migrate and some stay, whichever ports the servers have.
@@ -161,18 +162,9 @@ class Clients(MigrationTest):
         first, second = self.nodes(2, consistency)
         members = self.found_with_nodes([first], consistency, "abc", **self.PATIENT)
         ends, problems = threading.Event(), []
-        threads = [threading.Thread(target=self.run_checked_pipelines,
-                                    args=(member.proxy.address(), member.name, ends, problems))
-                   for member in members]
-        for thread in threads:
-            thread.start()
-        try:
+        with Threads(lambda one: self.run_checked_pipelines(one.proxy.address(), one.name, ends, problems), members, ends):
             self.add(members[0], second)
             self.assertEqual(self.wait_for_end(members[0])["state"], "done")
-        finally:
-            ends.set()
-            for thread in threads:
-                thread.join()
         self.assertEqual(problems, [])
 
     @slow

@@ -8,6 +8,7 @@ import harness
 from config.applying import ApplyTest
 from harness import slow, wait_until
 from harness.resp import Error, Resp
+from harness.threads import Threads
 from migration.migrations import MigrationTest, keys_on
 
 TAKE = "return redis.call('RPUSH', KEYS[1]..':work', redis.call('LPOP', KEYS[1]))"
@@ -44,14 +45,9 @@ class OneOwner(MigrationTest, ApplyTest):
             while not ends.wait(0.002):
                 client.ask("RPUSH", "jobs", len(replies))
                 replies.append(client.ask("EVAL", TAKE, 1, "jobs"))
-        worker = threading.Thread(target=work, args=(self.client(member),))
-        worker.start()
-        try:
+        with Threads(work, [self.client(member)], ends):
             wait_until(lambda: replies, "the first job")
             yield
-        finally:
-            ends.set()
-            worker.join()
         self.assertEqual(replies, list(range(1, len(replies) + 1)))
         self.assertEqual(self.client(member).ask("LRANGE", "jobs:work", 0, -1), [b"%d" % n for n in range(len(replies))])
 

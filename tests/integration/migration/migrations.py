@@ -10,6 +10,7 @@ import time
 from harness import TIME_FACTOR, wait_until
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
+from harness.threads import Threads
 
 OWN_KEYS = (b"~q:view", b"~q:fence")
 
@@ -31,18 +32,16 @@ class CheckedLoad:
         self.possible = [{f"load:{number}:{key}": {None} for key in range(keys)}
                          for number in range(len(addresses))]
         self.ends = threading.Event()
-        self.threads = [threading.Thread(target=self._run, args=pair) for pair in zip(addresses, self.possible)]
+        self.addresses = addresses
 
     def __enter__(self):
-        for thread in self.threads:
-            thread.start()
+        self.threads = Threads(lambda pair: self._run(*pair), zip(self.addresses, self.possible))
         wait_until(lambda: self.replies >= 50, "the load to run")
         return self
 
     def __exit__(self, *_):
         self.ends.set()
-        for thread in self.threads:
-            thread.join()
+        self.threads.join()
 
     def _run(self, address, possible):
         dice = random.Random(address)

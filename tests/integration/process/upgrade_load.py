@@ -1,11 +1,11 @@
 """Sixteen clients that connect, pipeline, block and subscribe, and check every reply. They run in
 upgrade_test.py and in `make bench-upgrade`."""
 
-import itertools
 import threading
 import time
 
 from harness.resp import Resp
+from harness.threads import Threads
 
 PIPELINE = 20
 
@@ -22,25 +22,20 @@ class Load:
         self.pause = pause
         self.problems = []
         self.latencies = {kind: [] for kind in self.KINDS}
-        self.rounds = {}
+        self.rounds = {f"{kind}-{number}": 0 for kind in self.KINDS for number in range(4)}
         self.stopping = threading.Event()
-        self.threads = []
-        for kind, number in itertools.product(self.KINDS, range(4)):
-            self.rounds[f"{kind}-{number}"] = 0
-            self.threads.append(threading.Thread(target=self._run, args=(kind, f"{kind}-{number}"), daemon=True))
-        for thread in self.threads:
-            thread.start()
+        self.threads = Threads(self._run, self.rounds)
 
     def stop(self):
         self.stopping.set()
-        for thread in self.threads:
-            thread.join()
+        self.threads.join()
 
     def has_gone_on(self, rounds):
         """Returns True if each client has finished a round since `rounds` was copied, or one has failed."""
         return bool(self.problems) or all(self.rounds[name] > count for name, count in rounds.items())
 
-    def _run(self, kind, name):
+    def _run(self, name):
+        kind = name.split("-")[0]
         try:
             with Resp(self.address) as client, Resp(self.address) as partner:
                 expect(client.ask_all([("SELECT", 1), ("CLIENT", "SETNAME", name)]), [b"OK", b"OK"])

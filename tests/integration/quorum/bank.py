@@ -14,6 +14,7 @@ import time
 import redis
 
 from harness import TIME_FACTOR, wait_until
+from harness.threads import Background, stop_all
 
 ACCOUNTS = [f"account:{number}" for number in range(1000)]
 BUSY_ACCOUNTS = 8  # half of all transfers use these, so that tellers get in each other's way
@@ -50,11 +51,11 @@ def persist(work):
     wait_until(succeeds, "a command to succeed", 60)
 
 
-class Clerk(threading.Thread):
+class Clerk(Background):
     """A client of one proxy. It repeats work(), which returns how it has ended."""
 
     def __init__(self, bank, member, pause):
-        super().__init__(daemon=True)
+        super().__init__(bank.closing)
         self.bank, self.member, self.pause = bank, member, pause
         self.client = redis.Redis(*member.proxy.host_and_port(), socket_timeout=10 * TIME_FACTOR)
         self.draw = random.Random(bank.draw.random())
@@ -69,12 +70,12 @@ class Clerk(threading.Thread):
         self.error = error
         return end_of(error)
 
-    def run(self):
+    def loop(self):
         try:
             took = 0
             # A slow machine gets less load, or it would do nothing but wait for locks.
-            while not self.bank.closing.wait(self.draw.uniform(0, 2 * self.pause) +
-                                             min(3 * took, 5 * self.pause)):
+            while not self.stopping.wait(self.draw.uniform(0, 2 * self.pause) +
+                                         min(3 * took, 5 * self.pause)):
                 call = time.monotonic()
                 try:
                     end = self.work()
@@ -179,9 +180,7 @@ class Bank:
             clerk.start()
 
     def close(self):
-        self.closing.set()
-        for clerk in self.clerks:
-            clerk.join()
+        stop_all(self.clerks)
 
     def judge(self, test):
         """Audits once more, and checks all transfers and audits. Call it after close()."""

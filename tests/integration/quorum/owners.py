@@ -1,43 +1,27 @@
 """Helpers for the tests of the owners of a quorum pool's keys."""
 
-import contextlib
-import socket
-import threading
-
-from harness import HOST, connect, free_port, wait_until
+from harness import wait_until
 from harness.resp import Resp
+from harness.tcp import TcpRelay
 from quorum.moves import MovesTest
 
 FENCE = "~q:f:1"
 MARK = b"this reply is lost"
 
 
-class ReplyCutter:
+class ReplyCutter(TcpRelay):
     """A relay in front of a server. Once for each release() of `cuts`, it closes the connection
     instead of passing on a reply that contains MARK."""
 
     def __init__(self, test, server, cuts):
         self.server, self.cuts = server, cuts
-        self.listener = socket.create_server((HOST, free_port()))
-        self.address = "%s:%d" % self.listener.getsockname()
-        test.addCleanup(self.listener.close)
-        threading.Thread(target=self.accept, daemon=True).start()
+        super().__init__(test, server.address)
 
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                proxy, server = self.listener.accept()[0], connect(self.server.address)
-                server.settimeout(None)
-                for way in ((proxy, server, False), (server, proxy, True)):
-                    threading.Thread(target=self.pass_on, args=way, daemon=True).start()
-
-    def pass_on(self, source, target, are_replies):
-        with source, contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                if are_replies and MARK in data and self.cuts.acquire(blocking=False):
-                    break
-                target.sendall(data)
-            target.shutdown(socket.SHUT_RDWR)
+    def replies(self, pieces, number):
+        for data in pieces:
+            if MARK in data and self.cuts.acquire(blocking=False):
+                return
+            yield data
 
 
 class OwnersTest(MovesTest):

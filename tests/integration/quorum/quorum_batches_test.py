@@ -1,7 +1,7 @@
 """Batches on real servers: each command gets the reply that it would get alone, and a batch from a
 cut connection overwrites nothing."""
 
-import contextlib
+import queue
 import re
 import socket
 import threading
@@ -9,27 +9,38 @@ import threading
 import harness
 from harness import wait_until
 from harness.resp import Error, Resp
-from quorum.owners import FENCE, MARK, OwnersTest, ReplyCutter
+from harness.tcp import TcpRelay
+from quorum.owners import FENCE, MARK, OwnersTest
 
 # The fence, the incarnation and the generation. A batch names no generation until the proxy has read
 # the server's answer to another batch.
 BATCH = re.compile(rb"\$1\r\n1\r\n\$6\r\n~q:f:1\r\n\$32\r\n\w+\r\n\$\d\r\n(\d+)\r\n")
 
 
-class RequestHolder(ReplyCutter):
-    """Keeps the first batch with MARK and a generation, and closes only the proxy's connection."""
+class RequestHolder(TcpRelay):
+    """Keeps the first batch with MARK and a generation in `held`, and closes only the proxy's connection.
+    The server's connection then gets what the test puts into `late`."""
 
-    held = None  # the connection to the server, and the bytes
+    def __init__(self, test, server):
+        self.held = None
+        self.late = queue.SimpleQueue()
+        self.first = threading.Semaphore(1)
+        self.proxies = {}  # number: socket
+        super().__init__(test, server.address)
+        test.addCleanup(self.late.put, None)
 
-    def pass_on(self, source, target, are_replies):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                is_wanted = not are_replies and MARK in data and BATCH.search(data)
-                if is_wanted and self.cuts.acquire(blocking=False):
-                    self.held = target, data
-                    break
-                target.sendall(data)
-            source.shutdown(socket.SHUT_RDWR)
+    def serve(self, client, number):
+        self.proxies[number] = client
+        super().serve(client, number)
+
+    def requests(self, pieces, number):
+        for data in pieces:
+            if MARK in data and BATCH.search(data) and self.first.acquire(blocking=False):
+                self.held = data
+                self.proxies[number].shutdown(socket.SHUT_RDWR)
+                yield from iter(self.late.get, None)
+                return
+            yield data
 
 
 def script_calls(server):
@@ -74,15 +85,15 @@ class Batches(OwnersTest):
 
     def test_a_batch_from_a_cut_connection_does_not_overwrite_a_later_write(self):
         servers = [self.redis() for _ in range(3)]
-        holder = RequestHolder(self, servers[0], threading.Semaphore(1))
+        holder = RequestHolder(self, servers[0])
         members = self.found("a", {"backends": [holder.address, servers[1].address, servers[2].address],
                                    "consistency": "quorum", "replicas": 3})
         self.wait_for_owners(members)
         with Resp(members[0].proxy.address()) as client, Resp(servers[0].address) as direct:
-            connection, late = wait_until(lambda: holder.held or not client.ask("SET", "k", MARK), "a batch to be held")
+            late = wait_until(lambda: holder.held or not client.ask("SET", "k", MARK), "a batch to be held")
             generation = int(BATCH.search(late)[1])
             wait_until(lambda: client.ask("SET", "k", "new") and direct.ask("GET", "k") == b"new", "the next write")
-            connection.sendall(late + b"SET late done\r\n")
+            holder.late.put(late + b"SET late done\r\n")
             wait_until(lambda: direct.ask("GET", "late"), "the late batch to run")
             self.assertEqual(direct.ask("GET", "k"), b"new")
             self.assertGreater(int(direct.ask("HGET", FENCE, "n")), generation)

@@ -8,7 +8,6 @@ QUORATE_SEED (1) selects the commands.
 
 import json
 import os
-import threading
 import time
 
 import harness
@@ -16,6 +15,7 @@ from harness import effort, slow
 from harness.quorum import QuorumTest
 from harness.redis_workload import SCRIPTS, TYPES, Workload, same
 from harness.resp import Error, Resp, encode
+from harness.threads import Threads
 
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 ONLY = os.environ.get("QUORATE_TYPES", "")
@@ -356,12 +356,7 @@ class OnOneKey(QuorumTest):
                             break
                         self.assertIsNone(reply)
 
-        threads = [threading.Thread(target=raise_it, args=(members[i % 2].proxy.address(),))
-                   for i in range(4)]
-        for one in threads:
-            one.start()
-        for one in threads:
-            one.join()
+        Threads(raise_it, [members[i % 2].proxy.address() for i in range(4)]).join()
         with Resp(members[0].proxy.address()) as client:
             self.assertEqual(int(client.ask("GET", "n")), len(done))
         self.assertEqual(len(done), 4 * effort(40))
@@ -392,11 +387,7 @@ class OnOneKey(QuorumTest):
             except Exception as error:  # a failure in a thread fails the test
                 failures.append(error)
 
-        threads = [threading.Thread(target=work, args=(i,)) for i in range(6)]
-        for one in threads:
-            one.start()
-        for one in threads:
-            one.join()
+        Threads(work, range(6)).join()
         self.assertEqual(failures, [])
         self.assertEqual(max(most), 1)
         self.assertEqual(len(rounds), 6 * effort(15))

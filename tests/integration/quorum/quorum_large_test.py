@@ -2,33 +2,32 @@
 commands are forwarded to the proxy that owns the slot. Other clients are served normally meanwhile.
 """
 
-import threading
 import time
 
 import harness
 from harness import MiB, effort, slow
 from harness.quorum import QuorumTest
 from harness.resp import Resp
+from harness.threads import Background
 
 ECHO = "redis.call('SET', KEYS[1], #ARGV[1]) return ARGV[1]"
 
 
-class SmallWrites(threading.Thread):
+class SmallWrites(Background):
     """One client that writes small values through one proxy until it is stopped."""
 
     def __init__(self, member):
-        super().__init__(daemon=True)
+        super().__init__()
         self.member = member
-        self.ending = False
         self.done = 0
         self.slowest = 0.0
         self.errors = []
         self.start()
 
-    def run(self):
+    def loop(self):
         try:
             with Resp(self.member.proxy.address()) as client:
-                while not self.ending:
+                while not self.stopping.is_set():
                     begin = time.monotonic()
                     reply = client.ask("SET", f"small:{self.member.name}:{self.done % 500}", "x")
                     self.slowest = max(self.slowest, time.monotonic() - begin)
@@ -38,10 +37,6 @@ class SmallWrites(threading.Thread):
                     time.sleep(0.001)
         except (OSError, EOFError) as error:
             self.errors.append(error)
-
-    def stop(self):
-        self.ending = True
-        self.join()
 
 
 @slow

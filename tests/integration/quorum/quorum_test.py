@@ -2,12 +2,12 @@
 and no read is stale. Histories of many clients are recorded and checked key by key."""
 
 import json
-import threading
 
 import harness
 from harness import effort, slow, wait_until
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
+from harness.threads import Threads
 
 
 @slow
@@ -92,11 +92,7 @@ class Commands(QuorumTest):
                         problems.append(client.seen)
                 client.ask("DEL", name)
         problems = []
-        writers = [threading.Thread(target=write, args=(f"large {i}",)) for i in range(4)]
-        for writer in writers:
-            writer.start()
-        for writer in writers:
-            writer.join()
+        Threads(write, [f"large {i}" for i in range(4)]).join()
         self.assertEqual(problems, [])
         self.assertLess(proxy.resident(), 400 << 20)
 

@@ -10,6 +10,7 @@ import time
 import harness
 from harness import effort, slow, wait_until
 from harness.resp import Error, Resp, encode
+from harness.threads import Threads
 
 try:
     import redis
@@ -177,9 +178,7 @@ class ManyBackends(harness.Test):
                 problems.append(problem)
 
         stopped = threading.Event()
-        threads = [threading.Thread(target=consume, args=(n,)) for n in range(consumers)]
-        for thread in threads:
-            thread.start()
+        threads = Threads(consume, range(consumers))
         client = self.client()
         rng = random.Random(1)
         for n in range(count):
@@ -188,8 +187,7 @@ class ManyBackends(harness.Test):
                 time.sleep(0.02)
         wait_until(lambda: sum(popped.values()) >= count or problems, "all to be popped", 60)
         stopped.set()
-        for thread in threads:
-            thread.join()
+        threads.join()
         self.assertEqual(problems, [])
         self.assertEqual(len(popped), count)
         self.assertEqual(set(popped.values()), {1})

@@ -1,11 +1,11 @@
 """Publish and subscribe work through quorate as with a single Redis server."""
 
 import resource
-import threading
 
 import harness
 from harness import effort, slow, wait_until
 from harness.resp import Push, Resp
+from harness.threads import Threads
 
 try:
     import redis
@@ -121,17 +121,14 @@ class ManyBackends(harness.Test):
         for pubsub in pubsubs:  # the confirmations
             for _ in range(1 if pubsub.patterns else len(channels)):
                 self.assertIsNone(pubsub.get_message(timeout=10))
-        threads = [threading.Thread(target=listen, args=(i,)) for i in range(count)]
-        for thread in threads:
-            thread.start()
+        threads = Threads(listen, range(count))
         publisher = self.client()
         for n in range(rounds):
             channel = channels[n % len(channels)]
             self.assertEqual(publisher.publish(channel, n), count)
         wait_until(lambda: all(len(s) == rounds for s in seen), "all messages")
         publisher.publish(channels[0], "end")
-        for thread in threads:
-            thread.join()
+        threads.join()
         for one in seen:
             for channel in channels:
                 numbers = [int(data) for name, data in one

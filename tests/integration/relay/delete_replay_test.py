@@ -1,14 +1,11 @@
 """A delete that its server misses is kept, and is replayed before this proxy reads the key there.
 tests/conversation/relay/delete_replay.txt has the order of single requests."""
 
-import contextlib
-import socket
-import threading
-
 import harness
-from harness import HOST, free_port, slow, wait_until
+from harness import slow, wait_until
 from harness.resp import Error, Resp
 from harness.shard_faults import ask
+from harness.tcp import TcpRelay
 from memcached.cache_client import Cache
 from status.incident_checks import IncidentTest
 
@@ -20,47 +17,13 @@ BOUND = 100_000
 GET, DELETE, DELETEQ = 0x00, 0x04, 0x14
 
 
-class Cable:
+class Cable(TcpRelay):
     """A port in front of a server. While it is cut, it refuses connections and the server keeps its data."""
 
+    cut, heal = TcpRelay.close, TcpRelay.listen
+
     def __init__(self, test, server):
-        self.server = server
-        self.address = f"{HOST}:{free_port()}"
-        self.lock = threading.Lock()
-        self.sockets = []
-        test.addCleanup(self.cut)
-        self.heal()
-
-    def heal(self):
-        listener = socket.create_server((HOST, int(self.address.rsplit(":", 1)[1])))
-        self.sockets = [listener]
-        threading.Thread(target=self.accept, args=(listener,), daemon=True).start()
-
-    def cut(self):
-        with self.lock:
-            for one in self.sockets:
-                with contextlib.suppress(OSError), one:
-                    one.shutdown(socket.SHUT_RDWR)
-            self.sockets = []
-
-    def accept(self, listener):
-        with contextlib.suppress(OSError):
-            while True:
-                near, _ = listener.accept()
-                with self.lock:
-                    if listener not in self.sockets:
-                        return near.close()
-                    far = socket.create_connection((HOST, self.server.port))
-                    self.sockets += [near, far]
-                for way in ((near, far), (far, near)):
-                    threading.Thread(target=self.pump, args=way, daemon=True).start()
-
-    @staticmethod
-    def pump(source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                target.sendall(data)
-            target.shutdown(socket.SHUT_RDWR)
+        super().__init__(test, server.address)
 
 
 class ReplayTest(IncidentTest):

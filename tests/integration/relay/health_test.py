@@ -7,13 +7,13 @@ The tests check order, not elapsed time: an interval or limit of an hour never e
 
 import contextlib
 import socket
-import threading
 
 import harness
 from harness import HOST, free_port, slow, wait_until
 from harness.fakes import STALL, FakeRedis
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
+from harness.tcp import TcpRelay
 from memcached.memcached_text import Text
 
 # The settings that `import twemproxy` gives for server_failure_limit: 1, with longer timeouts for a
@@ -21,32 +21,6 @@ from memcached.memcached_text import Text
 STRICT = {"eject_after": 1, "on_eject": "rehash", "probe_interval": "1h", "probe_timeout": "1h"}
 MAY_SLEEP = ("--enable-debug-command", "yes")
 OPERATOR = "user default on nopass ~* &* +@all"
-
-
-class VirtualAddress:
-    """Forwards new connections to `target`. Open connections stay with their server."""
-
-    def __init__(self, test, target):
-        self.target = target
-        self.listener = socket.create_server((HOST, free_port()))
-        self.address = "%s:%d" % self.listener.getsockname()
-        test.addCleanup(self.listener.close)
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                near = self.listener.accept()[0]
-                far = harness.connect(self.target, timeout=3600)
-                for ends in (near, far), (far, near):
-                    threading.Thread(target=self._copy, args=ends, daemon=True).start()
-
-    @staticmethod
-    def _copy(source, sink):
-        with source, contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-            sink.shutdown(socket.SHUT_RDWR)
 
 
 class HealthTest(QuorumTest):
@@ -214,7 +188,7 @@ class Failover(HealthTest):
                          [("MULTI",), ("SET", "k", "v"), ("EXEC",)], [("MULTI",), script, ("EXEC",)]):
             with self.subTest([words[0] for words in commands]):
                 old, new = self.redis(), self.redis()
-                front = VirtualAddress(self, old.address)
+                front = TcpRelay(self, old.address)  # a virtual address
                 proxy = self.quorate({"p": {"backends": [front.address]}})
                 client, subscriber = self.client(proxy.address()), self.client(proxy.address())
                 client.ask_all(commands)

@@ -5,10 +5,10 @@ fault (in its key, for instance) is executed, and the fault is applied to the re
 
 import math
 import struct
-import threading
 
 from harness.fakes import Fake, FakeRedis
 from harness.resp import Resp, encode
+from harness.threads import Background
 
 # @late repeats a reply just before the next reply.
 FAULTS = (b"@twice", b"@never", b"@invent", b"@late")
@@ -160,11 +160,11 @@ class Client(Resp):
             return None
 
 
-class Victim(threading.Thread):
+class Victim(Background):
     """Reads a key of its own until it is stopped or its connection is closed."""
 
     def __init__(self, address, protocol, number):
-        super().__init__(daemon=True)
+        super().__init__()
         self.client = Client(address, protocol)
         key, value = b"victim%d" % number, b"secret%d" % number
         self.client.say(protocol.set(key, value))
@@ -173,12 +173,12 @@ class Victim(threading.Thread):
         assert value in self.right, self.right
         self.wrong = []
         self.replies = 0
-        self.was_closed = self.stops = False
+        self.was_closed = False
         self.start()
 
-    def run(self):
+    def loop(self):
         with self.client:
-            while not self.stops:
+            while not self.stopping.is_set():
                 reply = self.client.say(self.request)
                 if reply is None:
                     self.was_closed = True
@@ -186,7 +186,3 @@ class Victim(threading.Thread):
                 self.replies += 1
                 if reply != self.right:
                     self.wrong.append(reply)
-
-    def stop(self):
-        self.stops = True
-        self.join()

@@ -8,13 +8,13 @@ QUORATE_SEED repeats the random choices, but not the thread scheduling.
 import collections
 import os
 import random
-import threading
 import time
 
 import harness
 from harness import connect, effort, slow
 from harness.fakes import DROP_AFTER, DROP_BEFORE, GARBAGE, HALF_REPLY, SERVE, STALL, Chance, FakeMemcached, FakeRedis
 from harness.resp import Error, Resp, encode
+from harness.threads import Threads
 
 KEYS = 12  # keys per client at a time
 SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10 ** 6)))
@@ -176,11 +176,7 @@ class Outcomes(harness.Test):
             "eject_after": 0, **settings}})
         running = [client_class(f"c{i}", f"{SEED}:{i}", max(400, effort(count)), proxy.address())
                    for i in range(clients)]
-        threads = [threading.Thread(target=one.run) for one in running]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
+        Threads(lambda one: one.run(), running).join()
         for one in running:
             if one.problem is not None:
                 raise one.problem

@@ -8,11 +8,10 @@ import random
 import re
 import socket
 import struct
-import threading
 
 from harness import connect
-from harness.fakes import Fake
 from harness.resp import encode
+from harness.tcp import TcpRelay
 from relay.protocols import MB, Text, binary
 from security import arbitrary_requests
 
@@ -127,7 +126,7 @@ class HostileClient:
             connection.close()
 
 
-class HostileServer(Fake):
+class HostileServer(TcpRelay):
     """A relay in front of a real server. While `lies` is set, the relay changes, repeats, drops and
     invents replies."""
 
@@ -141,43 +140,20 @@ class HostileServer(Fake):
               binary(0x81, 0x10, b"rusage_user", b"", b"-5.5"), binary(0x81, 0, opaque=7),
               b"\x81" + b"\xff" * 23]
 
-    def __init__(self, real_address, seed):
-        self.real_address = real_address
+    def __init__(self, test, target, seed):
         self.seed = seed
         self.lies = False
         self.lies_told = 0
-        super().__init__()
+        super().__init__(test, target)
 
-    def talk(self, file, connection, number):
+    def replies(self, pieces, number):
         chance = random.Random(f"{self.seed}:{number}")
         rate = chance.choice([0.02, 0.1, 0.3])
-        with connect(self.real_address) as real:
-            real.settimeout(None)
-            requests = threading.Thread(target=self.pass_on, args=(connection, real), daemon=True)
-            requests.start()
-            try:
-                while data := real.recv(65536):
-                    if self.lies and chance.random() < rate:
-                        data = self.lie(data, chance)
-                    connection.sendall(data)
-            finally:
-                self.cut(connection, real)
-                requests.join()  # before the descriptors are closed and reused
+        for data in pieces:
+            yield self.lie(data, chance) if self.lies and chance.random() < rate else data
 
     def lie(self, data, chance):
         self.lies_told += 1
         absurd = chance.choice(self.ABSURD)
         return chance.choice([mutated(data, chance)] * 6 +
                              [absurd, absurd, absurd + data, data * 2, data[:len(data) // 2], b""])
-
-    def pass_on(self, connection, real):
-        with contextlib.suppress(OSError):
-            while data := connection.recv(65536):
-                real.sendall(data)
-        self.cut(connection, real)
-
-    @staticmethod
-    def cut(*connections):
-        for connection in connections:
-            with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)

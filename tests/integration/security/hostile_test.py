@@ -21,6 +21,7 @@ import harness
 from harness import HOST, Server, free_port, slow, wait_until
 from harness.cluster import ClusterTest
 from harness.resp import Resp, encode
+from harness.threads import Threads
 from relay.protocols import OK, Binary, Meta, Redis, Text, bulk
 from security.arbitrary_requests import SEED
 from security.hostile import HostileClient, HostileServer, MemcachedAttacks, RedisAttacks
@@ -115,8 +116,7 @@ class Hostile(ClusterTest):
                              "--rename-command", "FLUSHALL", ""], f"{HOST}:{port}").start()
 
     def liar(self, server):
-        liar = HostileServer(server.address, f"{SEED}:server{len(self.liars)}")
-        self.addCleanup(liar.close)
+        liar = HostileServer(self, server.address, f"{SEED}:server{len(self.liars)}")
         self.liars.append(liar)
         return liar
 
@@ -159,13 +159,8 @@ class Hostile(ClusterTest):
             finally:
                 actor.close()
 
-        threads = [threading.Thread(target=act, args=item, daemon=True) for item in actors.items()]
-        for thread in threads:
-            thread.start()
-        ended.wait(SECONDS)
-        ended.set()
-        for thread in threads:
-            thread.join()
+        with Threads(lambda item: act(*item), actors.items(), ended):
+            ended.wait(SECONDS)
         if problems:
             self.fail("\n".join(problems[:3]))
         return turns

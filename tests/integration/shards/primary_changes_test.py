@@ -1,34 +1,28 @@
 """What clients see of a pool with shards on real servers: during a switchover, when a primary
 dies, and of the view key. tests/conversation/relay/primary_changes.txt has each race in its order."""
 
-import threading
-
 import harness
 from harness import slow, wait_until
 from harness.resp import Error, Resp, encode
 from harness.shards import ShardsTest
+from harness.threads import Background, stop_all
 
 SCRIPT = "return redis.call('INCR', KEYS[1])"
 
 
-class Worker(threading.Thread):
-    """Calls `step(client, number)` again and again on one connection, and keeps its first failure."""
+class Worker(Background):
+    """Calls `step(client, number)` again and again on one connection."""
 
     def __init__(self, address, step):
-        super().__init__(daemon=True)
-        self.client, self.step = Resp(address), step
-        self.steps, self.failure, self.stopping = 0, None, threading.Event()
+        super().__init__()
+        self.client, self.step, self.steps = Resp(address), step, 0
         self.start()
 
-    def run(self):
-        try:
+    def loop(self):
+        with self.client:
             while not self.stopping.wait(0.002):
                 self.step(self.client, self.steps)
                 self.steps += 1
-        except Exception as failure:
-            self.failure = f"{self.step.__name__}, step {self.steps}: {failure!r}"[:1000]
-        finally:
-            self.client.close()
 
 
 class Case(ShardsTest):
@@ -55,7 +49,8 @@ class Case(ShardsTest):
         goals = [worker.steps + 3 for worker in workers]
         wait_until(lambda: all(worker.failure or worker.steps >= goal
                                for worker, goal in zip(workers, goals)), "the clients to go on")
-        self.assertEqual([worker.failure for worker in workers if worker.failure], [])
+        self.assertEqual([f"{one.step.__name__}, step {one.steps}: {one.failure!r}"[:1000]
+                          for one in workers if one.failure], [])
 
 
 class Switchover(Case):
@@ -100,9 +95,7 @@ class Switchover(Case):
             self.advance(workers)
             self.drain(servers)
         self.advance(workers)
-        for worker in workers:
-            worker.stopping.set()
-            worker.join()
+        stop_all(workers)
 
     @slow
     def test_no_client_of_an_async_pool_sees_an_error(self):

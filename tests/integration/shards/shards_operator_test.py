@@ -1,37 +1,27 @@
 """Tests an operator's commands on pools with shards: changing the consistency, and adding, replacing and
 removing servers and shards."""
 
-import threading
-
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from harness.resp import Resp
 from harness.shards import ShardsTest
+from harness.threads import Background
 
 KEYS = [f"key:{number}" for number in range(300)]
 
 
-class Counter(threading.Thread):
+class Counter(Background):
     """Raises one counter through a proxy until the block ends. Every reply must be the next number."""
 
     def __init__(self, member):
-        super().__init__(daemon=True)
+        super().__init__()
         self.client = Resp(member.proxy.address())
-        self.ends = threading.Event()
         self.replies = []
 
-    def run(self):
-        while not self.ends.wait(0.002):
-            self.replies.append(self.client.ask("INCR", "counter"))
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ends.set()
-        self.join()
-        self.client.close()
+    def loop(self):
+        with self.client:
+            while not self.stopping.wait(0.002):
+                self.replies.append(self.client.ask("INCR", "counter"))
 
     def surprises(self):
         return [(at, reply) for at, reply in enumerate(self.replies, 1) if reply != at][:3]

@@ -3,7 +3,6 @@ messages and MONITOR show of the proxies. QUORATE_ROUNDS repeats the faults."""
 
 import os
 import socket
-import threading
 
 import harness
 from harness import slow, wait_until
@@ -11,22 +10,23 @@ from harness.links import Links
 from harness.resp import Error, Resp, encode
 from harness.shard_faults import FaultsTest, ask
 from harness.shard_network import Fronted, NetworkTest
+from harness.threads import Background
 
 ROUNDS = int(os.environ.get("QUORATE_ROUNDS", "1"))
 CHANNELS = [b"c%d{%d}" % (i, i * 7919) for i in range(8)]
 EVENTS = ["--notify-keyspace-events", "KEAm"]
 
 
-class Publisher(threading.Thread):
+class Publisher(Background):
     """Publishes rising numbers on all channels and shard channels, in pipelines."""
 
     def __init__(self, address):
-        super().__init__(daemon=True)
-        self.address, self.stopping = address, threading.Event()
+        super().__init__()
+        self.address = address
         self.number, self.acknowledged, self.failures = 0, [], []
         self.start()
 
-    def run(self):
+    def loop(self):
         while not self.stopping.is_set():
             try:
                 with Resp(self.address) as client:
@@ -47,11 +47,11 @@ class Publisher(threading.Thread):
                 self.acknowledged.append(words)
 
 
-class Subscriber(threading.Thread):
+class Subscriber(Background):
     """Keeps the numbers that arrive, for each topic and channel."""
 
     def __init__(self, client, command, topics, publisher):
-        super().__init__(daemon=True)
+        super().__init__()
         self.client, self.topics, self.numbers = client, topics, {}
         self.verb = "SPUBLISH" if command == "SSUBSCRIBE" else "PUBLISH"
         self.has_patterns = command == "PSUBSCRIBE"
@@ -61,7 +61,7 @@ class Subscriber(threading.Thread):
         self.after = publisher.number
         self.start()
 
-    def run(self):
+    def loop(self):
         try:
             while True:
                 message = self.client.read()
