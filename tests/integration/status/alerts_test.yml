@@ -1,6 +1,6 @@
 # Unit tests of the alert rules, for `promtool test rules`. Each test has a time at which its alert is silent, a time at
 # which it fires, and mostly a series that must not make it fire.
-rule_files: [../../conf/prometheus/alerts.yml]
+rule_files: [../../../conf/prometheus/alerts.yml]
 tests:
   - interval: 1m
     input_series:
