@@ -118,7 +118,7 @@ TEST_CASE("passwords: plain, hashed, none; a user that is off has none that is r
 TEST_CASE("SORT by a pattern looks at every key, and takes the right to read all") {
   const auto refused = [](const std::string& rules, std::initializer_list<std::string_view> args) {
     const std::vector<std::string_view> list(args);
-    return std::string(user(rules).refused_pattern(*look_up_command(list).spec, list));
+    return std::string(user(rules).refused_pattern(*look_up_command(list).spec, list).value_or(""));
   };
   CHECK(refused("~app:* +@all", {"SORT", "app:l", "BY", "w_*"}) == "BY");
   CHECK(refused("~app:* +@all", {"SORT", "app:l", "BY", "nosort", "GET", "secret*"}) == "GET");

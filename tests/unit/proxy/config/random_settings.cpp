@@ -47,7 +47,7 @@ class Draw {
   }
   void value(const KeyTraits& traits, std::string& target) {
     target = text(20);
-    if (traits.validator != nullptr && !traits.validator(target).empty()) target.clear();
+    if (traits.validator != nullptr && traits.validator(target).has_value()) target.clear();
   }
   template <class Enumeration>
   requires std::is_enum_v<Enumeration>

@@ -66,7 +66,7 @@ TEST_CASE("every text has a rule, and its default obeys it") {
       const bool has_rule = key.traits.validator != nullptr;
       REQUIRE(has_rule);
       // A backend's name has no default of its own.
-      if (key.name != "name") CHECK(key.traits.validator(value).empty());
+      if (key.name != "name") CHECK(!key.traits.validator(value));
     }
   });
 }
