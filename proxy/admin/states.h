@@ -6,6 +6,7 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/member/role.h"
 
 namespace quorate::cluster {
 
@@ -50,8 +51,5 @@ JSON_NAMES(MigrationStatus, "copying", "paused", "cleaning", "cancelling", "done
 /// The severity of one incident, or of the worst one.
 enum class ServiceState : uint8_t { kWell, kDegraded, kDown };
 JSON_NAMES(ServiceState, "well", "degraded", "down")
-
-enum class ProxyRole : uint8_t { kAlone, kJoining, kVoter, kLearner, kObserver, kRemoved };
-JSON_NAMES(ProxyRole, "alone", "joining", "voter", "learner", "observer", "removed")
 
 }  // namespace quorate::admin

@@ -305,12 +305,12 @@ struct ClusterReply {
   struct Proxy {
     std::string name{};
     std::string zone{};
-    common::OpenEnum<ProxyRole> role{};
+    common::OpenEnum<member::Role> role{};
 
     JSON_FIELDS(name, zone, role)
   };
 
-  common::OpenEnum<ProxyRole> role{};
+  common::OpenEnum<member::Role> role{};
   std::string name{};
   std::string member{};
   uint64_t id = 0;
@@ -333,7 +333,7 @@ struct ClusterReply {
   std::string zone{};
   std::vector<Proxy> proxies{};
 
-  bool is_alone() const { return role == ProxyRole::kAlone; }
+  bool is_alone() const { return role == member::Role::kAlone; }
 
   JSON_FIELDS(role, only_if(!is_alone(), name), only_if(!is_alone(), member),
               only_if(!is_alone(), id), only_if(!is_alone(), leader), omit_empty(voter),

@@ -24,6 +24,7 @@
 #include "consensus/group/output.h"
 #include "proxy/member/peers/drill_message.h"
 #include "proxy/member/peers/stats_peer.h"
+#include "proxy/member/role.h"
 
 namespace quorate::member {
 
@@ -79,7 +80,7 @@ struct Upcalls {
 
 /// The current state of this proxy in its group.
 struct MemberStatus {
-  std::string role;    ///< "alone" "voter" "learner" "observer"
+  Role role = Role::kJoining;
   std::string member;  ///< this member's name; empty if alone
   std::string cluster;
   uint64_t id = 0;

@@ -176,7 +176,7 @@ void Observer::close() {
 MemberStatus Observer::member_status() const {
   const group::ObserverCoreStatus status = core_->status(monotonic_now());
   MemberStatus member_status;
-  member_status.role = "observer";
+  member_status.role = Role::kObserver;
   member_status.member = settings_.member;
   member_status.cluster = settings_.name;
   member_status.id = cluster::number(status.session);

@@ -118,7 +118,7 @@ void Standalone::list_members(std::function<void(MemberTable)> answer) {
 
 MemberStatus Standalone::member_status() const {
   MemberStatus member_status;
-  member_status.role = "alone";
+  member_status.role = Role::kAlone;
   member_status.applied = map_.index;
   member_status.has_leader = true;
   member_status.leads = true;

@@ -31,7 +31,7 @@ std::map<std::string, std::string> Voter::unreached_members() const {
 
 MemberStatus Voter::member_status() const {
   MemberStatus member_status;
-  member_status.role = "voter";
+  member_status.role = Role::kVoter;
   member_status.member = settings_.member;
   member_status.cluster = settings_.name;
   member_status.id = raft::number(identity_.id);
@@ -41,14 +41,15 @@ MemberStatus Voter::member_status() const {
   member_status.known_cluster_version = own_program(settings_).cluster_version;
   member_status.outdated = refused_;
   if (!group_) {
-    member_status.role = "joining";
+    member_status.role = Role::kJoining;
     member_status.problem = founding_problem_;
     return member_status;
   }
   const group::GroupStatus status = group_->status();
   if (!group_->configuration().is_voter(identity_.id)) {
     const bool learner = group_->configuration().contains(identity_.id);
-    member_status.role = learner ? "learner" : (status.removed ? "removed" : "joining");
+    member_status.role =
+        learner ? Role::kLearner : (status.removed ? Role::kRemoved : Role::kJoining);
   }
   member_status.term = status.raft.term;
   member_status.applied = group_->map().index;

@@ -84,7 +84,7 @@ void MembershipDriver::on_agreed(std::shared_ptr<const cluster::ClusterMap> map)
 void MembershipDriver::publish_facts() {
   if (membership_ == nullptr) return;
   const member::MemberStatus now = topology_.member_status(*membership_);
-  const relay::GroupFacts facts{.role = now.role,
+  const relay::GroupFacts facts{.role = std::string(common::json_name(now.role)),
                                 .member = now.member,
                                 .cluster = now.cluster,
                                 .leader = now.leader,

@@ -26,7 +26,7 @@ CONTROL_LAYERS = """
 # These folders do I/O, and so does every folder with the name io. All other code is pure.
 IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
 # These headers lie in such folders, but do no I/O.
-PURE_HEADERS = re.compile(r"proxy/(common/((untrusted|loose)_json|json_fields|json/values)|admin/(states|status_reply|(traffic_)?replies))\.h")
+PURE_HEADERS = re.compile(r"proxy/(common/((untrusted|loose)_json|json_fields|json/values)|member/role|admin/(states|status_reply|(traffic_)?replies))\.h")
 MAX_FILES_IN_FOLDER = 40
 # A library is compiled as one unit, at about 1,800 of these lines a second.
 MAX_LINES_IN_LIBRARY = 45000
@@ -55,6 +55,7 @@ def includes():
     for source in SOURCES:
         for header in re.findall(r'^#include "(\w+/\w+/.*)"', (ROOT / source).read_text(), re.M):
             yield source, header
+
 
 class Layers(unittest.TestCase):
     maxDiff = None
@@ -88,6 +89,7 @@ class Layers(unittest.TestCase):
             lines = sum((ROOT / source).read_text().count("\n") for source in SOURCES if source.startswith(folders)
                         and not (excepted and re.search(f"/({excepted[1]})/", source)))
             self.assertLessEqual(lines, MAX_LINES_IN_LIBRARY, name)
+
 
 if __name__ == "__main__":
     unittest.main()

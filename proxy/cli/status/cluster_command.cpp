@@ -198,7 +198,7 @@ int check_leader(const admin::ClusterReply& cluster, std::ostream& err) {
     err << "quorate: " << cluster.outdated << "; showing the last known state\n";
     return kExitNoLeader;
   }
-  err << (cluster.role == admin::ProxyRole::kRemoved
+  err << (cluster.role == member::Role::kRemoved
               ? "quorate: this member was removed from its cluster and "
                 "gets no more updates; stop this proxy\n"
               : "quorate: no leader answers (majority lost, or this "

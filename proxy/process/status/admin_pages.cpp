@@ -145,7 +145,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
         usage.max_memory = from_.facts.memory.limit;
         if (from_.clock_sync) usage.clock_skew_seconds = from_.clock_sync->skew_seconds();
         const member::MemberStatus now = member_status();
-        const control::GroupReport group{.role = now.role,
+        const control::GroupReport group{.role = std::string(common::json_name(now.role)),
                                          .leads = now.leads,
                                          .has_leader = now.has_leader,
                                          .stopped = !now.stopped.empty(),

@@ -79,7 +79,7 @@ admin::MemoryReply memory_reply(const StatusPage& page) {
 
 admin::ClusterReply cluster_reply(const StatusPage& page) {
   const member::MemberStatus& self = page.member_status;
-  admin::ClusterReply reply{.role = common::OpenEnum<admin::ProxyRole>(self.role),
+  admin::ClusterReply reply{.role = self.role,
                             .name = self.cluster,
                             .member = self.member,
                             .id = self.id,
@@ -425,7 +425,7 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
                                      : "); serving with the last agreed map, ") +
            at;
   }
-  if (member_status.role == "removed") {
+  if (member_status.role == member::Role::kRemoved) {
     return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";
   }
   if (!member_status.has_leader) {
@@ -434,10 +434,11 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
            problem;
   }
   const std::string leader = member_status.leads ? "leads"
-                             : member_status.role == "observer"
+                             : member_status.role == member::Role::kObserver
                                  ? "subscribes to " + member_status.voter
                                  : "leader is " + member_status.leader;
-  return "[+]" + who + member_status.role + " " + member_status.member + ", " + leader + ", " + at;
+  return fmt::format("[+]{}{} {}, {}, {}", who, common::json_name(member_status.role),
+                     member_status.member, leader, at);
 }
 
 std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& motion,

@@ -94,8 +94,8 @@ FleetStats FleetMonitor::add_up() {
     if (pool != nullptr) stats_.top().add_commands(pool->id, pool->name, own_.traffic);
   }
   own_.proxies = {proxy_stats_of(status.member, own_.traffic)};
-  own_.proxies.front().is_observer = status.role == "observer";
-  if (status.role == "alone") return sum_ = own_;
+  own_.proxies.front().is_observer = status.role == member::Role::kObserver;
+  if (status.role == member::Role::kAlone) return sum_ = own_;
 
   table_.expire(now);
   FleetStats part = table_.with_observers(own_);

@@ -121,7 +121,7 @@ void IncidentTracker::catch_up(const member::MemberStatus& member_status) {
     return;
   }
   if (has_leader_since_ms_ == 0) has_leader_since_ms_ = now_ms();
-  const bool is_observer = member_status.role == "observer";
+  const bool is_observer = member_status.role == member::Role::kObserver;
   const bool gets_none = is_observer && !from_.settings.cluster.session;
   // An observer's id is its session.
   const auto session =
@@ -284,7 +284,7 @@ ClusterCondition IncidentTracker::cluster_condition(
     const member::MemberStatus& member_status) const {
   return {.is_alone = !from_.settings.cluster.grouped(),
           .has_leader = member_status.has_leader,
-          .is_removed = member_status.role == "removed",
+          .is_removed = member_status.role == member::Role::kRemoved,
           .is_disk_stalled = member_status.is_disk_stalled,
           .self = member_status.member,
           .leader = member_status.leader,

@@ -20,7 +20,7 @@ void OrphanCounter::on_tick(const Tick& tick) {
     if (pool == nullptr || !schedule_.is_due(pool->serial, tick.now)) continue;
     const member::MemberStatus self = tick.membership.member_status();
     if (settings_.cluster.grouped() &&
-        (!self.has_leader || self.role == "observer" ||
+        (!self.has_leader || self.role == member::Role::kObserver ||
          orphan_counter_of(map, *pool) != cluster::MemberId{self.id})) {
       continue;
     }

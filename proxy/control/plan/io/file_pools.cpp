@@ -42,7 +42,8 @@ void FilePools::on_tick(const Tick& tick) {
   if (!is_serving) return;
   const member::MemberStatus member_status = membership.member_status();
   if (!member_status.leads) next_transfer_ = now + kDelayBeforeTransfer;
-  const bool has_log = member_status.role == "voter" || member_status.role == "learner";
+  const bool has_log =
+      member_status.role == member::Role::kVoter || member_status.role == member::Role::kLearner;
   if (!has_log || !member_status.has_leader || is_requesting_) return;
   const auto map = membership.map();
   const auto self = map->members.find(cluster::MemberId{member_status.id});

@@ -37,9 +37,9 @@ void PolicyReporter::on_tick(const Tick& tick) {
   const member::MemberStatus status = tick.membership.member_status();
   note_up_to_date(status, tick.now);
   const cluster::ClusterMap& map = topology_.map();
-  const auto self =
-      map.sessions.find(status.role == "observer" ? static_cast<cluster::SessionId>(status.id)
-                                                  : tick.membership.session());
+  const auto self = map.sessions.find(status.role == member::Role::kObserver
+                                          ? static_cast<cluster::SessionId>(status.id)
+                                          : tick.membership.session());
   if (self == map.sessions.end()) return;
   uint64_t awaited = 0;
   for (const auto& [serial, pool] : map.pools)

@@ -38,7 +38,7 @@ struct ServerToFence {
 /// Returns true for the leader. If the leader's file lacks the pool, it is true for all members.
 bool fences_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                  const member::MemberStatus& self) {
-  if (self.leads || self.role == "observer") return self.leads;
+  if (self.leads || self.role == member::Role::kObserver) return self.leads;
   return std::ranges::any_of(map.sessions, [&](const auto& entry) {
     const cluster::Session& session = entry.second;
     return session.name == self.leader && session.has_named_keys &&

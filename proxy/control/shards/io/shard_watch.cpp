@@ -40,9 +40,9 @@ void ShardWatch::on_tick(member::Membership& membership, const BackendTracker& b
   const base::Instant now = common::monotonic_now();
   if (has_caught_up) log_.on_map(topology_.map());
   progress_.on_tick(topology_,
-                    member_status.leads                ? kLeaderPollInterval
-                    : member_status.role == "observer" ? kObserverPollInterval
-                                                       : kMemberPollInterval,
+                    member_status.leads                             ? kLeaderPollInterval
+                    : member_status.role == member::Role::kObserver ? kObserverPollInterval
+                                                                    : kMemberPollInterval,
                     now);
   publish_facts(backends, now);
   if (!member_status.leads) {

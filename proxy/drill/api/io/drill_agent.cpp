@@ -38,7 +38,7 @@ void DrillAgent::update() {
   const cluster::ClusterMap& map = topology_.map();
   const member::MemberStatus member_status = membership_->member_status();
   const base::Instant now = common::monotonic_now();
-  is_member_ = member_status.role != "observer";
+  is_member_ = member_status.role != member::Role::kObserver;
   if (!member_status.leads) last_not_leader_ = now;
   const bool is_trusted = trusts_map(member_status, now);
   if (is_trusted) drill_state_.on_map(map, now);
@@ -203,7 +203,8 @@ std::vector<control::KnownProxy> DrillAgent::proxies() const {
   std::vector<control::KnownProxy> all = control::proxies_of(topology_.map());
   const control::ProxyName self = faults_.self();
   if (std::ranges::find(all, self.name, &control::KnownProxy::name) == all.end()) {
-    all.push_back({self.name, self.zone, membership_->member_status().role});
+    all.push_back(
+        {self.name, self.zone, std::string(common::json_name(membership_->member_status().role))});
   }
   return all;
 }
@@ -211,7 +212,7 @@ std::vector<control::KnownProxy> DrillAgent::proxies() const {
 void DrillAgent::describe(admin::StatusReply& status) const {
   for (const control::KnownProxy& one : proxies())
     status.cluster.proxies.push_back(
-        {one.name, one.zone, common::OpenEnum<admin::ProxyRole>(one.role)});
+        {one.name, one.zone, common::OpenEnum<member::Role>(one.role)});
   status.cluster.zone = faults_.self().zone;
   const std::optional<control::RunningDrill>& running = drill_state_.running();
   if (!running) return;
