@@ -22,7 +22,7 @@
 #include "proxy/control/plan/running_drill.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/rollout/io/policy_reporter.h"
-#include "proxy/control/rollout/io/rollout_runner.h"
+#include "proxy/control/rollout/io/rollout_driver.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/config_watcher.h"
 #include "proxy/process/random_hex.h"
@@ -210,7 +210,7 @@ void Process::list_components() {
   components_.add(shards_);  // shards_ and service_ show the incidents of the same tick
   components_.add(migrations_);
   components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
-  components_.emplace<control::RolloutRunner>(settings_, topology_);
+  components_.emplace<control::RolloutDriver>(settings_, topology_);
   components_.add(stages_file_);
   components_.add(discoverer_);
   components_.add(resolver_);

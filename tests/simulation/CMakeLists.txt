@@ -1,5 +1,6 @@
 # A seed determines a whole simulation. The programs do not link libuv, so the linker checks that
 # the pure libraries do not use it.
+add_subdirectory(control)
 add_subdirectory(memcached)
 add_subdirectory(migration)
 add_subdirectory(raft)

@@ -4,6 +4,9 @@
 #include <chrono>
 #include <utility>
 
+#include "consensus/cluster/changes/rollout.h"
+#include "proxy/control/mutation.h"
+
 namespace quorate::control {
 
 namespace {
@@ -50,6 +53,13 @@ std::string missing_replica(const cluster::ClusterMap& map, const cluster::Pool&
 }
 
 }  // namespace
+
+bool restores_fence(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  if (pool.migration_fence == 0 || pool.is_released()) return false;
+  // A rollout raises its fence only when each proxy knows it.
+  return cluster::lagging_proxies(map, pool).empty() ||
+         mutated(ControlMutation::kRestoreBeforeAdoption);
+}
 
 cluster::SetMigrationState giving_up(const cluster::Pool& pool) {
   const cluster::Migration& migration = *pool.migration;

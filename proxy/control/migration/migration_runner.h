@@ -14,6 +14,8 @@ namespace quorate::control {
 
 /// Returns the change by which a runner ends its pause, and leaves the pool's migration to others.
 cluster::SetMigrationState giving_up(const cluster::Pool& pool);
+/// Returns true if the leader should write Pool::migration_fence to the servers that have lost it.
+bool restores_fence(const cluster::ClusterMap& map, const cluster::Pool& pool);
 
 class MigrationRunner {
  public:

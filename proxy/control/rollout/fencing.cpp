@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "proxy/control/mutation.h"
+
 namespace quorate::control {
 
 std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,
@@ -12,7 +14,8 @@ std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,
            (result == results.end() || !result->second.empty());
   };
   // A proxy needs a majority of a slot's replicas. A faulty server may only claim to be fenced.
-  const int faulty = trusts_servers(pool.spec.consistency) ? 0 : 1;
+  const int faulty =
+      trusts_servers(pool.spec.consistency) || mutated(ControlMutation::kTrustFaultyServer) ? 0 : 1;
   const auto is_in_open_majority = [&](cluster::BackendSerial serial) {
     return std::ranges::any_of(pool.replica_sets, [&](const cluster::SlotReplicas& set) {
       return set.contains(serial) &&

@@ -8,6 +8,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/mark_check.h"
+#include "proxy/control/mutation.h"
 
 namespace quorate::control {
 namespace {
@@ -167,6 +168,30 @@ Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend&
                : "send it ZADD " + key + ' ' + std::to_string(pool.migration_fence) + ' ' +
                      cluster::fence_name_of(map, pool);
   return {words, is_mark ? seen.mark->origin : cluster::Origin()};
+}
+
+ForgeryCheck::Step ForgeryCheck::on_look(const cluster::ClusterMap& map,
+                                         const cluster::Backend& backend, const OwnKeys& seen,
+                                         bool has_asked_for_claim) {
+  if (seen.data.empty()) return {};
+  const bool has_suspect = is_suspicious(map, backend, seen);
+  if (!has_suspect) unrepaired = {};
+  const bool claims = !has_read_claim_ && needs_claim(map, backend, seen);
+  if (!has_asked_for_claim) return {has_suspect || claims ? Next::kReadClaim : Next::kRest};
+  has_read_claim_ = true;
+  const bool writes_claim = claims && seen.claim;
+  if (repair_of(map, backend, seen).count() == 0) {
+    unrepaired = seen.claim ? Unrepaired() : unrepaired_of(map, backend, seen, {});
+    return {Next::kRest, writes_claim};
+  }
+  suspicious_ = seen;
+  committed_ = mutated(ControlMutation::kRepairWithoutCommit) ? map.index : 0;
+  return {Next::kCommit, writes_claim};
+}
+
+std::optional<OwnKeys> ForgeryCheck::due_repair(const cluster::ClusterMap& map) const {
+  const bool has_commit = map.index >= committed_ || mutated(ControlMutation::kRepairWithOldMap);
+  return committed_ != 0 && has_commit ? suspicious_ : std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -12,6 +12,7 @@
 // and the operator is told. Pure; ForgeryWatch does the I/O.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -62,5 +63,40 @@ struct Unrepaired {
 /// `error` is the server's reply to the repair, or empty if the claim could not be read.
 Unrepaired unrepaired_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                          const OwnKeys& seen, std::string_view error);
+
+/// The steps from a look at one server to its repair:
+///
+///   look ─► suspicious: look again, and read the claim ─► commit ─► repair
+///
+/// The commit shows that the leader's map is the newest.
+class ForgeryCheck {
+ public:
+  enum class Next : uint8_t {
+    kRest,
+    kReadClaim,  ///< look again, and ask for the claim
+    kCommit,     ///< commit any change; on_commit() or end() follows
+  };
+  struct Step {
+    Next next = Next::kRest;
+    bool writes_claim = false;  ///< first give the server this cluster's claim
+  };
+
+  /// A new connection may lead to another process, which has another claim.
+  void on_connection() { has_read_claim_ = false; }
+  Step on_look(const cluster::ClusterMap& map, const cluster::Backend& backend, const OwnKeys& seen,
+               bool has_asked_for_claim);
+  void on_commit(cluster::Index index) { committed_ = index; }
+  /// Returns the look to pass to repair_of(), if `map` is new enough for that.
+  std::optional<OwnKeys> due_repair(const cluster::ClusterMap& map) const;
+  /// Forgets the look that waits for its repair.
+  void end() { suspicious_.reset(); }
+
+  Unrepaired unrepaired{};
+
+ private:
+  bool has_read_claim_ = false;
+  std::optional<OwnKeys> suspicious_{};  // the look that waits for a commit
+  cluster::Index committed_ = 0;         // the index of that commit
+};
 
 }  // namespace quorate::control

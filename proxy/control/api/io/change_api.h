@@ -18,7 +18,7 @@
 #include "proxy/control/discovery/io/resolver.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/plan/io/topology.h"
-#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/quorum/replica_admission.h"
 #include "proxy/control/release/io/pool_release.h"
 #include "proxy/control/scripts/io/busy_script_tracker.h"
 #include "proxy/relay/shared/process_facts.h"

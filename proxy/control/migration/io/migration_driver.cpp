@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "backends/redis/connection_names.h"
-#include "consensus/cluster/changes/rollout.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -179,9 +178,7 @@ void MigrationDriver::restore_fences() {
   };
   std::vector<Fence> fences;
   for (const auto& [serial, pool] : topology_.map().pools) {
-    // A rollout raises its fence only when each proxy knows it.
-    if (pool.migration_fence == 0 || pool.is_released() || !may_serve(pool) ||
-        !cluster::lagging_proxies(topology_.map(), pool).empty() ||
+    if (!restores_fence(topology_.map(), pool) || !may_serve(pool) ||
         !membership_->member_status().leads)
       continue;
     const relay::PoolPlan& served = *topology_.plan().pool_named(pool.spec.name);

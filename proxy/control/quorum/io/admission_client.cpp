@@ -5,6 +5,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
+#include "consensus/base/assert.h"
 #include "consensus/base/error.h"
 
 namespace quorate::control {
@@ -17,11 +18,12 @@ constexpr size_t kScriptsOfVisit = static_cast<size_t>(acceptor::Script::kAdmit)
 AdmissionClient::AdmissionClient(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result)
     : async_client_(loop, buffer), on_result_(std::move(on_result)) {}
 
-bool AdmissionClient::ask(AdmitTask task) {
-  const relay::BackendPlan& plan = *task.backend;
-  if (is_asking(plan.serial)) return false;
+void AdmissionClient::ask(const relay::BackendPlan& plan, AdmitTask task) {
+  ASSERT(!exchanges_.contains(plan.serial));
   Exchange& exchange = exchanges_[plan.serial];
-  exchange = {.task = std::move(task), .result = {.backend = plan.serial}};
+  exchange = {.task = std::move(task),
+              .result = {.backend = plan.serial},
+              .has_password = !plan.password.empty()};
   exchange.visit =
       async_client_.open(plan, link::Flavor::kResp3, exchange.task.timeout,
                          [this, &exchange](const base::Error& why) { end(exchange, why.text); });
@@ -34,7 +36,6 @@ bool AdmissionClient::ask(AdmitTask task) {
                         take_greeting(exchange, left, replies[0]);
                       });
   }
-  return true;
 }
 
 void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
@@ -42,7 +43,7 @@ void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
   auto verdict =
       redis::judge_replica_greeting(replies_left, reply, exchange.result.who, kScriptsOfVisit);
   if (!verdict.refusal.empty()) {
-    if (verdict.refusal.starts_with("NOAUTH") && exchange.task.backend->password.empty()) {
+    if (verdict.refusal.starts_with("NOAUTH") && !exchange.has_password) {
       verdict.refusal =
           "NOAUTH: the file has no password for this address; see backends and password_hosts";
     }
@@ -78,9 +79,7 @@ void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::
   const AdmitTask& task = exchange.task;
   if (task.action == kRead) return end(exchange, {});
   if (task.action == kTry) return try_commands(exchange);
-  auto other = redis::mismatch(result.who, task.process);
-  if (!other && result.mark.origin != task.origin) other = "has got other data";
-  if (other) return end(exchange, std::move(*other));
+  if (auto other = change_since_check(task, result)) return end(exchange, std::move(*other));
   task.action == kAdmit ? admit(exchange) : write_mark(exchange);
 }
 

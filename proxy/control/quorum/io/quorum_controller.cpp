@@ -33,7 +33,7 @@ QuorumController::QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, cons
       topology_(topology),
       health_(health),
       queries_(queries),
-      admission_(loop, buffer) {}
+      admission_(loop, buffer, topology) {}
 
 void QuorumController::set_membership(member::Membership& membership) { membership_ = &membership; }
 
@@ -47,7 +47,7 @@ void QuorumController::on_tick(const Tick& tick) {
 }
 
 void QuorumController::admit_and_move(base::Instant now) {
-  admission_.on_tick(*membership_, topology_.plan_for_workers(), now);
+  admission_.on_tick(*membership_, now);
   const auto answers = [this](cluster::BackendSerial serial) {
     const auto id = topology_.backend_of(serial);
     return !id || health_.answers(*id);

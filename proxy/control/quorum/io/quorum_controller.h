@@ -1,7 +1,7 @@
 // QuorumController: drives the control thread's periodic work for quorum pools.
 //
 //   SlotRequests       proposes the changes that the coordinators need
-//   ReplicaAdmission   decides which servers may hold replicas
+//   AdmissionDriver    admits the servers that may hold replicas
 //   SlotMover          moves slots to the backends where they belong
 //   CopyAlarms         reports failed copies and lost keys
 //   faulty_servers.h   records evidence against a server, and drains that server
@@ -17,7 +17,7 @@
 #include "proxy/control/phase.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/copy_alarms.h"
-#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/quorum/io/admission_driver.h"
 #include "proxy/control/quorum/io/slot_mover.h"
 #include "proxy/control/quorum/io/slot_requests.h"
 
@@ -35,7 +35,7 @@ class QuorumController final : public Component {
   void close() override { admission_.close(); }
 
   SlotRequests& slot_requests() { return slot_requests_; }
-  const ReplicaAdmission& admission() const { return admission_; }
+  const ReplicaAdmission& admission() const { return admission_.admission(); }
   CopyAlarms& copy_alarms() { return copy_alarms_; }
 
  private:
@@ -50,7 +50,7 @@ class QuorumController final : public Component {
   const Health& health_;
   WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
-  ReplicaAdmission admission_;
+  AdmissionDriver admission_;
   SlotMover mover_;
   SlotRequests slot_requests_{topology_, mover_};
   CopyAlarms copy_alarms_;

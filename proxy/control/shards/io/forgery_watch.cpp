@@ -44,8 +44,8 @@ void ForgeryWatch::add_to(failover::ServerReport& report, cluster::BackendSerial
   if (found == servers_.end()) return;
   const Server& server = found->second;
   if (server.changes.are_repeated(common::monotonic_now())) report.is_mark_changed = true;
-  if (!server.unrepaired.warning.empty()) report.warning = server.unrepaired.warning;
-  report.ignored = server.unrepaired.ignored;
+  if (!server.check.unrepaired.warning.empty()) report.warning = server.check.unrepaired.warning;
+  report.ignored = server.check.unrepaired.ignored;
 }
 
 redis::CommandNames ForgeryWatch::names_for(const cluster::Backend& backend) const {
@@ -81,14 +81,14 @@ void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend&
   // A server that shows no run_id gets only its first look.
   const bool is_first = server.next_look == base::Instant();
   server.run_id = backend.run_id;
-  if (server.suspicious && server.committed != 0 && topology_.map().index >= server.committed)
-    return repair(backend, server);
+  if (const auto seen = server.check.due_repair(topology_.map()))
+    return repair(backend, server, *seen);
   if (common::monotonic_now() < server.next_look || (backend.run_id.empty() && !is_first) ||
       backend.state == cluster::BackendState::kEjected) {
     return;
   }
   if (!async_client_.is_open(server.connection)) {
-    server.has_read_claim = false;
+    server.check.on_connection();
     server.connection = async_client_.open_redis(
         plan, kLookTimeout, [this, &server](const base::Error&) { rest(server); });
   }
@@ -116,24 +116,15 @@ void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, cons
     unmarked_[backend.serial] = {backend.serial, seen.data};
     note_unmarked();
   }
-  if (seen.data.empty()) return rest(server);
-  const bool has_suspect = is_suspicious(map, backend, seen);
-  if (!has_suspect) server.unrepaired = {};
-  const bool claims = !server.has_read_claim && needs_claim(map, backend, seen);
-  if (!asks_for_claim) return has_suspect || claims ? look(backend, server, true) : rest(server);
-  server.has_read_claim = true;
-  if (claims && seen.claim) {
+  const auto [next, writes_claim] = server.check.on_look(map, backend, seen, asks_for_claim);
+  if (writes_claim) {
     const redis::CommandNames names = names_for(backend);
     redis::Pipeline claim{.renamed = &names};
     claim.add({"CONFIG", "SET", cluster::kClaimSetting, to_text(claim_of(map, 0))});
     async_client_.ask(server.connection, claim.bytes, 1, [](const auto&) {});
   }
-  if (repair_of(map, backend, seen).count() == 0) {
-    server.unrepaired = seen.claim ? Unrepaired() : unrepaired_of(map, backend, seen, {});
-    return rest(server);
-  }
-  server.suspicious = seen;
-  server.committed = 0;
+  if (next == ForgeryCheck::Next::kRest) return rest(server);
+  if (next == ForgeryCheck::Next::kReadClaim) return look(backend, server, true);
   membership_.request(cluster::Change(cluster::NoteUnmarked{}),
                       [this, serial = backend.serial,
                        connection = server.connection](const group::Outcome& outcome) {
@@ -142,13 +133,12 @@ void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, cons
                           return;
                         const auto* done = std::get_if<group::Done>(&outcome);
                         if (done == nullptr) return rest(found->second);
-                        found->second.committed = done->index;
+                        found->second.check.on_commit(done->index);
                         wake();
                       });
 }
 
-void ForgeryWatch::repair(const cluster::Backend& backend, Server& server) {
-  const OwnKeys seen = *server.suspicious;
+void ForgeryWatch::repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen) {
   const redis::Pipeline commands = repair_of(topology_.map(), backend, seen);
   rest(server);
   if (commands.count() == 0) return;
@@ -164,7 +154,7 @@ void ForgeryWatch::on_repair(const cluster::Backend& backend, Server& server, co
                              std::string_view reply) {
   if (reply.starts_with('-')) {
     const std::string_view error = reply.substr(1, reply.find('\r') - 1);
-    server.unrepaired = unrepaired_of(topology_.map(), backend, seen, error);
+    server.check.unrepaired = unrepaired_of(topology_.map(), backend, seen, error);
     return;
   }
   // If the script has found nothing to repair, somebody has changed the key once more.
@@ -196,7 +186,7 @@ void ForgeryWatch::note_unmarked() {
 void ForgeryWatch::rest(Server& server) {
   const base::Duration pause = base::paced(kBetweenLooks, servers_.size(), kTimePerLook);
   server.next_look = common::monotonic_now() + pause;
-  server.suspicious.reset();
+  server.check.end();
   async_client_.set_timeout(server.connection, pause + kLookTimeout);
 }
 

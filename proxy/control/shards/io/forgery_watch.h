@@ -1,17 +1,11 @@
 // ForgeryWatch: looks at the cluster's keys in each Redis server of a `none`, `async` or `all` pool
 // once a second, and repairs what forgery.h finds. Only the leader does so, from cluster version 4
-// on.
-//
-//   look ─► suspicious: look again, and read the claim ─► commit ─► repair
-//
-// The commit shows that the leader's map is the newest. Runs on the control loop. Called by
-// ShardService.
+// on. ForgeryCheck decides each step. Runs on the control loop. Called by ShardService.
 #pragma once
 
 #include <uv.h>
 
 #include <map>
-#include <optional>
 #include <string>
 
 #include "consensus/failover/mark_changes.h"
@@ -49,11 +43,8 @@ class ForgeryWatch {
     std::string run_id;  // by the map; a new process gets its look at once
     client::ConnectionId connection{};
     base::Instant next_look{};
-    bool has_read_claim = false;
-    std::optional<OwnKeys> suspicious{};  // the look that waits for a commit
-    raft::Index committed = 0;            // the index of that commit
+    ForgeryCheck check{};
     failover::MarkChanges changes{};
-    Unrepaired unrepaired{};
   };
 
   void step();
@@ -61,7 +52,7 @@ class ForgeryWatch {
   void look(const cluster::Backend& backend, Server& server, bool asks_for_claim);
   void on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
                bool asks_for_claim);
-  void repair(const cluster::Backend& backend, Server& server);
+  void repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen);
   void on_repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
                  std::string_view reply);
   redis::CommandNames names_for(const cluster::Backend& backend) const;

@@ -9,7 +9,7 @@
 
 #include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/io/component.h"
-#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/quorum/replica_admission.h"
 #include "proxy/control/shards/io/cache_failover_driver.h"
 #include "proxy/control/shards/io/failover_driver.h"
 #include "proxy/control/shards/io/forgery_watch.h"

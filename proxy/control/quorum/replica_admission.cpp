@@ -1,6 +1,7 @@
-#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/quorum/replica_admission.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "backends/redis/identity.h"
@@ -10,10 +11,7 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/ring/hash.h"
-#include "proxy/common/clock.h"
-#include "proxy/common/log.h"
-#include "proxy/member/group_log.h"
-#include "proxy/member/random.h"
+#include "proxy/control/mutation.h"
 
 namespace quorate::control {
 
@@ -41,6 +39,7 @@ bool may_lie(const cluster::ClusterMap& map, const cluster::Backend& backend) {
 /// Returns true if the backend must keep its data when it is admitted. Slots rely on a backend that
 /// is not admitted after ThawSlots, and in a new pool (where the backend is empty).
 bool must_keep_data(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  if (mutated(ControlMutation::kEmptyRecoveredReplica)) return false;
   return !backend.incarnation && cluster::holds_slots(map.pools.at(backend.pool), backend.serial);
 }
 
@@ -54,60 +53,61 @@ cluster::Nonce marker_of(const cluster::Backend& backend) {
 
 }  // namespace
 
-ReplicaAdmission::ReplicaAdmission(uv_loop_t* loop, io::ReadBuffer& buffer)
-    : client_(loop, buffer, [this](const AdmitResult& result) { on_result(result); }) {}
+std::optional<std::string> change_since_check(const AdmitTask& task, const AdmitResult& found) {
+  auto other = redis::mismatch(found.who, task.process);
+  if (other && !mutated(ControlMutation::kAdmitAnyProcess)) return other;
+  if (found.mark.origin != task.origin) return "has got other data";
+  return std::nullopt;
+}
 
-void ReplicaAdmission::on_tick(member::Membership& membership,
-                               const std::shared_ptr<const relay::ServingPlan>& plan,
-                               base::Instant now) {
-  membership_ = &membership;
-  plan_ = plan;
-  const bool leads = membership.member_status().leads;
-  const auto map = membership.map();
-  std::erase_if(seen_, [&](const auto& entry) { return !map->backends.contains(entry.first); });
-  for (const auto& [serial, backend] : map->backends) {
-    if (!map->pools.at(backend.pool).spec.is_quorum()) continue;
+std::vector<AdmitTask> ReplicaAdmission::on_tick(const Input& input) {
+  const cluster::ClusterMap& map = input.map;
+  std::erase_if(seen_, [&](const auto& entry) { return !map.backends.contains(entry.first); });
+  std::vector<AdmitTask> tasks;
+  for (const auto& [serial, backend] : map.backends) {
+    if (!map.pools.at(backend.pool).spec.is_quorum()) continue;
     if (backend.state == cluster::BackendState::kRemoved) continue;
-    if (!leads && backend.incarnation) {
+    if (!input.leads && backend.incarnation) {
       seen_.erase(serial);
       continue;
     }
     Seen& seen = seen_[serial];
-    if (seen.proposing || now < seen.next_check) continue;
-    check(*map, backend,
-          backend.incarnation || seen.tried_as == backend.run_id ? Action::kRead : Action::kTry);
+    if (seen.proposing || input.now < seen.next_check) continue;
+    const bool is_tried = backend.incarnation || seen.tried_as == backend.run_id;
+    if (auto task = check(input, backend, is_tried ? Action::kRead : Action::kTry))
+      tasks.push_back(std::move(*task));
   }
+  return tasks;
 }
 
-void ReplicaAdmission::check(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                             Action action) {
-  const auto plan = std::ranges::find_if(plan_->backends, [&](const auto& one) {
-    return one != nullptr && one->serial == backend.serial;
-  });
-  if (plan == plan_->backends.end()) return;
+std::optional<AdmitTask> ReplicaAdmission::check(const Input& input,
+                                                 const cluster::Backend& backend, Action action) {
+  if (!input.is_served(backend.serial)) return std::nullopt;
+  const cluster::ClusterMap& map = input.map;
   Seen& seen = seen_[backend.serial];
   const bool is_refused =
       !seen.refused.empty() || (may_lie(map, backend) && !standing_refusal(backend.serial).empty());
-  const bool is_urgent = !backend.incarnation && membership_->member_status().leads && !is_refused;
-  const base::Instant now = common::monotonic_now();
-  seen.next_check = now + (is_urgent ? kSoon : check_interval());
-  if (client_.is_asking(backend.serial)) return;
+  const bool is_urgent = !backend.incarnation && input.leads && !is_refused;
+  seen.next_check = input.now + (is_urgent ? kSoon : check_interval());
+  if (!asking_.insert(backend.serial).second) return std::nullopt;
   const bool keeps = must_keep_data(map, backend);
-  seen.asked = {
-      .at = now, .expected = backend.incarnation, .next = {}, .keeps = keeps, .action = action};
-  if (action == Action::kAdmit)
-    seen.asked.next = keeps ? marker_of(backend) : member::random_nonce();
-  client_.ask({.backend = *plan,
-               .pool = backend.pool,
-               .cluster = map.cluster,
-               .action = action,
-               .process = backend.run_id,
-               .origin = seen.origin,
-               .next = seen.asked.next,
-               .keeps = keeps,
-               .mark = action >= Action::kMark ? mark_of(map, backend) : cluster::DataMark(),
-               .claim = claim_of(map, 0),
-               .timeout = kPollTimeout});
+  seen.asked = {.at = input.now,
+                .expected = backend.incarnation,
+                .next = {},
+                .keeps = keeps,
+                .action = action};
+  if (action == Action::kAdmit) seen.asked.next = keeps ? marker_of(backend) : random_nonce_();
+  return AdmitTask{.backend = backend.serial,
+                   .pool = backend.pool,
+                   .cluster = map.cluster,
+                   .action = action,
+                   .process = backend.run_id,
+                   .origin = seen.origin,
+                   .next = seen.asked.next,
+                   .keeps = keeps || mutated(ControlMutation::kAdmitWithoutEmptying),
+                   .mark = action >= Action::kMark ? mark_of(map, backend) : cluster::DataMark(),
+                   .claim = claim_of(map, 0),
+                   .timeout = kPollTimeout};
 }
 
 base::Duration ReplicaAdmission::check_interval() const {
@@ -123,15 +123,18 @@ cluster::DataMark ReplicaAdmission::mark_of(const cluster::ClusterMap& map,
   return known->second;
 }
 
-void ReplicaAdmission::on_result(const AdmitResult& result) {
-  const auto map = membership_->map();
-  const auto found = map->backends.find(result.backend);
-  if (found == map->backends.end()) return;
+ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
+                                                     const AdmitResult& result) {
+  asking_.erase(result.backend);
+  const cluster::ClusterMap& map = input.map;
+  const auto found = map.backends.find(result.backend);
+  if (found == map.backends.end()) return {};
   const cluster::Backend& backend = found->second;
   Seen& seen = seen_[result.backend];
   const redis::Identity& who = result.who;
   const bool is_known = !who.process.empty();
-  const bool is_other = is_known && redis::mismatch(who, backend.run_id);
+  const bool is_other = is_known && redis::mismatch(who, backend.run_id) &&
+                        !(mutated(ControlMutation::kIgnoreRunId) && backend.incarnation);
   const bool holds = is_known && !is_other && backend.incarnation &&
                      result.marker == redis::acceptor::to_text(backend.incarnation);
   seen.held_at = holds ? seen.asked.at : base::Instant{};
@@ -142,9 +145,9 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
     seen.returned_as.clear();
   } else if (seen.returned_as != backend.run_id) {
     seen.returned_as = backend.run_id;
-    seen.returned_at = common::monotonic_now();
+    seen.returned_at = input.now;
   }
-  const bool is_foreign = !holds && this->is_foreign(*map, backend, result, seen);
+  const bool is_foreign = !holds && this->is_foreign(input, backend, result, seen);
   if (result.failure.empty()) seen.foreign = is_foreign ? result.mark : cluster::DataMark();
   const bool has_acted = seen.asked.action != Action::kRead && result.failure.empty();
   if (has_acted || holds) seen.refused = holds ? std::string() : result.refusal;
@@ -153,13 +156,13 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
   }
   const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
   const uint64_t keys = who.all_keys - std::min(who.all_keys, marks);
-  const std::string twin = holds ? std::string() : duplicate_of(*map, backend, result);
+  const std::string twin = holds ? std::string() : duplicate_of(map, backend, result);
   std::string refusal = !result.failure.empty() ? result.failure : result.refusal;
   if (is_foreign) {
-    refusal = refusal_of_foreign(*map, backend, result.mark, keys, who.run_id);
+    refusal = refusal_of_foreign(map, backend, result.mark, keys, who.run_id);
   } else if (result.failure.empty() && !twin.empty()) {
     refusal =
-        may_lie(*map, backend)
+        may_lie(map, backend)
             ? "reports the run_id of " + twin +
                   ", which came first and stays: one of the two is faulty, or both addresses "
                   "lead to one server; restart or replace this server"
@@ -171,33 +174,42 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
     refusal =
         "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
   }
-  const bool waits = !seen.returned_as.empty() && !must_keep_data(*map, backend) &&
-                     !may_empty(*map, backend, seen.returned_at);
+  const bool waits = !seen.returned_as.empty() && !must_keep_data(map, backend) &&
+                     !may_empty(input, backend, seen.returned_at);
   // The warning waits until all other backends have been checked again.
-  if (waits && refusal.empty() &&
-      common::monotonic_now() > seen.returned_at + check_interval() + kPollTimeout) {
+  if (waits && refusal.empty() && input.now > seen.returned_at + check_interval() + kPollTimeout) {
     refusal =
         "restarted with stored data and may have the only copy: the resync starts when a majority "
         "of the other replicas answers; see `quorate pool recover`";
   }
   seen.has_failed = !result.failure.empty();
-  log_refusal(backend, seen,
-              (refusal.empty() ? seen.refused : refusal).substr(0, kMaxRefusalBytes));
-  if (!result.failure.empty() || !membership_->member_status().leads) return;
+  const std::string before = std::exchange(
+      seen.refusal, (refusal.empty() ? seen.refused : refusal).substr(0, kMaxRefusalBytes));
+  // The health checks tell of a server that does not answer.
+  if (seen.has_failed) return {};
+
+  Output output;
   const bool follows = !who.role.empty() && who.role != "master";
-  if ((who.evicted_keys != 0 || follows) && backend.incarnation && !is_other) {
-    return propose(cluster::DismissBackend{backend.serial, backend.incarnation}, backend.serial);
+  const bool has_evicted = who.evicted_keys != 0 && !mutated(ControlMutation::kKeepEvictingReplica);
+  if (input.leads || mutated(ControlMutation::kAdmitWithoutLeading)) {
+    if ((has_evicted || follows) && backend.incarnation && !is_other) {
+      output =
+          propose(input, backend, cluster::DismissBackend{backend.serial, backend.incarnation});
+    } else if (twin.empty() && is_other) {
+      output = propose(input, backend,
+                       cluster::NoteIdentity{backend.serial, backend.run_id, who.process});
+    } else if (twin.empty() && refusal.empty() && !waits) {
+      output = go_on(input, backend, result, holds);
+    }
   }
-  if (!twin.empty()) return;
-  if (is_other) {
-    return propose(cluster::NoteIdentity{backend.serial, backend.run_id, who.process},
-                   backend.serial);
-  }
-  if (refusal.empty() && !waits) go_on(*map, backend, result, holds);
+  if (!base::differ_only_in_digits(before, seen.refusal)) output.new_refusal = seen.refusal;
+  return output;
 }
 
-bool ReplicaAdmission::is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
+bool ReplicaAdmission::is_foreign(const Input& input, const cluster::Backend& backend,
                                   const AdmitResult& result, const Seen& seen) const {
+  if (mutated(ControlMutation::kEmptyForeignServer)) return false;
+  const cluster::ClusterMap& map = input.map;
   const cluster::Origin& found = result.mark.origin;
   const uint64_t marks = result.has_migration_fence ? 2 : 1;
   if (!cluster::is_foreign(map, backend, found, result.who.all_keys > marks ? 1 : 0)) return false;
@@ -205,40 +217,45 @@ bool ReplicaAdmission::is_foreign(const cluster::ClusterMap& map, const cluster:
   // The server of a backend that an operator replaces may come back at the new backend's address.
   return !std::ranges::all_of(backends_of(map, found), [&](const cluster::Backend* former) {
     return former->state == cluster::BackendState::kDraining && !seen.returned_as.empty() &&
-           may_empty(map, *former, seen.returned_at);
+           may_empty(input, *former, seen.returned_at);
   });
 }
 
-void ReplicaAdmission::go_on(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                             const AdmitResult& result, bool holds) {
+ReplicaAdmission::Output ReplicaAdmission::go_on(const Input& input,
+                                                 const cluster::Backend& backend,
+                                                 const AdmitResult& result, bool holds) {
+  const cluster::ClusterMap& map = input.map;
   const Seen& seen = seen_[backend.serial];
   const bool keeps = must_keep_data(map, backend);
   if (result.admitted && seen.asked.keeps == keeps) {
-    propose(cluster::AdmitBackend{backend.serial, seen.asked.expected, seen.asked.next},
-            backend.serial);
-  } else if (result.admitted ? !seen.asked.keeps : result.is_being_emptied && keeps) {
-    // The server was emptied just when a recovery decided to use its data.
-    propose(cluster::DismissBackend{backend.serial, {}, true}, backend.serial);
-  } else if (result.admitted || seen.asked.action >= Action::kMark) {
-    return;  // the next check shows the result
-  } else if (holds) {
-    if (map.cluster_version >= 3 && result.mark != mark_of(map, backend))
-      check(map, backend, Action::kMark);
-  } else if (seen.tried_as != result.who.process) {
-    check(map, backend, Action::kTry);
-  } else {
-    const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
-    check(map, backend, is_adopted ? Action::kTakeOver : Action::kAdmit);
+    return propose(input, backend,
+                   cluster::AdmitBackend{backend.serial, seen.asked.expected, seen.asked.next});
   }
+  if (result.admitted ? !seen.asked.keeps : result.is_being_emptied && keeps) {
+    // The server was emptied just when a recovery decided to use its data.
+    return propose(input, backend, cluster::DismissBackend{backend.serial, {}, true});
+  }
+  // The next check shows the result.
+  if (result.admitted || seen.asked.action >= Action::kMark) return {};
+  if (holds && !mutated(ControlMutation::kEmptyIntactReplica)) {
+    if (map.cluster_version < 3 || result.mark == mark_of(map, backend)) return {};
+    return {.task = check(input, backend, Action::kMark)};
+  }
+  if (seen.tried_as != result.who.process) return {.task = check(input, backend, Action::kTry)};
+  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+  return {.task = check(input, backend, is_adopted ? Action::kTakeOver : Action::kAdmit)};
 }
 
-bool ReplicaAdmission::may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,
+bool ReplicaAdmission::may_empty(const Input& input, const cluster::Backend& backend,
                                  base::Instant since) const {
-  const bool leads =
-      membership_->member_status().leads;  // only the leader checks admitted backends
+  if (mutated(ControlMutation::kEmptyOnlyCopy)) return true;
+  if (mutated(ControlMutation::kTrustOldCheck)) since -= kPoll;
+  const cluster::ClusterMap& map = input.map;
   const auto is_there = [&](const cluster::SlotReplicas::Place& place) {
     if (place.backend == cluster::BackendSerial{} || place.backend == backend.serial) return false;
-    if (!leads) return map.backends.at(place.backend).state != cluster::BackendState::kEjected;
+    // Only the leader checks admitted backends.
+    if (!input.leads)
+      return map.backends.at(place.backend).state != cluster::BackendState::kEjected;
     const auto found = seen_.find(place.backend);
     return found != seen_.end() && found->second.held_at >= since;
   };
@@ -270,7 +287,7 @@ std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
                                            const cluster::Backend& backend,
                                            const AdmitResult& result) {
   const std::string& run_id = result.who.run_id;
-  if (run_id.empty()) return {};
+  if (run_id.empty() || mutated(ControlMutation::kIgnoreDuplicate)) return {};
   for (const auto& [serial, other] : map.backends) {
     if (serial == backend.serial || other.state == cluster::BackendState::kRemoved) continue;
     if (!other.run_id.starts_with(run_id)) continue;
@@ -283,33 +300,22 @@ std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
   return {};
 }
 
-void ReplicaAdmission::propose(const cluster::Change& change, cluster::BackendSerial backend) {
-  const auto map = membership_->map();
-  Seen& proposer = seen_[backend];
-  proposer.proposing = true;
-  if (may_lie(*map, map->backends.at(backend))) {
-    proposer.changes_paid_until =
-        std::max(proposer.changes_paid_until, common::monotonic_now()) + kTimePerChange;
-  }
-  membership_->request(change, [this, backend](const group::Outcome& outcome) {
-    Seen& seen = seen_[backend];
-    seen.proposing = false;
-    seen.next_check = std::max(common::monotonic_now(),
-                               seen.changes_paid_until - kChangesAtOnce * kTimePerChange);
-    if (std::holds_alternative<group::Done>(outcome)) return;
-    common::log_debug("admission proposal failed", {{"why", member::text_of(outcome)}});
-    seen.next_check += kSoon;
-  });
+ReplicaAdmission::Output ReplicaAdmission::propose(const Input& input,
+                                                   const cluster::Backend& backend,
+                                                   cluster::Change change) {
+  Seen& seen = seen_[backend.serial];
+  seen.proposing = true;
+  if (may_lie(input.map, backend))
+    seen.changes_paid_until = std::max(seen.changes_paid_until, input.now) + kTimePerChange;
+  return {.proposal = std::move(change)};
 }
 
-void ReplicaAdmission::log_refusal(const cluster::Backend& backend, Seen& seen,
-                                   const std::string& refusal) {
-  const std::string before = std::exchange(seen.refusal, refusal);
-  if (refusal.empty() || base::differ_only_in_digits(before, refusal)) return;
-  if (seen.has_failed) return;  // the health checks tell of a server that does not answer
-  common::log_warn(
-      "backend holds no replicas",
-      {{"backend", backend.spec.name}, {"address", backend.spec.address}, {"why", refusal}});
+void ReplicaAdmission::on_outcome(cluster::BackendSerial backend, bool is_applied,
+                                  base::Instant now) {
+  Seen& seen = seen_[backend];
+  seen.proposing = false;
+  seen.next_check = std::max(now, seen.changes_paid_until - kChangesAtOnce * kTimePerChange);
+  if (!is_applied) seen.next_check += kSoon;
 }
 
 failover::ServerReport ReplicaAdmission::report_of(cluster::BackendSerial backend) const {

@@ -16,29 +16,86 @@
 // Two leaders at once do no harm, because markers and changes name the value that they replace.
 // Other voters check only backends that are not admitted, and only to show the reason.
 //
-// Runs on the control loop. Called by QuorumController, and by the admin port.
+// Pure; called by io/admission_driver.h and by the simulation. The admin port reads its findings.
 #pragma once
 
+#include <functional>
 #include <map>
-#include <memory>
+#include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "backends/redis/identity.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/failover/report.h"
-#include "proxy/control/quorum/io/admission_client.h"
-#include "proxy/member/membership.h"
 
 namespace quorate::control {
 
+struct AdmitTask {
+  enum class Action : uint8_t {
+    kRead,
+    kTry,       ///< tries the commands that the pool needs (backends/redis/requirements.h)
+    kAdmit,     ///< deletes all keys unless `keeps`, and writes the marker `next`
+    kMark,      ///< writes `mark`
+    kTakeOver,  ///< gives the fence of an adopted server to this pool, and writes `mark`
+  };
+
+  cluster::BackendSerial backend{};
+  cluster::PoolSerial pool{};
+  cluster::Nonce cluster;
+  Action action = Action::kRead;
+  /// The last three actions run only at this process (redis::Identity), while it has this origin.
+  std::string process;
+  cluster::Origin origin;
+  cluster::Nonce next;
+  bool keeps = false;
+  cluster::DataMark mark;
+  cluster::Claim claim;  ///< is written with the mark, if the server allows that
+  base::Duration timeout{};
+};
+
+struct AdmitResult {
+  cluster::BackendSerial backend{};
+  std::string failure;  ///< why the check got no answer, or empty
+  std::string refusal;  ///< why the server cannot hold replicas, or empty
+  redis::Identity who;
+  std::string marker;  ///< the marker in the server's fence, in hexadecimal, or empty
+  bool is_being_emptied = false;
+  bool has_migration_fence = false;
+  cluster::DataMark mark;  ///< as it was before the action
+  bool admitted = false;
+};
+
+/// Returns how the server differs from the one for which the task was decided, or nullopt. `found`
+/// is what the task's own connection has read. A task may write only after nullopt.
+std::optional<std::string> change_since_check(const AdmitTask& task, const AdmitResult& found);
+
 class ReplicaAdmission {
  public:
-  ReplicaAdmission(uv_loop_t* loop, io::ReadBuffer& buffer);
+  struct Input {
+    const cluster::ClusterMap& map;
+    bool leads = false;
+    /// Returns false for a backend whose pool this proxy does not serve. It gets no task.
+    std::function<bool(cluster::BackendSerial)> is_served;
+    base::Instant now{};
+  };
+  /// What follows for the backend of a result.
+  struct Output {
+    std::optional<AdmitTask> task{};            ///< on_result() must follow
+    std::optional<cluster::Change> proposal{};  ///< on_outcome() must follow
+    std::string new_refusal{};                  ///< for the log
+  };
 
-  /// Checks the backends that are due. `plan` is the current plan.
-  void on_tick(member::Membership& membership,
-               const std::shared_ptr<const relay::ServingPlan>& plan, base::Instant now);
-  void close() { client_.close(); }
+  /// `random_nonce` gives the markers of emptied servers.
+  explicit ReplicaAdmission(std::function<cluster::Nonce()> random_nonce)
+      : random_nonce_(std::move(random_nonce)) {}
+
+  /// Returns the checks that are due. on_result() must follow each.
+  std::vector<AdmitTask> on_tick(const Input& input);
+  Output on_result(const Input& input, const AdmitResult& result);
+  void on_outcome(cluster::BackendSerial backend, bool is_applied, base::Instant now);
 
   /// Returns why the backend cannot hold replicas, as of the last check, or "".
   std::string refusal_for(cluster::BackendSerial backend) const;
@@ -74,33 +131,30 @@ class ReplicaAdmission {
     base::Instant returned_at{};
   };
 
-  void check(const cluster::ClusterMap& map, const cluster::Backend& backend,
-             AdmitTask::Action action);
+  /// Returns nullopt if the backend is not served, or has a task in progress.
+  std::optional<AdmitTask> check(const Input& input, const cluster::Backend& backend,
+                                 AdmitTask::Action action);
   static std::string duplicate_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                                   const AdmitResult& result);
-  void on_result(const AdmitResult& result);
-  bool is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                  const AdmitResult& result, const Seen& seen) const;
+  bool is_foreign(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
+                  const Seen& seen) const;
   /// Takes the next step at a server that is not refused. REQUIRES: this member is the leader.
-  void go_on(const cluster::ClusterMap& map, const cluster::Backend& backend,
-             const AdmitResult& result, bool holds);
+  Output go_on(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
+               bool holds);
   /// Returns true if the backend may be emptied: a majority of each of its slots was found intact
   /// after `since`. An older check does not count, because servers can lose power together.
-  bool may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                 base::Instant since) const;
+  bool may_empty(const Input& input, const cluster::Backend& backend, base::Instant since) const;
   /// Returns cluster::quorum_mark(), which reads all slots and so is computed once for each map.
   cluster::DataMark mark_of(const cluster::ClusterMap& map, const cluster::Backend& backend);
   /// Returns the time between two checks of a backend that is not urgent.
   base::Duration check_interval() const;
-  void propose(const cluster::Change& change, cluster::BackendSerial backend);
-  void log_refusal(const cluster::Backend& backend, Seen& seen, const std::string& refusal);
+  Output propose(const Input& input, const cluster::Backend& backend, cluster::Change change);
 
-  AdmissionClient client_;
+  std::function<cluster::Nonce()> random_nonce_;
   std::map<cluster::PoolSerial, cluster::DataMark> marks_;
   cluster::Index marks_index_ = 0;
-  member::Membership* membership_ = nullptr;
-  std::shared_ptr<const relay::ServingPlan> plan_;
   std::map<cluster::BackendSerial, Seen> seen_;
+  std::set<cluster::BackendSerial> asking_;  // a task can outlast its entry of `seen_`
 };
 
 }  // namespace quorate::control

@@ -1,0 +1,42 @@
+// Planted faults of the decisions to empty, overwrite or fence a server; see
+// consensus/base/mutation.h.
+#pragma once
+
+#include <cstdint>
+
+#include "consensus/base/mutation.h"
+
+namespace quorate::control {
+
+/// The numbers lie above those of all layers: only tests/mutations/control plants these.
+enum class ControlMutation : uint16_t {
+  kNone = 900,
+  // Admission.
+  kEmptyOnlyCopy,
+  kTrustOldCheck,
+  kEmptyIntactReplica,
+  kAdmitWithoutEmptying,
+  kEmptyRecoveredReplica,
+  kAdmitWithoutLeading,
+  kIgnoreRunId,
+  kAdmitAnyProcess,
+  kEmptyForeignServer,
+  kIgnoreDuplicate,
+  kKeepEvictingReplica,
+  // Rollouts, and the repair of their fences.
+  kFenceBeforeAdoption,
+  kRestoreBeforeAdoption,
+  kCompleteDespiteProblem,
+  kReuseOldResults,
+  kSkipEjectedServer,
+  kTrustFaultyServer,
+  kSkipLeaseWait,
+  kSkipFenceRenewal,
+  kRepairWithoutCommit,
+  kRepairWithOldMap,
+  kEnd,
+};
+
+using base::mutated;
+
+}  // namespace quorate::control

@@ -1,0 +1,20 @@
+# A second build of the decisions to empty, overwrite or fence a server, with planted faults that can
+# be switched on. The linker drops the other functions of these files, which would need all of control/.
+set(root ${PROJECT_SOURCE_DIR})
+set(sources migration/migration_runner quorum/replica_admission rollout/fencing rollout/rollout_runner
+    shards/forgery)
+list(TRANSFORM sources REPLACE ".+" "${root}/proxy/control/\\0.cpp")
+add_library(control_mutant STATIC ${sources})
+set_target_properties(control_mutant PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+target_compile_definitions(control_mutant PRIVATE QUORATE_MUTATIONS)
+target_compile_options(control_mutant PRIVATE ${COMPILE_QUICKLY} -ffunction-sections)
+target_link_options(control_mutant INTERFACE LINKER:--gc-sections)
+target_link_libraries(control_mutant PUBLIC quorate_config)
+
+file(GLOB worlds CONFIGURE_DEPENDS ${root}/tests/simulation/control/*.cpp)
+quorate_test_program(control_simulation_mutant ${worlds} HEADERS cluster)
+target_compile_options(control_simulation_mutant PRIVATE ${COMPILE_QUICKLY})
+target_link_libraries(control_simulation_mutant PRIVATE control_mutant)
+
+quorate_test_program(control_mutations main.cpp)
+add_dependencies(control_mutations control_simulation_mutant)

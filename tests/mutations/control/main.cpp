@@ -1,0 +1,50 @@
+// The program `control_mutations` plants each fault of the decisions to empty, overwrite or fence a
+// server. See tests/simulation/kit/planted_faults.h for the options.
+#include <array>
+#include <string>
+
+#include "proxy/control/mutation.h"
+#include "tests/simulation/kit/planted_faults.h"
+
+namespace quorate::mutations {
+namespace {
+
+using enum control::ControlMutation;
+
+constexpr auto kFaults = std::to_array<kit::Fault>({
+    {kEmptyOnlyCopy, "empty_only_copy", "stored data is deleted without a look at the others"},
+    {kTrustOldCheck, "trust_old_check", "a check from before a restart shows a replica intact"},
+    {kEmptyIntactReplica, "empty_intact_replica", "a replica with the right marker is emptied"},
+    {kAdmitWithoutEmptying, "admit_without_emptying", "a restarted server keeps its old data"},
+    {kEmptyRecoveredReplica, "empty_recovered_replica", "the data of a recovery is deleted"},
+    {kAdmitWithoutLeading, "admit_without_leading", "a voter that does not lead admits servers"},
+    {kIgnoreRunId, "ignore_run_id", "the new run_id of an admitted server is not noted"},
+    {kAdmitAnyProcess, "admit_any_process", "a task acts at a process that it was not meant for"},
+    {kEmptyForeignServer, "empty_foreign_server", "the mark of another backend is ignored"},
+    {kIgnoreDuplicate, "ignore_duplicate", "a server is admitted for two backends"},
+    {kKeepEvictingReplica, "keep_evicting_replica", "a server that evicts keys stays admitted"},
+    {kFenceBeforeAdoption, "fence_before_adoption", "the runner does not wait for the sessions"},
+    {kRestoreBeforeAdoption, "restore_before_adoption", "a new fence is restored too early"},
+    {kCompleteDespiteProblem, "complete_despite_problem", "a server without the fence is ignored"},
+    {kReuseOldResults, "reuse_old_results", "the fences of the last rollout count for this one"},
+    {kSkipEjectedServer, "skip_ejected_server", "an ejected server is not fenced"},
+    {kTrustFaultyServer, "trust_faulty_server", "each server of a byzantine pool is believed"},
+    {kSkipLeaseWait, "skip_lease_wait", "a rollout ends before the leases of memcached do"},
+    {kSkipFenceRenewal, "skip_fence_renewal", "a lost fence is not written again"},
+    {kRepairWithoutCommit, "repair_without_commit", "a deposed leader sets a fence back"},
+    {kRepairWithOldMap, "repair_with_old_map", "a repair does not wait for its commit's map"},
+});
+static_assert(kFaults.size() + 1 == static_cast<size_t>(kEnd) - static_cast<size_t>(kNone));
+
+kit::Failures with_fault(const kit::Options& options, const kit::Fault& fault) {
+  return search_worlds(options.folder + "control_simulation_mutant --allow-zero", options, fault);
+}
+
+}  // namespace
+}  // namespace quorate::mutations
+
+int main(int argc, char** argv) {
+  using namespace quorate::mutations;  // NOLINT
+  return quorate::kit::plant_faults({{kFaults.begin(), kFaults.end()}, 10'000, nullptr, with_fault},
+                                    argc, argv);
+}
