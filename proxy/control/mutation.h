@@ -22,6 +22,7 @@ enum class ControlMutation : uint16_t {
   kAdmitAnyProcess,
   kEmptyForeignServer,
   kIgnoreDuplicate,
+  kEmptyUnmarkedDuplicate,
   kKeepEvictingReplica,
   // Rollouts, and the repair of their fences.
   kFenceBeforeAdoption,

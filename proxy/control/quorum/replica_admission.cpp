@@ -156,7 +156,7 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
   }
   const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
   const uint64_t keys = who.all_keys - std::min(who.all_keys, marks);
-  const std::string twin = holds ? std::string() : duplicate_of(map, backend, result);
+  const std::string twin = holds ? std::string() : duplicate_of(map, backend, result, has_data);
   std::string refusal = !result.failure.empty() ? result.failure : result.refusal;
   if (is_foreign) {
     refusal = refusal_of_foreign(map, backend, result.mark, keys, who.run_id);
@@ -285,7 +285,7 @@ std::vector<cluster::ThawSlots::Returned> ReplicaAdmission::returned(
 /// admission would delete that backend's keys. If both are empty, the lower serial is admitted.
 std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
                                            const cluster::Backend& backend,
-                                           const AdmitResult& result) {
+                                           const AdmitResult& result, bool has_data) {
   const std::string& run_id = result.who.run_id;
   if (run_id.empty() || mutated(ControlMutation::kIgnoreDuplicate)) return {};
   for (const auto& [serial, other] : map.backends) {
@@ -294,7 +294,10 @@ std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
     const bool has_its_fence = result.marker == redis::acceptor::to_text(other.incarnation);
     if (is_run_id_in_doubt(map, other) && !has_its_fence) continue;
     const cluster::Pool& pool = map.pools.at(other.pool);
-    const bool has_keys = !pool.spec.is_quorum() || other.incarnation;
+    // The other backend may wait for a recovery. Without a mark, nothing else protects its data.
+    const bool is_unmarked =
+        has_data && !result.mark.origin && !mutated(ControlMutation::kEmptyUnmarkedDuplicate);
+    const bool has_keys = !pool.spec.is_quorum() || other.incarnation || is_unmarked;
     if (has_keys || serial < backend.serial) return other.spec.name + " of pool " + pool.spec.name;
   }
   return {};

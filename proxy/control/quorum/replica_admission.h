@@ -135,7 +135,7 @@ class ReplicaAdmission {
   std::optional<AdmitTask> check(const Input& input, const cluster::Backend& backend,
                                  AdmitTask::Action action);
   static std::string duplicate_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                                  const AdmitResult& result);
+                                  const AdmitResult& result, bool has_data);
   bool is_foreign(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
                   const Seen& seen) const;
   /// Takes the next step at a server that is not refused. REQUIRES: this member is the leader.

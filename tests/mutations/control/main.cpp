@@ -22,6 +22,7 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kAdmitAnyProcess, "admit_any_process", "a task acts at a process that it was not meant for"},
     {kEmptyForeignServer, "empty_foreign_server", "the mark of another backend is ignored"},
     {kIgnoreDuplicate, "ignore_duplicate", "a server is admitted for two backends"},
+    {kEmptyUnmarkedDuplicate, "empty_unmarked_duplicate", "the lower backend takes stored data"},
     {kKeepEvictingReplica, "keep_evicting_replica", "a server that evicts keys stays admitted"},
     {kFenceBeforeAdoption, "fence_before_adoption", "the runner does not wait for the sessions"},
     {kRestoreBeforeAdoption, "restore_before_adoption", "a new fence is restored too early"},
