@@ -126,8 +126,8 @@ class Voter final : public Membership {
   void replace_member(const cluster::Member& lost, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
   std::string agreed_name(raft::MemberId id) const;
-  std::string refusal_for(const peer::Hello& remote) const;
-  std::string refusal_for_release(const peer::Hello& remote) const;
+  std::optional<std::string> refusal_for(const peer::Hello& remote) const;
+  std::optional<std::string> refusal_for_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);
 
   // Status (voter_status.cpp).

@@ -238,14 +238,16 @@ std::string Voter::agreed_name(raft::MemberId id) const {
                                                                                  : "";
 }
 
-std::string Voter::refusal_for_release(const peer::Hello& remote) const {
+std::optional<std::string> Voter::refusal_for_release(const peer::Hello& remote) const {
   const auto why = group_ ? group_->refusal_for(remote.member, remote.program) : std::nullopt;
-  return why ? remote.name + ": " + *why : std::string();
+  if (why) return remote.name + ": " + *why;
+  return std::nullopt;
 }
 
-std::string Voter::refusal_for(const peer::Hello& remote) const {
-  if (std::string why = refusal_for_release(remote); !why.empty()) return why;
-  if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
+std::optional<std::string> Voter::refusal_for(const peer::Hello& remote) const {
+  if (auto why = refusal_for_release(remote)) return why;
+  if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{})
+    return std::nullopt;
   std::string name;
   if (const auto now = map_->members.find(remote.member); now != map_->members.end()) {
     name = now->second.name;
@@ -253,7 +255,7 @@ std::string Voter::refusal_for(const peer::Hello& remote) const {
   if (const auto before = named_.find(remote.member); name.empty() && before != named_.end()) {
     name = before->second;
   }
-  if (name.empty()) return {};
+  if (name.empty()) return std::nullopt;
   return base::text_of(
       base::ErrorKind::kLostItsDisk,
       {name, "remove it from the cluster (quorate member remove), then let it join"});

@@ -145,7 +145,7 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
     violation_ = Violation::kName;
     return;
   }
-  if (std::string why = problem_with(remote_); !why.empty()) return refuse(std::move(why), now);
+  if (auto why = problem_with(remote_)) return refuse(std::move(*why), now);
   (side_ == Side::kListener ? dialer_hello_ : listener_hello_) = payload;
   secret_ = restricted_ ? local_.observer_secret : local_.secret;
   state_ = State::kProof;
@@ -230,7 +230,7 @@ std::optional<std::string> Connection::problem_with_name() const {
   return lacks + "member " + owner + ", whose id " + remote_.name + " claims";
 }
 
-std::string Connection::problem_with(const Hello& remote) const {
+std::optional<std::string> Connection::problem_with(const Hello& remote) const {
   const Hello& own = local_.hello;
   if (remote.cluster != own.cluster) {
     return "belongs to cluster \"" + remote.cluster + "\", not to \"" + own.cluster + "\"";
@@ -245,7 +245,8 @@ std::string Connection::problem_with(const Hello& remote) const {
   if (peer_is_restricted() && raft::number(remote.member) != 0) {
     return "claims to be a member, but offers only observer_secret";
   }
-  return local_.refusal ? local_.refusal(remote) : std::string();
+  if (local_.refusal) return local_.refusal(remote);
+  return std::nullopt;
 }
 
 std::string Connection::proof_of(Side side) const {

@@ -57,8 +57,8 @@ struct Local {
   std::string observer_secret;
   Key private_key{};      ///< voters_private_key(secret), for a listener with observer_secret
   std::string voter_key;  ///< the key_text() that a restricted dialer demands; empty accepts any
-  /// An optional extra check of the peer. Returns the reason for refusing, or an empty string.
-  std::function<std::string(const Hello& remote)> refusal;
+  /// An optional extra check of the peer. Returns the reason for refusing, or nullopt.
+  std::function<std::optional<std::string>(const Hello& remote)> refusal;
   /// Only for TLS. Returns the name that the cluster has for a member, or an empty string.
   std::function<std::string(raft::MemberId)> agreed_name;
 };
@@ -158,7 +158,7 @@ class Connection {
   bool accept_listener(std::string_view proof);
   bool mix_into_secret(const Key& private_key, const Key& public_key);
   void establish();
-  std::string problem_with(const Hello& remote) const;
+  std::optional<std::string> problem_with(const Hello& remote) const;
   std::string proof_of(Side side) const;
   void refuse(std::string why, base::Instant now);
   void end(std::string why, Violation violation = Violation::kNone);

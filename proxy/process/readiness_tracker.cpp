@@ -24,7 +24,7 @@ void ReadinessTracker::update() {
   }
   // In an upgrade one of two processes serves, so the state of this one does not count.
   const bool is_upgrading = from_.upgrader.is_upgrading() || from_.upgrader.is_replaced();
-  const bool is_impaired = !is_upgrading && !from_.incident_tracker.unready_reason().empty();
+  const bool is_impaired = !is_upgrading && from_.incident_tracker.unready_reason();
   const bool serves = !from_.pages.is_shutting_down() && from_.pages.has_been_ready();
   const auto connectivity = membership_->connectivity();
   const control::ProxyList list =

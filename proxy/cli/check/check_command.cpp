@@ -143,7 +143,7 @@ Inspection inspect(const BackendCheck& check) {
     return found;
   }
   Inspection found = control::inspect_server(pool, check.backend);
-  if (found.ok()) found.problem = found.warning();
+  if (found.ok()) found.problem = found.warning().value_or("");
   return found;
 }
 

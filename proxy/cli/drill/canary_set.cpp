@@ -7,11 +7,11 @@
 
 namespace quorate::cli {
 
-std::string CanarySet::start(const CanaryOptions& options) {
+std::optional<std::string> CanarySet::start(const CanaryOptions& options) {
   auto started = Canaries::start(options);
   if (!started.ok()) return started.error();
   canaries_[options.pool] = std::move(started).value();
-  return {};
+  return std::nullopt;
 }
 
 std::map<std::string, drill::TrafficReading> CanarySet::readings() const {

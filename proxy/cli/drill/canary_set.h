@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,8 +18,8 @@ namespace quorate::cli {
 
 class CanarySet {
  public:
-  /// Returns why the canaries cannot start, or an empty string.
-  std::string start(const CanaryOptions& options);
+  /// Returns why the canaries cannot start, or nullopt.
+  std::optional<std::string> start(const CanaryOptions& options);
 
   /// Returns what the canaries of each pool have seen so far.
   std::map<std::string, drill::TrafficReading> readings() const;

@@ -86,7 +86,8 @@ drill::Step step_of(const DrillOptions& options, OptionParser& parse) {
   parse("--clients", options.clients, parse_some_percentage, fault.clients);
   parse("--for", options.length, parse_drill_length, fault.length);
   if (parse.problem.empty()) {
-    parse.problem = step.has_target() ? step_problem(step) : "the zone's name is empty";
+    parse.problem =
+        step.has_target() ? step_problem(step).value_or("") : "the zone's name is empty";
   }
   return step;
 }
@@ -192,8 +193,8 @@ class DrillCall {
       return fail(kExitFailed,
                   "refused: " + fleet_info.running + " still runs; `quorate drill stop` ends it");
     }
-    const std::string unknown = resolve_targets(scenario_, fleet_info.fleet);
-    if (!unknown.empty()) return fail(kExitFailed, unknown);
+    const auto unknown = resolve_targets(scenario_, fleet_info.fleet);
+    if (unknown) return fail(kExitFailed, *unknown);
     plan_ = drill::plan_drill(scenario_, fleet_info.fleet);
     for (drill::PoolRecord& pool : plan_.pools) {
       if (fleet_info.listeners.contains(pool.name)) continue;
@@ -221,8 +222,8 @@ class DrillCall {
            << config::printable(refusal) << "\n";
     }
     if (is_refused) return fail(kExitFailed, "nothing was done; --allow-outage does it anyway");
-    const std::string problem = options_.dry_run ? "" : prepare_report_files(options_);
-    return problem.empty() ? kExitOk : fail(kExitFailed, problem);
+    const auto problem = options_.dry_run ? std::nullopt : prepare_report_files(options_);
+    return problem ? fail(kExitFailed, *problem) : kExitOk;
   }
 
   AdminPorts::Json plan_json(const std::vector<std::string>& lines, bool is_refused) const {

@@ -30,8 +30,8 @@ class DrillEnvironment {
   virtual DrillResult<drill::StepPlan> check(const drill::Step& step) = 0;
   /// Starts an injected fault. Returns the time that the fault is to have.
   virtual DrillResult<drill::FaultWindow> inject(const control::Fault& fault) = 0;
-  /// Ends the injected fault early. Returns why that failed, or an empty string.
-  virtual std::string lift() = 0;
+  /// Ends the injected fault early. Returns why that failed, or nullopt.
+  virtual std::optional<std::string> lift() = 0;
   /// Never waits. The result says whether all is healthy only with `watches_recovery`.
   virtual PollResult last_poll(bool watches_recovery, const CanarySet& canary_set) = 0;
   /// Ends the drill, and returns its report. Sets `warning` if the report was not kept.

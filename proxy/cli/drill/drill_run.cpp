@@ -106,14 +106,14 @@ void DrillRun::begin_step() {
                              .proxies = checked.value().proxies,
                              .changes_answers = step.fault.changes_answers()});
   if (step.kind == drill::Step::Kind::kFault) return begin_fault(step.fault);
-  const std::string problem = shell_.emplace(step).run([this] {
+  const auto problem = shell_.emplace(step).run([this] {
     observe();
     return runner_.stopped() == Stop::kNone;
   });
-  if (problem.empty()) {
+  if (!problem) {
     screen_.event("fault began: " + describe(step));
   } else {
-    fail_step({.text = problem});
+    fail_step({.text = *problem});
   }
   runner_.began(common::monotonic_now());
 }
@@ -136,29 +136,28 @@ void DrillRun::begin_fault(const control::Fault& fault) {
 void DrillRun::end_step() {
   const drill::Step& step = scenario_.steps[runner_.step()];
   if (step.kind == drill::Step::Kind::kPause) return runner_.ended(common::monotonic_now());
-  std::string problem;
+  std::optional<std::string> problem;
   if (shell_) {
     problem = shell_->undo([this] {
       observe();
       return true;
     });
-    if (!problem.empty()) problem += "; the fault may still be there";
+    if (problem) *problem += "; the fault may still be there";
     shell_.reset();
   } else if (runner_.stopped() != Stop::kNone) {
     problem = environment_.lift();
-    if (!problem.empty())
-      problem += "; the fault ends by itself, at the latest when its time is up";
+    if (problem) *problem += "; the fault ends by itself, at the latest when its time is up";
   }
   drill::FaultWindow& window = record_.windows.back();
   window.ended_ms =
       std::max(window.began_ms, std::min(window.ended_ms, environment_ms(common::monotonic_now())));
-  if (problem.empty()) {
+  if (!problem) {
     screen_.event("fault ended: " + window.what);
   } else if (runner_.stopped() == Stop::kNone) {
-    fail_step({.text = problem});
+    fail_step({.text = *problem});
   } else {
-    screen_.event(problem);
-    record_.aborted += "; " + problem;
+    screen_.event(*problem);
+    record_.aborted += "; " + *problem;
   }
   runner_.ended(common::monotonic_now());
 }

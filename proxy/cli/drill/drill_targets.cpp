@@ -18,11 +18,12 @@ namespace {
 
 using KnownNames = std::set<std::string_view>;
 
-/// Returns an empty string if `name` is known.
-std::string unknown_name(std::string_view what, const std::string& name, KnownNames known) {
+/// Returns nullopt if `name` is known.
+std::optional<std::string> unknown_name(std::string_view what, const std::string& name,
+                                        KnownNames known) {
   constexpr size_t kMaxListed = 8;
   known.erase("");
-  if (known.contains(name)) return {};
+  if (known.contains(name)) return std::nullopt;
   std::vector<std::string_view> names(known.begin(), known.end());
   const std::string text = fmt::format(R"(there is no {} "{}")", what, name);
   if (names.empty()) return fmt::format("{}; the configuration names no {}", text, what);
@@ -33,7 +34,8 @@ std::string unknown_name(std::string_view what, const std::string& name, KnownNa
   return fmt::format("{}; known: {}{}", text, fmt::join(names, ", "), has_more ? " …" : "");
 }
 
-std::string resolve_backends(std::vector<std::string>& names, const drill::FleetSnapshot& fleet) {
+std::optional<std::string> resolve_backends(std::vector<std::string>& names,
+                                            const drill::FleetSnapshot& fleet) {
   std::vector<std::string> addresses;
   for (const std::string& name : names) {
     KnownNames known;
@@ -54,22 +56,22 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
     if (std::ranges::find(addresses, address) == addresses.end()) addresses.push_back(address);
   }
   names = std::move(addresses);
-  return {};
+  return std::nullopt;
 }
 
-/// Returns why the backends of the fault cannot have it, or an empty string.
-std::string refusal_of_backends(const control::Fault& fault, const drill::FleetSnapshot& fleet) {
+/// Returns why the backends of the fault cannot have it, or nullopt.
+std::optional<std::string> refusal_of_backends(const control::Fault& fault,
+                                               const drill::FleetSnapshot& fleet) {
   bool hits_any = false;
-  std::string for_share;
+  std::optional<std::string> for_share;
   for (const drill::FleetPool& pool : fleet.pools) {
     const bool is_hit = std::ranges::any_of(pool.backends, [&](const drill::FleetBackend& one) {
       return control::hits_backend(fault, one.address, one.zone);
     });
     if (!is_hit) continue;
     hits_any = true;
-    if (pool.is_quorum() && for_share.empty()) {
-      for_share =
-          control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum).value_or("");
+    if (pool.is_quorum() && !for_share) {
+      for_share = control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum);
     } else if (!pool.is_quorum() && fault.changes_answers()) {
       return fmt::format(
           R"({} needs consistency "byzantine" or "quorum", and pool {} has "{}": such a pool )"
@@ -77,17 +79,17 @@ std::string refusal_of_backends(const control::Fault& fault, const drill::FleetS
           to_string(fault.kind), pool.name, pool.consistency);
     }
   }
-  if (!for_share.empty()) return for_share;
+  if (for_share) return for_share;
   if (hits_any || fault.kind == control::FaultKind::kDead ||
       fault.kind == control::FaultKind::kFrozen) {
-    return {};
+    return std::nullopt;
   }
   return fmt::format("zone {} has no backend, and only backends can be slow or flaky", fault.zone);
 }
 
 }  // namespace
 
-std::string resolve_targets(drill::Step& step, const drill::FleetSnapshot& fleet) {
+std::optional<std::string> resolve_targets(drill::Step& step, const drill::FleetSnapshot& fleet) {
   control::Fault& fault = step.fault;
   if (fleet.proxies.empty() &&
       (step.hits_leader || !fault.proxies.empty() || !fault.side_a.empty())) {
@@ -110,24 +112,24 @@ std::string resolve_targets(drill::Step& step, const drill::FleetSnapshot& fleet
   for (const drill::FleetPool& pool : fleet.pools) {
     for (const drill::FleetBackend& backend : pool.backends) zones.insert(backend.zone);
   }
-  const std::string unknown = fault.zone.empty()
-                                  ? resolve_backends(fault.backends, fleet)
-                                  : unknown_name("zone", fault.zone, std::move(zones));
-  return unknown.empty() ? refusal_of_backends(fault, fleet) : unknown;
+  auto unknown = fault.zone.empty() ? resolve_backends(fault.backends, fleet)
+                                    : unknown_name("zone", fault.zone, std::move(zones));
+  return unknown ? unknown : refusal_of_backends(fault, fleet);
 }
 
-std::string resolve_targets(drill::Scenario& scenario, const drill::FleetSnapshot& fleet) {
+std::optional<std::string> resolve_targets(drill::Scenario& scenario,
+                                           const drill::FleetSnapshot& fleet) {
   for (size_t index = 0; index < scenario.steps.size(); ++index) {
-    const std::string problem = resolve_targets(scenario.steps[index], fleet);
-    if (problem.empty()) continue;
-    return scenario.steps.size() > 1 ? fmt::format("step {}: {}", index + 1, problem) : problem;
+    const auto problem = resolve_targets(scenario.steps[index], fleet);
+    if (!problem) continue;
+    return scenario.steps.size() > 1 ? fmt::format("step {}: {}", index + 1, *problem) : *problem;
   }
   KnownNames pools;
   for (const drill::FleetPool& pool : fleet.pools) pools.insert(pool.name);
   for (const auto& [pool, hypothesis] : scenario.pool_hypotheses) {
-    if (!pools.contains(pool)) return "hypothesis: " + unknown_name("pool", pool, pools);
+    if (const auto unknown = unknown_name("pool", pool, pools)) return "hypothesis: " + *unknown;
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::cli

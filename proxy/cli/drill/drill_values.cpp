@@ -111,7 +111,7 @@ Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text) {
   return condition;
 }
 
-std::string step_problem(const drill::Step& step) {
+std::optional<std::string> step_problem(const drill::Step& step) {
   const control::Fault& fault = step.fault;
   const bool is_partial =
       fault.kind == control::FaultKind::kSlow || fault.kind == control::FaultKind::kFlaky;
@@ -131,7 +131,7 @@ std::string step_problem(const drill::Step& step) {
       return fmt::format(R"("{}" is on both sides of the cut)", name);
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::cli

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,7 +29,7 @@ Parsed<uint32_t> parse_canary_rate(std::string_view text);
 /// "errors > 1%", "lost > 0", "pause > 500ms" …
 Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text);
 
-/// Returns why the parts of a step do not fit together, or an empty string.
-std::string step_problem(const drill::Step& step);
+/// Returns why the parts of a step do not fit together, or nullopt.
+std::optional<std::string> step_problem(const drill::Step& step);
 
 }  // namespace quorate::cli

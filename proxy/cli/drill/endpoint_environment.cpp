@@ -27,9 +27,9 @@ class EndpointEnvironment final : public DrillEnvironment {
     options.pool = record.pools.front().name;
     options.endpoint = url_;
     options.key_prefix = "quorate-drill:";
-    const std::string problem = canary_set.start(options);
-    if (problem.empty()) return std::nullopt;
-    return DrillProblem{kExitUnreachable, options.pool + ": " + problem};
+    const auto problem = canary_set.start(options);
+    if (!problem) return std::nullopt;
+    return DrillProblem{kExitUnreachable, options.pool + ": " + *problem};
   }
 
   int64_t shift_ms() const override { return 0; }
@@ -42,7 +42,7 @@ class EndpointEnvironment final : public DrillEnvironment {
     return base::Failure{DrillProblem{kExitUsage, "only quorate can inject a fault"}};
   }
 
-  std::string lift() override { return {}; }
+  std::optional<std::string> lift() override { return std::nullopt; }
 
   PollResult last_poll(bool /*watches_recovery*/, const CanarySet& canary_set) override {
     const base::Instant now = common::monotonic_now();

@@ -48,7 +48,7 @@ class FleetEnvironment final : public DrillEnvironment {
       CanaryOptions options = canary_options(common, pool.name, fleet_info_);
       options.secret = field<std::string>(answer.value(), "secret");
       options.key_prefix = fmt::format("~q:d:{}:", number_);
-      pool.without_canaries = canary_set.start(options);
+      pool.without_canaries = canary_set.start(options).value_or("");
     }
     return std::nullopt;
   }
@@ -60,8 +60,8 @@ class FleetEnvironment final : public DrillEnvironment {
     const auto now = read_fleet_info(ports_);
     if (!now.ok()) return base::Failure{now.error()};
     drill::Step resolved = step;
-    if (std::string unknown = resolve_targets(resolved, now.value().fleet); !unknown.empty()) {
-      return base::Failure{DrillProblem{.text = std::move(unknown)}};
+    if (auto unknown = resolve_targets(resolved, now.value().fleet)) {
+      return base::Failure{DrillProblem{.text = std::move(*unknown)}};
     }
     drill::StepPlan plan = drill::plan_step(resolved, now.value().fleet);
     if (plan.refusals.empty() || allows_outage_) return plan;
@@ -80,9 +80,10 @@ class FleetEnvironment final : public DrillEnvironment {
                               .ended_ms = field<int64_t>(answer.value(), "ends_ms")};
   }
 
-  std::string lift() override {
+  std::optional<std::string> lift() override {
     const auto answer = ports_.post_drill({{"do", "lift"}, {"number", number_}});
-    return answer.ok() || !poller_->last_poll().stopped.empty() ? "" : answer.error().text;
+    if (answer.ok() || !poller_->last_poll().stopped.empty()) return std::nullopt;
+    return answer.error().text;
   }
 
   PollResult last_poll(bool watches_recovery, const CanarySet& /*flock*/) override {

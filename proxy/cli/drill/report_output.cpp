@@ -56,7 +56,7 @@ std::string write_problem(const std::string& path) {
 
 }  // namespace
 
-std::string prepare_report_files(const DrillOptions& options) {
+std::optional<std::string> prepare_report_files(const DrillOptions& options) {
   std::error_code error;
   std::filesystem::create_directories(options.folder, error);
   if (error) return fmt::format("--out {}: {}", options.folder, error.message());
@@ -68,7 +68,7 @@ std::string prepare_report_files(const DrillOptions& options) {
     const std::filesystem::path folder = std::filesystem::path(file).parent_path() / ".";
     if (errno != ENOENT || ::access(folder.c_str(), W_OK) != 0) return write_problem(file);
   }
-  return {};
+  return std::nullopt;
 }
 
 bool write_report_files(const DrillOptions& options, uint64_t number, const std::string& report,

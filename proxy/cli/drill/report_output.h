@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <iosfwd>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,8 +12,8 @@
 
 namespace quorate::cli {
 
-/// Creates the folder. Returns why a report could not be written, or an empty string.
-std::string prepare_report_files(const DrillOptions& options);
+/// Creates the folder. Returns why a report could not be written, or nullopt.
+std::optional<std::string> prepare_report_files(const DrillOptions& options);
 /// Appends the paths of the files to `written`. Returns false, and prints why, if one has failed.
 bool write_report_files(const DrillOptions& options, uint64_t number, const std::string& report,
                         std::vector<std::string>& written, std::ostream& err);

@@ -220,7 +220,7 @@ std::string read_step(FileTable&& keys, drill::Step& step) {
   }
   if (kinds > 1) return "a step has only one of dead, frozen, slow, flaky, corrupt and rollback";
   if (kinds > 0 && !step.fault.side_a.empty()) return "a cut is not dead, frozen, slow or flaky";
-  return step_problem(step);
+  return step_problem(step).value_or("");
 }
 
 void read_steps(FileTable& keys, drill::Scenario& scenario) {

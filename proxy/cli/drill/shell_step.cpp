@@ -71,36 +71,38 @@ ShellStep::~ShellStep() {
   if (to_guard_ >= 0) ::close(to_guard_);
 }
 
-std::string ShellStep::run(const Waiting& waiting) {
+std::optional<std::string> ShellStep::run(const Waiting& waiting) {
   std::FILE* const file = std::tmpfile();
   if (file == nullptr) return fmt::format("no file for the output: {}", std::strerror(errno));
   output_.reset(file, [](std::FILE* open) { static_cast<void>(std::fclose(open)); });
-  if (std::string problem = start_guard(); !problem.empty()) return problem;
+  if (auto problem = start_guard()) return problem;
   const pid_t pid = spawn_shell({step_.run}, -1, ::fileno(file));
   if (pid < 0) return fmt::format("/bin/sh does not start: {}", std::strerror(-pid));
   tell_guard(std::to_string(pid));
-  const std::string problem = wait_for(pid, "run", waiting);
+  const auto problem = wait_for(pid, "run", waiting);
   tell_guard("");
-  return problem.empty() ? problem : problem + last_output(0);
+  if (!problem) return std::nullopt;
+  return *problem + last_output(0);
 }
 
-std::string ShellStep::undo(const Waiting& waiting) {
-  if (guard_ == 0) return {};
+std::optional<std::string> ShellStep::undo(const Waiting& waiting) {
+  if (guard_ == 0) return std::nullopt;
   const off_t written = ::lseek(::fileno(output_.get()), 0, SEEK_CUR);
   // A guard that somebody has killed is replaced.
   if (::waitpid(guard_, nullptr, WNOHANG) == guard_) {
     ::close(std::exchange(to_guard_, -1));
-    if (std::string problem = start_guard(); !problem.empty()) return problem;
+    if (auto problem = start_guard()) return problem;
   }
   ::close(std::exchange(to_guard_, -1));
-  const std::string problem = wait_for(std::exchange(guard_, 0), "undo", [&] {
+  const auto problem = wait_for(std::exchange(guard_, 0), "undo", [&] {
     waiting();
     return true;
   });
-  return problem.empty() || step_.undo.empty() ? "" : problem + last_output(written);
+  if (!problem || step_.undo.empty()) return std::nullopt;
+  return *problem + last_output(written);
 }
 
-std::string ShellStep::start_guard() {
+std::optional<std::string> ShellStep::start_guard() {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return fmt::format("no pipe: {}", std::strerror(errno));
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(step_.timeout).count() + 1;
@@ -113,14 +115,15 @@ std::string ShellStep::start_guard() {
   }
   guard_ = pid;
   to_guard_ = ends[1];
-  return {};
+  return std::nullopt;
 }
 
 void ShellStep::tell_guard(const std::string& line) const {
   static_cast<void>(!::write(to_guard_, (line + "\n").c_str(), line.size() + 1));
 }
 
-std::string ShellStep::wait_for(pid_t pid, const char* what, const Waiting& waiting) const {
+std::optional<std::string> ShellStep::wait_for(pid_t pid, const char* what,
+                                               const Waiting& waiting) const {
   const base::Instant deadline = common::monotonic_now() + step_.timeout;
   int status = 0;
   while (::waitpid(pid, &status, WNOHANG) == 0) {
@@ -135,8 +138,8 @@ std::string ShellStep::wait_for(pid_t pid, const char* what, const Waiting& wait
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   if (WIFSIGNALED(status)) return fmt::format("{} was ended by signal {}", what, WTERMSIG(status));
-  return WEXITSTATUS(status) == 0 ? ""
-                                  : fmt::format("{} exited with {}", what, WEXITSTATUS(status));
+  if (WEXITSTATUS(status) == 0) return std::nullopt;
+  return fmt::format("{} exited with {}", what, WEXITSTATUS(status));
 }
 
 std::string ShellStep::last_output(off_t from) const {

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "proxy/drill/plan/scenario.h"
@@ -31,14 +32,14 @@ class ShellStep {
   /// Lets `undo` start, if it has not run.
   ~ShellStep();
 
-  /// Both return what went wrong, or an empty string.
-  std::string run(const Waiting& waiting);
-  std::string undo(const Waiting& waiting);
+  /// Both return what went wrong, or nullopt.
+  std::optional<std::string> run(const Waiting& waiting);
+  std::optional<std::string> undo(const Waiting& waiting);
 
  private:
-  std::string start_guard();
+  std::optional<std::string> start_guard();
   void tell_guard(const std::string& line) const;
-  std::string wait_for(pid_t pid, const char* what, const Waiting& waiting) const;
+  std::optional<std::string> wait_for(pid_t pid, const char* what, const Waiting& waiting) const;
   std::string last_output(off_t from) const;
 
   drill::Step step_;

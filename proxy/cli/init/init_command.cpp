@@ -293,7 +293,7 @@ class InitCall {
     for (size_t i = 0; i < found.size(); ++i) {
       const std::string server = pool.backends[i].address.text() + " ";
       if (!found[i].ok()) problems.push_back(server + found[i].problem);
-      for (const std::string& note : {found[i].note, found[i].warning()}) {
+      for (const std::string& note : {found[i].note, found[i].warning().value_or("")}) {
         if (!note.empty()) proposal_.notes.push_back(server + config::printable(note));
       }
     }

@@ -172,7 +172,7 @@ class Agent {
   uint64_t stop_index_ = 0;       // of the first map that has allowed the stop
 };
 
-std::string why_probe_fails(const ServerOptions& options) {
+std::optional<std::string> why_probe_fails(const ServerOptions& options) {
   std::string run_id;
   if (!options.redis.empty()) {
     const std::string reply = ask_own_server(options, client::redis_command({"INFO", "server"}));
@@ -190,9 +190,9 @@ std::string why_probe_fails(const ServerOptions& options) {
 int run_agent(const ServerOptions& options, std::ostream& err) { return Agent(options, err).run(); }
 
 int run_ready(const ServerOptions& options, std::ostream& err) {
-  const std::string why = why_probe_fails(options);
-  if (why.empty()) return kExitOk;
-  err << "quorate: " << config::printable(why) << "\n";
+  const auto why = why_probe_fails(options);
+  if (!why) return kExitOk;
+  err << "quorate: " << config::printable(*why) << "\n";
   return kExitFailed;
 }
 

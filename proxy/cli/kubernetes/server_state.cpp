@@ -31,13 +31,15 @@ bool has_shard_data(const BackendReply& server) {
   return server.role == admin::ShardRole::kPrimary || server.role == admin::ShardRole::kInSync;
 }
 
-std::string why_no_copy(const PoolReply& pool, const BackendReply& server) {
+std::optional<std::string> why_no_copy(const PoolReply& pool, const BackendReply& server) {
   if (server.state != admin::BackendStatus::kUp) return server.address + " is " + server.state.name;
   if (pool.replication) {
     const bool has_all = server.slots && server.slots->held >= server.slots->wanted;
-    return has_all ? "" : server.address + " lacks some of its slots";
+    if (has_all) return std::nullopt;
+    return server.address + " lacks some of its slots";
   }
-  return !has_copies(pool) || has_shard_data(server) ? "" : server.address + " is not in sync";
+  if (!has_copies(pool) || has_shard_data(server)) return std::nullopt;
+  return server.address + " is not in sync";
 }
 
 /// A restart empties the server, so all others must have their slots.
@@ -46,8 +48,7 @@ StopStep step_in_quorum_pool(const PoolReply& pool, const BackendReply& server) 
   for (const BackendReply& other : pool.backends) {
     if (&other == &server || other.drained || other.state == admin::BackendStatus::kRemoved)
       continue;
-    if (std::string why = why_no_copy(pool, other); !why.empty())
-      return {StopStep::Action::kWait, std::move(why)};
+    if (auto why = why_no_copy(pool, other)) return {StopStep::Action::kWait, std::move(*why)};
   }
   return {};
 }
@@ -62,7 +63,7 @@ StopStep step_in_shard(const PoolReply& pool, const BackendReply& server) {
     if (&other == &server || other.shard != server.shard ||
         other.state == admin::BackendStatus::kRemoved)
       continue;
-    if (why_no_copy(pool, other).empty()) return {StopStep::Action::kDrain};
+    if (!why_no_copy(pool, other)) return {StopStep::Action::kDrain};
     is_alone = false;
   }
   if (is_alone) return {};
@@ -75,24 +76,24 @@ const BackendReply* find_server(const admin::StatusReply& status, const std::str
   return locate(status, address).server;
 }
 
-std::string why_unready(const admin::StatusReply& status, const std::string& address,
-                        const std::string& run_id) {
+std::optional<std::string> why_unready(const admin::StatusReply& status, const std::string& address,
+                                       const std::string& run_id) {
   const auto [pool, server] = locate(status, address);
-  if (server == nullptr) return {};
-  std::string why = why_no_copy(*pool, *server);
-  if (why.empty() && has_copies(*pool) && !server->run_id.starts_with(run_id))
+  if (server == nullptr) return std::nullopt;
+  auto why = why_no_copy(*pool, *server);
+  if (!why && has_copies(*pool) && !server->run_id.starts_with(run_id))
     return "the cluster has not noticed that " + address + " has restarted";
   return why;
 }
 
-std::string why_any_unready(const admin::StatusReply& status) {
+std::optional<std::string> why_any_unready(const admin::StatusReply& status) {
   for (const PoolReply& pool : status.pools) {
     if (pool.backends.empty()) return "pool " + pool.name + " has not started";
     for (const BackendReply& server : pool.backends) {
-      if (std::string why = why_unready(status, server.address, ""); !why.empty()) return why;
+      if (auto why = why_unready(status, server.address, "")) return why;
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 StopStep next_stop_step(const admin::StatusReply& status, const std::string& address) {

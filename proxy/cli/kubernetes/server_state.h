@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "proxy/admin/replies.h"
@@ -13,12 +14,13 @@ namespace quorate::cli::kubernetes {
 const admin::BackendReply* find_server(const admin::StatusReply& status,
                                        const std::string& address);
 
-/// Returns why the server is no full copy of its keys, or "". A server that no pool has is ready,
-/// because Helm adds it only then. `run_id` is that of the running Redis, or empty if unknown.
-std::string why_unready(const admin::StatusReply& status, const std::string& address,
-                        const std::string& run_id);
+/// Returns why the server is no full copy of its keys, or nullopt. A server that no pool has is
+/// ready, because Helm adds it only then. `run_id` is that of the running Redis, or empty if
+/// unknown.
+std::optional<std::string> why_unready(const admin::StatusReply& status, const std::string& address,
+                                       const std::string& run_id);
 /// Returns the same for the first server of any pool that is not ready.
-std::string why_any_unready(const admin::StatusReply& status);
+std::optional<std::string> why_any_unready(const admin::StatusReply& status);
 
 struct StopStep {
   enum class Action : uint8_t { kStop, kDrain, kWait };

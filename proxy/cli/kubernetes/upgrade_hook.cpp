@@ -191,7 +191,7 @@ int run_after_upgrade(ApplyOptions options, std::ostream& err) {
   await_no_reason(
       [admin = observer->admin] {
         const auto status = current_status(admin);
-        return status ? why_any_unready(*status) : "no leader answers";
+        return status ? why_any_unready(*status).value_or("") : "no leader answers";
       },
       err);
   return kExitOk;

@@ -106,7 +106,7 @@ bool Controller::bring_all_back() {
   for (size_t index = 0; index < local_cluster_.processes().size(); ++index) {
     if (local_cluster_.runs(index)) continue;
     was_away = true;
-    if (const std::string why = local_cluster_.start_process(index); !why.empty()) say(why);
+    if (const auto why = local_cluster_.start_process(index)) say(*why);
   }
   if (was_away) formatter_.on_key(unix_ms());
   return was_away;

@@ -81,7 +81,7 @@ LocalCluster::~LocalCluster() {
   if (!folder_.empty()) std::filesystem::remove_all(folder_, ignored);
 }
 
-std::string LocalCluster::start() {
+std::optional<std::string> LocalCluster::start() {
   std::error_code ignored;
   std::string name = std::filesystem::temp_directory_path(ignored) / "quorate-playground-XXXXXX";
   if (::mkdtemp(name.data()) == nullptr) return "cannot make the folder " + name;
@@ -92,7 +92,7 @@ std::string LocalCluster::start() {
   }
   for (size_t index = 0; index < processes_.size(); ++index) {
     if (processes_[index].role == Role::kProxy) continue;
-    if (std::string why = start_process(index); !why.empty()) return why;
+    if (auto why = start_process(index)) return why;
   }
   for (size_t index = 0; index < processes_.size(); ++index) {
     if (processes_[index].role != Role::kProxy && !begins_to_listen(processes_[index].port)) {
@@ -100,9 +100,9 @@ std::string LocalCluster::start() {
     }
   }
   for (size_t index = kServers; index < kInstances; ++index) {
-    if (std::string why = start_process(index); !why.empty()) return why;
+    if (auto why = start_process(index)) return why;
   }
-  return {};
+  return std::nullopt;
 }
 
 /// The first proxy gets the ports of the README, and the default admin port, if they are free.
@@ -241,12 +241,12 @@ void LocalCluster::kill(size_t index) {
   child.reset();
 }
 
-std::string LocalCluster::start_process(size_t index) {
+std::optional<std::string> LocalCluster::start_process(size_t index) {
   Process& process = processes_[index];
   auto child = Child::start(command_of(process), log_file(process));
   if (!child.ok()) return child.error() + " (make deps installs what is needed)";
   process.child.emplace(std::move(child).value());
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace quorate::cli::playground

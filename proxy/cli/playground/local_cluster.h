@@ -52,12 +52,12 @@ class LocalCluster {
   LocalCluster& operator=(const LocalCluster&) = delete;
   ~LocalCluster();
 
-  /// Starts everything, without waiting for the proxies. Returns an error message, or "".
-  std::string start();
+  /// Starts everything, without waiting for the proxies. Returns an error message, or nullopt.
+  std::optional<std::string> start();
   bool runs(size_t index);
   void kill(size_t index);
-  /// Starts a process that has ended. A server is empty then. Returns an error message, or "".
-  std::string start_process(size_t index);
+  /// Starts a process that has ended. A server is empty then. Returns an error message, or nullopt.
+  std::optional<std::string> start_process(size_t index);
   /// Returns the last lines of the log of a process.
   std::string log_of(size_t index) const;
 

@@ -118,8 +118,8 @@ constexpr size_t kEventLogLines = 200;
 
 volatile std::sig_atomic_t asked_to_stop = 0;
 
-/// Returns an error message, or "". Also returns "" after a signal.
-std::string wait_until_ready(LocalCluster& local_cluster, StatusPoller& poller) {
+/// Returns an error message, or nullopt. Also returns nullopt after a signal.
+std::optional<std::string> wait_until_ready(LocalCluster& local_cluster, StatusPoller& poller) {
   const base::Instant until = common::monotonic_now() + kStartTimeout;
   while (asked_to_stop == 0 && !(poller.are_all_ready() && poller.look({}).is_healthy)) {
     for (size_t index = 0; index < local_cluster.processes().size(); ++index) {
@@ -132,7 +132,7 @@ std::string wait_until_ready(LocalCluster& local_cluster, StatusPoller& poller) 
     }
     std::this_thread::sleep_for(50ms);
   }
-  return {};
+  return std::nullopt;
 }
 
 /// The page and the commands use proxy a. So a should not be the leader, or the key p kills it
@@ -206,9 +206,10 @@ class Display {
   base::Instant next_score_{};
 };
 
-/// Returns an error message, or "" when the user or the time has ended the playground.
-std::string play(const PlaygroundOptions& options, const LocalCluster& local_cluster,
-                 const StatusPoller& poller, Controller& controller, std::ostream& lines) {
+/// Returns an error message, or nullopt when the user or the time has ended the playground.
+std::optional<std::string> play(const PlaygroundOptions& options, const LocalCluster& local_cluster,
+                                const StatusPoller& poller, Controller& controller,
+                                std::ostream& lines) {
   Terminal terminal(lines, !options.json);
   Display display(options, local_cluster, terminal, lines);
   if (!options.ready_file.empty()) {
@@ -228,7 +229,7 @@ std::string play(const PlaygroundOptions& options, const LocalCluster& local_clu
     controller.look();
   }
   display.show(controller, poller.source(), {});
-  return {};
+  return std::nullopt;
 }
 
 /// Returns the exit code.
@@ -259,9 +260,9 @@ int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ost
   };
   LocalCluster local_cluster;
   StatusPoller poller(local_cluster);
-  std::string why = local_cluster.start();
-  if (why.empty()) why = wait_until_ready(local_cluster, poller);
-  if (!why.empty()) return fail(why);
+  auto why = local_cluster.start();
+  if (!why) why = wait_until_ready(local_cluster, poller);
+  if (why) return fail(*why);
   if (asked_to_stop != 0) return kExitOk;
   spare_first_proxy(poller);
   auto load = Canaries::start(load_for(local_cluster));
@@ -272,7 +273,7 @@ int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ost
   std::ostream& lines = options.json ? nowhere : out;
   Controller controller(local_cluster, poller, *load.value());
   why = play(options, local_cluster, poller, controller, lines);
-  if (!why.empty()) return fail(why);
+  if (why) return fail(*why);
   print_comparison(controller.scene(), lines);
   return print_result(load.value()->finish(5s), lines);
 }

@@ -154,9 +154,9 @@ bool BackendCondition::has_problem() const {
   return is_in_outage || is_unusable() || !refusal.empty();
 }
 
-std::string BackendCondition::reason() const {
-  if (is_missing()) return failure;
-  if (in_use) return {};
+std::optional<std::string> BackendCondition::reason() const {
+  if (is_missing()) return failure.empty() ? std::nullopt : std::optional(failure);
+  if (in_use) return std::nullopt;
   if (!refusal.empty()) return refusal;
   if (is_refused) return "is empty, and waits because another server of its shard has keys";
   switch (assignment) {

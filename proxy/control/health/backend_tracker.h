@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -69,8 +70,8 @@ struct BackendCondition {
   uint64_t problem_since_ms() const { return is_missing() ? missing_since_ms : since_ms; }
   /// Returns true if the operator should know about this backend.
   bool has_problem() const;
-  /// Returns why the backend is not in use, or "".
-  std::string reason() const;
+  /// Returns why the backend is not in use, or nullopt.
+  std::optional<std::string> reason() const;
 };
 
 /// The result of one health check.

@@ -330,8 +330,8 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                     .why = "the leader does not hear it",
                     .advice = "start it again; if it is lost for good",
                     .command = "quorate member remove " + member.name + situation.admin_option};
-  if (explain_stop(cause_told_as_observer(situation, member.name), member.name, situation,
-                   incident)) {
+  if (explain_stop(cause_told_as_observer(situation, member.name).value_or(""), member.name,
+                   situation, incident)) {
     return {std::move(incident), Certainty::kAgreed, !condition.has_leader};
   }
   if (const auto reason = condition.unreached.find(member.name);

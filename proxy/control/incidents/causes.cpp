@@ -350,13 +350,14 @@ bool fails_only_here(const Situation& situation, const BackendCondition& backend
          failing_ms > kEjectionMs + (uint64_t{spec.count} + 1) * check_ms;
 }
 
-std::string why_not_ejected(const Situation& situation, const BackendCondition& backend) {
+std::optional<std::string> why_not_ejected(const Situation& situation,
+                                           const BackendCondition& backend) {
   if (fails_only_here(situation, backend)) {
     return backend.address +
            " fails for this proxy, but is not ejected: no majority of the voters has seen it fail";
   }
   const auto refusal = refusal_for_ejection(situation, backend);
-  if (!refusal || refusal->empty()) return {};
+  if (!refusal || refusal->empty()) return std::nullopt;
   return backend.address + " is not ejected: " + *refusal;
 }
 

@@ -2,6 +2,7 @@
 // backends with the same reason share a line, so the words stay few at any size. Pure.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,7 +38,9 @@ void advise_of_forger(const Situation& situation, const relay::PoolPlan& pool, I
 /// Returns true if the backend fails for this proxy, and the voters will not eject it.
 bool fails_only_here(const Situation& situation, const BackendCondition& backend);
 
-/// Returns why the map still has the failing backend in service, or "" if that may change soon.
-std::string why_not_ejected(const Situation& situation, const BackendCondition& backend);
+/// Returns why the map still has the failing backend in service, or nullopt if that may change
+/// soon.
+std::optional<std::string> why_not_ejected(const Situation& situation,
+                                           const BackendCondition& backend);
 
 }  // namespace quorate::control

@@ -282,7 +282,8 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
   return summary;
 }
 
-std::string cause_told_as_observer(const Situation& situation, const std::string& name) {
+std::optional<std::string> cause_told_as_observer(const Situation& situation,
+                                                  const std::string& name) {
   for (const auto& [id, state] : situation.cluster.connectivity.members) {
     for (const group::ObserverHealth& observer : state.observers) {
       if (observer.name == name && !observer.health.incidents.empty()) {
@@ -290,7 +291,7 @@ std::string cause_told_as_observer(const Situation& situation, const std::string
       }
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {
@@ -325,11 +326,11 @@ void ReadinessCheck::on_incidents(const IncidentList& incidents, const Situation
   const auto better = comparison.find_better();
   if (!better) {
     worse_since_ms_.reset();
-    return reason_.clear();
+    return reason_.reset();
   }
   worse_since_ms_ = std::min(worse_since_ms_.value_or(now_ms), now_ms);
   const bool is_own_fault = better->is_own_fault || now_ms - *refuses_since_ms_ >= kSharedFaultMs;
-  if (reason_.empty() && (!is_own_fault || now_ms - *worse_since_ms_ < kRecoverySkewMs)) return;
+  if (!reason_ && (!is_own_fault || now_ms - *worse_since_ms_ < kRecoverySkewMs)) return;
   const Incident& worst = comparison.worst();
   reason_ = fmt::format("{} {}, and {}", worst.subject(), worst.what, better->words);
 }

@@ -19,8 +19,9 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
 /// Appends a finding for each cut link between members, and for each proxy with an incident that
 /// `findings` does not explain. REQUIRES: `findings` has all others.
 void assess_fleet(const Situation& situation, std::vector<Finding>& findings);
-/// Returns why the observer `name` has its first incident, or "" if no voter tells of one.
-std::string cause_told_as_observer(const Situation& situation, const std::string& name);
+/// Returns why the observer `name` has its first incident, or nullopt if no voter tells of one.
+std::optional<std::string> cause_told_as_observer(const Situation& situation,
+                                                  const std::string& name);
 
 /// A proxy that refuses commands is unready, unless it knows that no proxy serves everything. So a
 /// fault that all proxies share leaves them all ready. A missing encryption key is the exception.
@@ -28,13 +29,13 @@ class ReadinessCheck {
  public:
   /// Must be called with each new incident list.
   void on_incidents(const IncidentList& incidents, const Situation& situation);
-  /// Returns why a load balancer should prefer other proxies, or "".
-  const std::string& reason() const { return reason_; }
+  /// Returns why a load balancer should prefer other proxies, or nullopt.
+  const std::optional<std::string>& reason() const { return reason_; }
 
  private:
   std::optional<uint64_t> refuses_since_ms_;
   std::optional<uint64_t> worse_since_ms_;
-  std::string reason_;
+  std::optional<std::string> reason_;
 };
 
 }  // namespace quorate::control

@@ -111,7 +111,7 @@ bool PoolAssessment::is_served() {
 bool PoolAssessment::is_unusable(cluster::BackendId id) const {
   const auto backend = backends_.find(id);
   return backend == backends_.end() || backend->second->is_unusable() ||
-         !situation_.workers.connection_problem(id).empty();
+         situation_.workers.connection_problem(id);
 }
 
 /// Returns true if the backend is unusable, and the cluster does not go on without it.
@@ -286,9 +286,9 @@ void PoolAssessment::assess_write_errors() {
   uint64_t first_ms = situation_.now_ms;
   uint64_t last_ms = 0;
   for (const auto& [id, backend] : backends_) {
-    const std::string_view code = situation_.workers.write_error(id);
-    if (code.empty() || !backend->in_use) continue;
-    causes.push_back({backend, fmt::format("answers writes with {}", code)});
+    const auto code = situation_.workers.write_error(id);
+    if (!code || !backend->in_use) continue;
+    causes.push_back({backend, fmt::format("answers writes with {}", *code)});
     refusers.insert(id);
     first_ms = std::min(first_ms, situation_.workers.write_error_since_ms(id));
     last_ms = std::max(last_ms, situation_.workers.last_write_error_ms(id));
@@ -322,8 +322,8 @@ void PoolAssessment::assess_write_errors() {
   Incident& incident = finding.incident;
   incident.since_ms = first_ms;
   incident.hits_all_proxies = true;
-  incident.advice =
-      advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
+  incident.advice = advice_on_write_error(
+      situation_.workers.write_error(*refusers.begin()).value_or(""), pool_.protocol);
   incident.command.clear();
 }
 
@@ -461,7 +461,8 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
   for (const cluster::BackendId id : ids) {
     const BackendCondition* backend = backends_.at(id);
     causes.push_back(
-        {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
+        {backend, (backend->in_use ? situation_.workers.connection_problem(id) : backend->reason())
+                      .value_or("")});
     const uint64_t age_ms = elapsed_ms(backend->checked_ms, situation_.now_ms);
     if (backend->in_use && !causes.back().reason.empty() && age_ms > kOldCheckMs) {
       causes.back().reason = "the connections for commands fail; the last health check was " +
@@ -500,8 +501,8 @@ Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string w
            one.backend->assignment == Assignment::kServing;
   });
   if (kept == causes.end()) return finding;
-  std::string note = why_not_ejected(situation_, *kept->backend);
-  if (!note.empty()) incident.details.push_back(std::move(note));
+  auto note = why_not_ejected(situation_, *kept->backend);
+  if (note) incident.details.push_back(std::move(*note));
   return finding;
 }
 

@@ -148,14 +148,16 @@ void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bo
   }
 }
 
-std::string_view WorkerSymptoms::write_error(cluster::BackendId id) const {
+std::optional<std::string_view> WorkerSymptoms::write_error(cluster::BackendId id) const {
   const auto found = backends_.find(id);
-  return found != backends_.end() ? found->second.write_error : std::string_view();
+  if (found == backends_.end() || found->second.write_error.empty()) return std::nullopt;
+  return found->second.write_error;
 }
 
-std::string WorkerSymptoms::connection_problem(cluster::BackendId id) const {
+std::optional<std::string> WorkerSymptoms::connection_problem(cluster::BackendId id) const {
   const auto found = backends_.find(id);
-  return found != backends_.end() ? found->second.connection_problem : std::string();
+  if (found == backends_.end() || found->second.connection_problem.empty()) return std::nullopt;
+  return found->second.connection_problem;
 }
 
 const quorum::ServerDamage* WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {

@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,17 +31,18 @@ class WorkerSymptoms {
   void on_reports(const std::vector<relay::WorkerReport>& reports, const relay::ServingPlan& plan,
                   const BackendTracker& tracker, uint64_t now_ms);
 
-  /// Returns the code with which the server has lately refused writes, such as "OOM", or "".
-  std::string_view write_error(cluster::BackendId id) const;
-  /// Return the times of the first and last refusal. REQUIRES: write_error() is not empty.
+  /// Returns the code with which the server has lately refused writes, such as "OOM", or nullopt.
+  std::optional<std::string_view> write_error(cluster::BackendId id) const;
+  /// Return the times of the first and last refusal. REQUIRES: write_error().
   uint64_t write_error_since_ms(cluster::BackendId id) const {
     return backends_.at(id).first_write_error_ms;
   }
   uint64_t last_write_error_ms(cluster::BackendId id) const {
     return backends_.at(id).write_error_ms;
   }
-  /// Returns why commands fail for lack of a connection, although the health checks pass, or "".
-  std::string connection_problem(cluster::BackendId id) const;
+  /// Returns why commands fail for lack of a connection, although the health checks pass, or
+  /// nullopt.
+  std::optional<std::string> connection_problem(cluster::BackendId id) const;
   /// Returns nullptr if no worker has found damage. Other damage goes before that of a drill.
   const quorum::ServerDamage* damage_at(cluster::BackendSerial serial) const;
   uint32_t unowned_slots(cluster::PoolId pool) const;

@@ -299,12 +299,13 @@ void PeerPort::close_observer(group::ConnectionId connection) {
   lose(*link, "closed by this voter");
 }
 
-void PeerPort::review_peers(const std::function<std::string(const peer::Hello&)>& refusal) {
+void PeerPort::review_peers(
+    const std::function<std::optional<std::string>(const peer::Hello&)>& refusal) {
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
     if (link == nullptr) continue;
-    const std::string why = refusal(link->connection()->remote());
-    if (!why.empty()) expel(*link, "handshake", why);
+    const auto why = refusal(link->connection()->remote());
+    if (why) expel(*link, "handshake", *why);
   }
 }
 

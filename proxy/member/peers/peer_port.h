@@ -118,7 +118,7 @@ class PeerPort final : private io::Stream::Listener {
   std::vector<raft::MemberId> silent_members(base::Instant now) const;
   void close_observer(group::ConnectionId connection);
   /// Closes each established connection for whose peer `refusal` returns a reason.
-  void review_peers(const std::function<std::string(const peer::Hello&)>& refusal);
+  void review_peers(const std::function<std::optional<std::string>(const peer::Hello&)>& refusal);
   /// Closes each connection whose certificate does not fit the members' names, which have changed.
   void review_names();
   /// Returns the hello of a member that has dialed this port, or nullptr.

@@ -52,9 +52,9 @@ admin::Readiness AdminPages::check_readiness(bool is_starting) {
     result.ready = false;
     result.lines.emplace_back("[-]a drill injects the failure of this proxy");
   }
-  if (const std::string& reason = from_.incident_tracker.unready_reason(); !reason.empty()) {
+  if (const auto& reason = from_.incident_tracker.unready_reason()) {
     result.ready = false;
-    result.lines.push_back("[-]service: " + reason);
+    result.lines.push_back("[-]service: " + *reason);
   }
   if (control::have_listeners_expired(from_.settings, common::calendar_now())) {
     result.ready = false;
@@ -79,7 +79,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
     lines.push_back((is_starting ? "[-]pool " : "[!]pool ") + pool.name + ": " +
-                    from_.incident_tracker.problem_of(pool, member_status()));
+                    from_.incident_tracker.problem_of(pool, member_status()).value_or(""));
     return !is_starting;
   }
   size_t count = 0;

@@ -84,14 +84,14 @@ bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
 void IncidentPages::describe(cluster::BackendId backend, admin::BackendReply& reply) const {
   const control::BackendCondition* condition = backends.find(backend);
   if (condition == nullptr) return;
-  std::string reason = condition->reason();
+  std::string reason = condition->reason().value_or("");
   uint64_t since_ms = condition->problem_since_ms();
-  if (reason.empty()) reason = workers.connection_problem(backend);
+  if (reason.empty()) reason = workers.connection_problem(backend).value_or("");
   if (const auto* damage = workers.damage_at(condition->serial);
       reason.empty() && damage != nullptr)
     reason = control::damage_text(*damage);
-  if (const std::string_view code = workers.write_error(backend); reason.empty() && !code.empty()) {
-    reason = "answers writes with " + std::string(code);
+  if (const auto code = workers.write_error(backend); reason.empty() && code) {
+    reason = "answers writes with " + std::string(*code);
     since_ms = workers.write_error_since_ms(backend);
   }
   const auto* streak = failures.streak_of(condition->pool_id);

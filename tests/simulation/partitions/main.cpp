@@ -125,7 +125,7 @@ class World {
 
   void violate(const Proxy& proxy, const std::string& what) {
     scheduler_.violate(std::string(kNodeNames[proxy.node()]) + " " + what + "; it says: " +
-                       proxy.incidents().headline(0) + "; " + proxy.unready_reason());
+                       proxy.incidents().headline(0) + "; " + proxy.unready_reason().value_or(""));
   }
 
   void watch() {
@@ -161,7 +161,7 @@ class World {
   }
 
   void check(const Proxy& proxy, bool another_serves) {
-    const bool is_ready = proxy.unready_reason().empty();
+    const bool is_ready = !proxy.unready_reason();
     const bool serves = truth_->serves(proxy);
     if (is_in_able_majority(proxy) && has_data_) {
       ++counts[kMajorityServes];
@@ -185,9 +185,7 @@ class World {
 
   void check_fleet() {
     const auto leads = [](const Proxy& one) { return one.is_alive() && one.leads(); };
-    const auto is_ready = [](const Proxy& one) {
-      return one.is_alive() && one.unready_reason().empty();
-    };
+    const auto is_ready = [](const Proxy& one) { return one.is_alive() && !one.unready_reason(); };
     if (std::ranges::any_of(proxies_, leads) && std::ranges::none_of(proxies_, is_ready)) {
       scheduler_.violate("the whole fleet is unready");
     }

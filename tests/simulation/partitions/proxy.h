@@ -56,7 +56,7 @@ class Proxy {
   raft::Term term() const { return group_ ? group_->status().raft.term : 0; }
   const cluster::ClusterMap& map() const { return *map_; }
   const control::IncidentList& incidents() const { return debouncer_.incidents(); }
-  const std::string& unready_reason() const { return readiness_.reason(); }
+  const std::optional<std::string>& unready_reason() const { return readiness_.reason(); }
 
  private:
   /// Runs `event` at `to`, unless a fault loses it.

@@ -50,15 +50,15 @@ ClusterRoute::ClusterRoute(std::vector<config::Address> seeds, std::vector<Hands
       nodes_(std::move(seeds)),
       node_of_slot_(kClusterSlots) {}
 
-std::string ClusterRoute::discover() {
-  if (std::string why = read_slots(); !why.empty()) return why;
+std::optional<std::string> ClusterRoute::discover() {
+  if (auto why = read_slots()) return why;
   std::map<uint16_t, uint16_t> primaries;
   for (const uint16_t node : node_of_slot_) {
     first_primary_of_slot_.push_back(
         primaries.try_emplace(node, static_cast<uint16_t>(primaries.size())).first->second);
   }
   primary_count_ = static_cast<uint32_t>(primaries.size());
-  return {};
+  return std::nullopt;
 }
 
 uint32_t ClusterRoute::node_of(const std::string& key) const {
@@ -73,17 +73,17 @@ uint16_t ClusterRoute::index_of(const config::Address& node) {
   return static_cast<uint16_t>(nodes_.size() - 1);
 }
 
-std::string ClusterRoute::read_slots() {
+std::optional<std::string> ClusterRoute::read_slots() {
   constexpr size_t kMaxTries = 3;
   std::unique_lock lock(mutex_);
   std::vector<config::Address> nodes = connections_.by_health(nodes_, turn_++);
   lock.unlock();
   nodes.resize(std::min(nodes.size(), kMaxTries));
-  std::string why;
+  std::optional<std::string> why;
   for (const config::Address& node : nodes) {
     const Answer answer = connections_.ask(node, {redis_command({"CLUSTER", "SLOTS"})});
     if (answer && answer.value().problem.empty() && take_slots(node, answer.value().all[0])) {
-      return {};
+      return std::nullopt;
     }
     why = answer ? node.text() + " names no slots" : answer.error();
   }

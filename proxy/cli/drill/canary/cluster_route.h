@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,8 +19,8 @@ class ClusterRoute final : public Route {
   ClusterRoute(std::vector<config::Address> seeds, std::vector<HandshakeStep> handshake,
                base::Duration timeout);
 
-  /// Reads the slots. Returns why that failed, or an empty string. Must be called first.
-  std::string discover();
+  /// Reads the slots. Returns why that failed, or nullopt. Must be called first.
+  std::optional<std::string> discover();
 
   Answer ask(const std::string& key, const std::vector<std::string>& commands) override;
   void maintain() override;
@@ -28,7 +29,7 @@ class ClusterRoute final : public Route {
   uint32_t node_of(const std::string& key) const override;
 
  private:
-  std::string read_slots();
+  std::optional<std::string> read_slots();
   /// Returns false if `reply` is not the reply to CLUSTER SLOTS of a working cluster.
   bool take_slots(const config::Address& sender, const std::string& reply);
   /// Returns the node's index. REQUIRES: the mutex is held.

@@ -42,8 +42,8 @@ std::string server_info(const EndpointUrl& url, base::Duration timeout) {
   return answer && !answer.value().all.empty() ? answer.value().all[0] : std::string();
 }
 
-/// Returns why the server at the end of `route` cannot be used, or an empty string.
-std::string try_a_read(Route& route, cluster::Protocol protocol) {
+/// Returns why the server at the end of `route` cannot be used, or nullopt.
+std::optional<std::string> try_a_read(Route& route, cluster::Protocol protocol) {
   const std::string key = "quorate-drill-probe";
   const bool is_redis = protocol == cluster::Protocol::kRedis;
   const Answer answer =
@@ -56,7 +56,8 @@ std::string try_a_read(Route& route, cluster::Protocol protocol) {
   }
   const bool is_understood = is_redis ? reply.starts_with('$') || reply.starts_with('-')
                                       : reply == "END\r\n" || reply.starts_with("SERVER_ERROR");
-  return is_understood ? "" : "the endpoint does not speak the protocol that its URL names";
+  if (is_understood) return std::nullopt;
+  return "the endpoint does not speak the protocol that its URL names";
 }
 
 }  // namespace
@@ -67,7 +68,7 @@ base::Result<std::unique_ptr<Route>, std::string> route_to_endpoint(const Endpoi
       url.protocol == cluster::Protocol::kRedis && url.sentinel_name.empty();
   const std::string info = may_be_anything ? server_info(url, timeout) : "";
   std::unique_ptr<Route> route;
-  std::string why;
+  std::optional<std::string> why;
   // Redis says "redis_mode", and Valkey "server_mode".
   if (!url.sentinel_name.empty() || info.find("_mode:sentinel") != std::string::npos) {
     auto sentinels = std::make_unique<SentinelRoute>(url.addresses, login_of(url), timeout);
@@ -80,8 +81,8 @@ base::Result<std::unique_ptr<Route>, std::string> route_to_endpoint(const Endpoi
   } else {
     route = route_to_any(url.addresses, url.protocol, greetings_of(url), timeout);
   }
-  if (why.empty()) why = try_a_read(*route, url.protocol);
-  if (!why.empty()) return base::Failure{why};
+  if (!why) why = try_a_read(*route, url.protocol);
+  if (why) return base::Failure{*why};
   return route;
 }
 

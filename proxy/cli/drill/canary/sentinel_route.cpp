@@ -74,7 +74,7 @@ base::Result<std::string, std::string> SentinelRoute::ask_sentinels(const std::s
   return base::Failure{why};
 }
 
-std::string SentinelRoute::discover(std::string name) {
+std::optional<std::string> SentinelRoute::discover(std::string name) {
   if (name.empty()) {
     const auto reply = ask_sentinels(redis_command({"SENTINEL", "MASTERS"}));
     if (!reply) return reply.error();
@@ -97,7 +97,8 @@ std::string SentinelRoute::discover(std::string name) {
     }
   }
   const Answer answer = ask({}, {});
-  return answer ? std::string() : answer.error();
+  if (answer) return std::nullopt;
+  return answer.error();
 }
 
 base::Result<config::Address, std::string> SentinelRoute::primary() {

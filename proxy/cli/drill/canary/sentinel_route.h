@@ -20,8 +20,8 @@ class SentinelRoute final : public Route {
                 base::Duration timeout);
 
   /// Finds the primary `name`, or the only primary if `name` is empty, and the other Sentinels.
-  /// Returns why that failed, or an empty string. Must be called first.
-  std::string discover(std::string name);
+  /// Returns why that failed, or nullopt. Must be called first.
+  std::optional<std::string> discover(std::string name);
 
   Answer ask(const std::string& key, const std::vector<std::string>& commands) override;
   void rediscover() override;

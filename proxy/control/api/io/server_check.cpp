@@ -74,8 +74,8 @@ struct InspectionJob {
       auto twin = failover::refusal_for_twin(*map, backend->serial, {.run_id = found.run_id});
       if (twin) found.problem = std::move(*twin);
     }
-    if (found.ok() && !found.warning().empty()) {
-      failure = {.text = backend->spec.address + " " + found.warning(), .is_warning = true};
+    if (const auto warning = found.warning(); found.ok() && warning) {
+      failure = {.text = backend->spec.address + " " + *warning, .is_warning = true};
     }
     if (found.ok() || (base::tells_of(found.problem, base::ErrorKind::kNeedsReplicas) &&
                        is_being_released(agreed)))

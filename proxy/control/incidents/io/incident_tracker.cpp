@@ -297,16 +297,17 @@ ClusterCondition IncidentTracker::cluster_condition(
           .leader_seen_ms = leader_seen_ms_};
 }
 
-std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
-                                        const member::MemberStatus& member_status) const {
+std::optional<std::string> IncidentTracker::problem_of(
+    const relay::PoolPlan& pool, const member::MemberStatus& member_status) const {
   if (pool.follows_servers) {
-    const auto problem = from_.discoverer.problem(pool.name);
-    if (from_.discoverer.found(pool.name) != nullptr) return problem.value_or("");
+    auto problem = from_.discoverer.problem(pool.name);
+    if (from_.discoverer.found(pool.name) != nullptr) return problem;
     return "discovery has not found its servers yet" + (problem ? ": " + *problem : "");
   }
   const cluster::Pool* agreed = from_.topology.map().find_pool(pool.name);
   if (agreed != nullptr) {
-    return agreed->spec.protocol == pool.protocol ? "" : "the cluster has it with another protocol";
+    if (agreed->spec.protocol == pool.protocol) return std::nullopt;
+    return "the cluster has it with another protocol";
   }
   const auto& refused = from_.topology.refused_pools();
   if (refused.contains(pool.name)) return refused.at(pool.name);
@@ -352,8 +353,8 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .admin_option = admin_option_,
       .now_ms = now_ms()};
   for (const auto& pool : situation.plan.pools) {
-    std::string problem = pool != nullptr ? problem_of(*pool, member_status) : std::string();
-    if (!problem.empty()) situation.pool_problems[pool->name] = std::move(problem);
+    auto problem = pool != nullptr ? problem_of(*pool, member_status) : std::nullopt;
+    if (problem) situation.pool_problems[pool->name] = std::move(*problem);
   }
   for (const auto& pool : from_.topology.plan().pools) {
     if (pool != nullptr && from_.facts.pool_unacked[pool->id] != 0)

@@ -83,11 +83,11 @@ class IncidentTracker final : public Component {
   const WorkerSymptoms& workers() const { return workers_; }
   const ErrorRateMonitor& failures() const { return failures_; }
   const Timeline& timeline() const { return from_.timeline; }
-  /// Returns why this proxy does not know the pool's servers, or may have old ones; or "".
-  std::string problem_of(const relay::PoolPlan& pool,
-                         const member::MemberStatus& member_status) const;
-  /// Returns why a load balancer should prefer other proxies, or "". See fresh_incidents().
-  const std::string& unready_reason() const { return readiness_.reason(); }
+  /// Returns why this proxy does not know the pool's servers, or may have old ones; or nullopt.
+  std::optional<std::string> problem_of(const relay::PoolPlan& pool,
+                                        const member::MemberStatus& member_status) const;
+  /// Returns why a load balancer should prefer other proxies, or nullopt. See fresh_incidents().
+  const std::optional<std::string>& unready_reason() const { return readiness_.reason(); }
   bool has_caught_up() const { return has_caught_up_; }
   const group::LocalHealth& local_health() const { return local_health_; }
   uint64_t now_ms() const;

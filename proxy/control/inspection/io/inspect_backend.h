@@ -36,8 +36,11 @@ struct Inspection {
   tls::Peer peer;               ///< empty without TLS
 
   bool ok() const { return problem.empty(); }
-  /// Returns the feature that fails although the server can serve this pool, or "".
-  std::string warning() const { return shard.seen ? shard.seen->capabilities.warning : ""; }
+  /// Returns the feature that fails although the server can serve this pool, or nullopt.
+  std::optional<std::string> warning() const {
+    if (!shard.seen || shard.seen->capabilities.warning.empty()) return std::nullopt;
+    return shard.seen->capabilities.warning;
+  }
 };
 
 /// The role in which a pool uses a Redis server.

@@ -31,8 +31,8 @@ struct PodScene {
 };
 
 TEST_CASE_FIXTURE(PodScene, "a pod is ready when its running process is in sync, or in no pool") {
-  CHECK(why_unready(status, "b", "old").empty());
-  CHECK(why_unready(status, "d", "new").empty());
+  CHECK(!why_unready(status, "b", "old"));
+  CHECK(!why_unready(status, "d", "new"));
   CHECK(why_unready(status, "b", "new") == "the cluster has not noticed that b has restarted");
   b.role = admin::ShardRole::kAwaited;
   CHECK(why_any_unready(status) == "b is not in sync");

@@ -116,7 +116,7 @@ TEST_CASE("a backend's name stands for its address, unless two servers have that
           {.backends = {{.address = "h:1", .name = "one"}, {.address = "h:2", .name = "c"}}},
           {.backends = {{.address = "h:3", .name = "c"}, {.address = "h:4", .name = "h:1"}}}}};
   drill::Step step{.fault = {.backends = {"one", "h:1", "h:3"}}};
-  CHECK(resolve_targets(step, fleet) == "");
+  CHECK(!resolve_targets(step, fleet));
   CHECK(step.fault.backends == std::vector<std::string>{"h:1", "h:3"});
   step.fault.backends = {"c"};
   CHECK(resolve_targets(step, fleet) == R"("c" is the name of h:2 and h:3; use an address)");
