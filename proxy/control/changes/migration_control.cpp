@@ -73,9 +73,9 @@ OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
   OperatorCommand command;
   command.dry_run = request.dry_run;
   command.pool = pool.spec.name;
-  const std::string problem = add_step(
+  const auto problem = add_step(
       command, map, cluster::UpdateMigration{pool.serial, pool.migration->id, max_pause_ms});
-  if (!problem.empty()) return base::Failure{problem};
+  if (problem) return base::Failure{*problem};
   return command;
 }
 

@@ -522,7 +522,7 @@ class Planner {
   }
 
   std::string add_step(const cluster::Change& change) {
-    return control::add_step(command_, map_, change);
+    return control::add_step(command_, map_, change).value_or("");
   }
 
   const OperatorRequest& request_;

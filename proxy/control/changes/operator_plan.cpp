@@ -81,8 +81,8 @@ cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::Clu
   return after;
 }
 
-std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
-                     const cluster::Change& change) {
+std::optional<std::string> add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                                    const cluster::Change& change) {
   if (const auto refusal = cluster::refusal_for(map, change)) {
     const bool can_force = refusal->kind == cluster::RefusalKind::kFloor &&
                            !std::holds_alternative<cluster::DefinePool>(change);
@@ -91,7 +91,7 @@ std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
   command.text = cluster::describe(map, change);
   command.steps.emplace_back(change);
   cluster::ClusterMap after = map;
-  if (!cluster::apply(after, after.index + 1, change)) return {};
+  if (!cluster::apply(after, after.index + 1, change)) return std::nullopt;
   for (const auto& [serial, pool] : map.pools) {
     if (!pool.spec.is_quorum()) {
       const auto line = command.dry_run ? describe_moved_keys(map, after, serial) : std::nullopt;
@@ -101,7 +101,7 @@ std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
       command.consequences.push_back(*line);
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,

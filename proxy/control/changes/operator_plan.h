@@ -2,6 +2,7 @@
 // adding a checked change to a command. Pure.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "consensus/base/result.h"
@@ -31,9 +32,9 @@ cluster::ClusterMap map_after_steps(const OperatorCommand& command, const cluste
 cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map);
 
 /// Checks `change` against the map and adds it as a step, with its text and its consequences.
-/// Returns an error message, or "" on success.
-std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
-                     const cluster::Change& change);
+/// Returns an error message, or nullopt on success.
+std::optional<std::string> add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                                    const cluster::Change& change);
 
 /// Makes `backend remove` the command that follows when the wait is over.
 void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,

@@ -210,7 +210,8 @@ class RolloutPlanner {
           "stored bytes");
     }
     return add_step(command_, map,
-                    cluster::SetPolicies{pool_.serial, before_, after_, request_.force});
+                    cluster::SetPolicies{pool_.serial, before_, after_, request_.force})
+        .value_or("");
   }
 
   std::string await_or_force(const cluster::ClusterMap& map) {
@@ -228,7 +229,8 @@ class RolloutPlanner {
               "plaintext or hand out stored bytes");
     return add_step(command_, map,
                     cluster::AdvanceRollout{pool_.serial, pool_.rollout.epoch,
-                                            cluster::RolloutState::kComplete, /*force=*/true});
+                                            cluster::RolloutState::kComplete, /*force=*/true})
+        .value_or("");
   }
 
   const OperatorRequest& request_;

@@ -52,8 +52,8 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
   cluster::DefinePool definition = definition_of(map, pool);
   cluster::sort_by_prefix(prefixes);
   definition.spec.prefixes = std::move(prefixes);
-  if (std::string problem = add_step(command, map, definition); !problem.empty()) {
-    return base::Failure{std::move(problem)};
+  if (auto problem = add_step(command, map, definition)) {
+    return base::Failure{std::move(*problem)};
   }
   command.text = "pool " + pool.spec.name + ": " + text;
   command.pool = pool.spec.name;

@@ -82,8 +82,7 @@ OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
 
   OperatorCommand command;
   command.pool = pool.spec.name;
-  if (std::string why = add_step(command, map, next); !why.empty())
-    return base::Failure{std::move(why)};
+  if (auto why = add_step(command, map, next)) return base::Failure{std::move(*why)};
   command.dry_run = request.dry_run || step == 0;
   command.text = fmt::format("{}/{} has {} % of its weight", command.pool, name, percent);
   if (step != 0) return command;

@@ -20,8 +20,7 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
   OperatorCommand command;
   command.dry_run = request.dry_run;
   command.pool = definition.spec.name;
-  if (std::string problem = add_step(command, map, definition); !problem.empty())
-    return base::Failure{std::move(problem)};
+  if (auto problem = add_step(command, map, definition)) return base::Failure{std::move(*problem)};
   std::vector<std::string> values;
   for (const auto& [key, text] : request.texts)
     values.push_back(fmt::format("{} to \"{}\"", key, text));

@@ -227,7 +227,8 @@ class ShardPlanner {
   std::string eject(const Shard& shard, const Backend& server) {
     const auto cause = request_.force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     std::string problem =
-        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
+        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}})
+            .value_or("");
     note_copies_without(shard, server);
     if (server.serial != shard.primary.backend) return problem;
     if (cluster::has_failover_target(map_, shard)) {
