@@ -1,4 +1,5 @@
-"""No code decides by searching one of quorate's own messages: see consensus/base/error.h."""
+"""No code decides by searching one of quorate's own messages (see consensus/base/error.h), and no public function
+returns an empty string for success."""
 
 import re
 import unittest
@@ -76,6 +77,16 @@ class Errors(unittest.TestCase):
         self.assertGreater(len(rows), 60)
         self.assertEqual([kind for kind, words in rows if kind not in written | written_by_others
                           and not all(part in product for part in re.split(r"\*|\{\}", words))], [])
+
+    def test_no_public_function_returns_an_empty_string_for_success(self):
+        found = []
+        for name in (name for name in SOURCES if name.endswith(".h")):
+            public = re.sub(r"(?ms)^ private:.*?^};", "", (ROOT / name).read_text())
+            for comment, function in re.findall(r"((?: *///.*\n)+) *(?:\w+ )*std::string(?:_view|&)? (\w+)\(", public):
+                words = " ".join(comment.replace("///", "").split())
+                if re.search(r'(Returns why|an error (text|message)|a problem).*(""|an empty)', words):
+                    found.append(f"{name}: {function}")
+        self.assertEqual(found, [], "return a std::optional, or a Result")
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ std::optional<AdmitTask> ReplicaAdmission::check(const Input& input,
   const cluster::ClusterMap& map = input.map;
   Seen& seen = seen_[backend.serial];
   const bool is_refused =
-      !seen.refused.empty() || (may_lie(map, backend) && !standing_refusal(backend.serial).empty());
+      !seen.refused.empty() || (may_lie(map, backend) && standing_refusal(backend.serial));
   const bool is_urgent = !backend.incarnation && input.leads && !is_refused;
   seen.next_check = input.now + (is_urgent ? kSoon : check_interval());
   if (!asking_.insert(backend.serial).second) return std::nullopt;
@@ -327,14 +327,17 @@ failover::ServerReport ReplicaAdmission::report_of(cluster::BackendSerial backen
   return {.join_refusal = found->second.refusal, .foreign = found->second.foreign};
 }
 
-std::string ReplicaAdmission::standing_refusal(cluster::BackendSerial backend) const {
+std::optional<std::string> ReplicaAdmission::standing_refusal(
+    cluster::BackendSerial backend) const {
   const auto found = seen_.find(backend);
-  return found != seen_.end() && !found->second.has_failed ? found->second.refusal : std::string();
+  if (found != seen_.end() && found->second.has_failed) return std::nullopt;
+  return refusal_for(backend);
 }
 
-std::string ReplicaAdmission::refusal_for(cluster::BackendSerial backend) const {
+std::optional<std::string> ReplicaAdmission::refusal_for(cluster::BackendSerial backend) const {
   const auto found = seen_.find(backend);
-  return found != seen_.end() ? found->second.refusal : std::string();
+  if (found == seen_.end() || found->second.refusal.empty()) return std::nullopt;
+  return found->second.refusal;
 }
 
 }  // namespace quorate::control

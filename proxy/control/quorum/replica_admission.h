@@ -97,10 +97,10 @@ class ReplicaAdmission {
   Output on_result(const Input& input, const AdmitResult& result);
   void on_outcome(cluster::BackendSerial backend, bool is_applied, base::Instant now);
 
-  /// Returns why the backend cannot hold replicas, as of the last check, or "".
-  std::string refusal_for(cluster::BackendSerial backend) const;
-  /// Like refusal_for(), but returns "" if the last check has only got no answer.
-  std::string standing_refusal(cluster::BackendSerial backend) const;
+  /// Returns why the backend cannot hold replicas, as of the last check, or nullopt.
+  std::optional<std::string> refusal_for(cluster::BackendSerial backend) const;
+  /// Like refusal_for(), but returns nullopt if the last check has only got no answer.
+  std::optional<std::string> standing_refusal(cluster::BackendSerial backend) const;
   /// Returns an empty report unless the server is foreign.
   failover::ServerReport report_of(cluster::BackendSerial backend) const;
   /// Returns the backends that restarted with stored data and were not emptied, in ascending order.

@@ -208,7 +208,7 @@ void AdminPages::gather_status(bool shows_client_data, std::function<void(std::s
         .config_file = from_.incident_tracker.config_file(),
         .shows_client_data = shows_client_data};
     for (const auto& [serial, backend] : from_.topology.map().backends) {
-      page.refusals[serial] = from_.admission.refusal_for(serial);
+      page.refusals[serial] = from_.admission.refusal_for(serial).value_or("");
     }
     // The map of an outdated proxy says nothing about the cluster.
     if (is_alone_ || (from_.topology.map().cluster && page.member_status.outdated.empty())) {

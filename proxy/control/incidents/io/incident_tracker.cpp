@@ -262,7 +262,7 @@ void IncidentTracker::note_refusals() {
     if (agreed == map.backends.end()) continue;
     std::string refusal = agreed->second.join_refusal.text;
     if (refusal.empty())
-      refusal = from_.quorum_controller.admission().standing_refusal(backend->serial);
+      refusal = from_.quorum_controller.admission().standing_refusal(backend->serial).value_or("");
     if (refusal.empty())
       refusal = from_.quorum_controller.copy_alarms().failure_at(backend->serial).text;
     if (refusal.empty() && agreed->second.state == cluster::BackendState::kJoining) {
