@@ -77,7 +77,7 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
     }
     return record;
   }
-  if (!common::read_json<AnyObject>(request.body)) {
+  if (!common::is_json_object(request.body)) {
     record.is_unreadable = route != "upgrade" && request.body.find('{') != std::string::npos;
     return record;
   }

@@ -3,19 +3,13 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/admin/query.h"
 #include "proxy/common/json_fields.h"
 
 namespace quorate::admin {
 
 namespace {
-
-struct RefusalReply {
-  bool ok = false;
-  std::string_view text;
-
-  JSON_FIELDS(ok, text)
-};
 
 HttpResponse drill_json(int status, std::string body) {
   return {.status = status, .content_type = "application/json", .body = std::move(body)};
@@ -24,7 +18,7 @@ HttpResponse drill_json(int status, std::string body) {
 }  // namespace
 
 std::string refusal_json(std::string_view text) {
-  return common::write_json(RefusalReply{.text = text}) + "\n";
+  return common::write_json(Refusal{.text = std::string(text)}) + "\n";
 }
 
 void send_observations(Drills& drills, const HttpRequest& request, const Respond& respond) {
@@ -56,7 +50,7 @@ HttpResponse kept_drill(const Drills& drills, const HttpRequest& request) {
 HttpResponse keep_drill(Drills& drills, const HttpRequest& request) {
   const auto refusal = drills.keep(request.body);
   if (refusal) return drill_json(400, refusal_json(*refusal));
-  return drill_json(200, "{\"ok\":true}\n");
+  return drill_json(200, kOkJson);
 }
 
 }  // namespace quorate::admin

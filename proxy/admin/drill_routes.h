@@ -32,6 +32,8 @@ class Drills {
   virtual std::string html_of(std::string_view report) const = 0;
 };
 
+inline constexpr const char* kOkJson = "{\"ok\":true}\n";
+
 /// Returns {"ok":false,"text":…}.
 std::string refusal_json(std::string_view text);
 

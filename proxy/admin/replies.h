@@ -1,5 +1,6 @@
 // The replies of the admin port. The proxy writes each of them, and the command line reads it, by
-// the same struct (json_fields.h). The status and the traffic have files of their own.
+// the same struct (json_fields.h). The status, the traffic and the commands have files of their
+// own.
 #pragma once
 
 #include <cstdint>
@@ -7,9 +8,6 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
-#include "consensus/base/result.h"
 #include "proxy/admin/status_reply.h"
 #include "proxy/common/json_fields.h"
 
@@ -131,40 +129,6 @@ struct TimelineReply {
   JSON_FIELDS(now_ms, forgotten_until_ms, events)
 };
 
-struct ChangeReply {
-  bool ok = false;
-  std::string what{};
-  std::vector<std::string> consequences{};
-  std::string pool{};
-  uint64_t index = 0;
-  uint64_t epoch = 0;
-
-  JSON_FIELDS(ok, what, consequences, omit_empty(pool), omit_empty(index), omit_empty(epoch))
-};
-
-struct SweptServerReply {
-  std::string address{};
-  uint64_t keys = 0;
-  uint64_t orphans = 0;
-  uint64_t returning = 0;
-  uint64_t leaving = 0;
-  uint64_t deleted = 0;
-  bool partial = false;
-  std::string problem{};
-
-  JSON_FIELDS(address, keys, orphans, returning, leaving, deleted, partial, problem)
-};
-
-struct SweepReply {
-  bool ok = false;
-  uint64_t id = 0;
-  std::string pool{};
-  bool done = false;
-  std::optional<std::vector<SweptServerReply>> servers{};
-
-  JSON_FIELDS(ok, id, pool, done, omit_empty(servers))
-};
-
 struct ReloadReply {
   bool ok = false;
   std::vector<std::string> changes{};
@@ -172,42 +136,5 @@ struct ReloadReply {
 
   JSON_FIELDS(ok, changes, diagnostics)
 };
-
-struct UpgradeReply {
-  uint64_t old_pid = 0;
-  std::string old_release{};
-  uint64_t new_pid = 0;
-  std::string new_release{};
-  uint64_t clients_moved = 0;
-  uint64_t clients_staying = 0;
-
-  JSON_FIELDS(old_pid, old_release, new_pid, new_release, clients_moved, clients_staying)
-};
-
-struct DrillReply {
-  uint64_t number = 0;
-  std::string verdict{};
-  std::string title{};
-  std::string by{};
-
-  JSON_FIELDS(number, verdict, defaulted(title), defaulted(by))
-};
-
-struct DrillsReply {
-  std::vector<DrillReply> drills{};
-
-  JSON_FIELDS(drills)
-};
-
-/// Returns the reply, or which field is missing or has another type.
-template <class Reply>
-base::Result<Reply, std::string> read_reply(const nlohmann::ordered_json& json) {
-  return common::read_json<Reply>(json.dump());
-}
-
-template <class Reply>
-nlohmann::ordered_json json_of(const Reply& reply) {
-  return nlohmann::ordered_json::parse(common::write_json(reply));
-}
 
 }  // namespace quorate::admin

@@ -9,6 +9,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/admin/access_control.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/admin/http_server.h"
 #include "proxy/admin/replies.h"
 #include "proxy/admin/tls_note.h"
@@ -16,9 +17,10 @@
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/operator_name.h"
 #include "proxy/client/blocking_socket.h"
-#include "proxy/common/untrusted_json.h"
 #include "proxy/config/utf8.h"
+#include "proxy/drill/report/report.h"
 #include "proxy/exit_code.h"
+#include "proxy/process/upgrade/outcome.h"
 
 namespace quorate::cli {
 
@@ -87,10 +89,10 @@ std::string problem_with_reply(std::string_view request, const AdminAnswer& answ
   if (request == "GET /api/v1/status") return problem_as<admin::StatusReply>(answer);
   if (request == "GET /api/v1/ring") return problem_as<admin::RingsReply>(answer);
   if (request == "GET /api/v1/members") return problem_as<admin::MembersReply>(answer);
-  if (request == "GET /api/v1/drills") return problem_as<admin::DrillsReply>(answer);
+  if (request == "GET /api/v1/drills") return problem_as<drill::DrillList>(answer);
   if (request == "POST /api/v1/change") return problem_as<admin::ChangeReply>(answer);
   if (request == "POST /api/v1/orphans") return problem_as<admin::SweepReply>(answer);
-  if (request == "POST /api/v1/upgrade") return problem_as<admin::UpgradeReply>(answer);
+  if (request == "POST /api/v1/upgrade") return problem_as<process::upgrade::Reply>(answer);
   if (request.starts_with("POST /api/v1/reload")) return problem_as<admin::ReloadReply>(answer);
   const std::string& text = answer.text;
   const bool is_wrong = (request.starts_with("GET /readyz") && !text.ends_with("ready\n")) ||
@@ -136,7 +138,6 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;
   }
-  answer.body = common::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
   if (answer.status == 200) problem = problem_with_reply(head, answer);
   if (!problem.empty()) {
     err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem
@@ -196,11 +197,6 @@ std::string excerpt_of(const AdminAnswer& answer) {
   return config::printable(answer.text.substr(0, std::min(answer.text.find('\n'), kMaxBytes)));
 }
 
-std::string reason_of(const nlohmann::json::exception& error) {
-  const std::string text = error.what();
-  return text.substr(text.find(' ') + 1);  // after the library's number for the error
-}
-
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
                       base::Duration timeout) {
   return ask(admin, "GET " + path, {}, false, timeout, err);
@@ -228,19 +224,9 @@ AdminAnswer admin_post(const std::string& admin, const std::string& path, const 
   return ask(admin, "POST " + path, body, true, timeout, err);
 }
 
-std::string shown(const nlohmann::ordered_json& value) {
-  if (value.is_string()) return value.get<std::string>().empty() ? "-" : value.get<std::string>();
-  return value.is_null() ? "-" : value.dump();
-}
-
-std::string at(const nlohmann::ordered_json& object, const char* key) {
-  const auto found = object.find(key);
-  return found == object.end() ? "-" : shown(*found);
-}
-
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
   if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (answer.status == 200 && answer.body.is_object()) return kExitOk;
+  if (answer.status == 200 && common::is_json_object(answer.text, SIZE_MAX)) return kExitOk;
   err << "quorate: " << admin << " answered " << answer.status << ": " << excerpt_of(answer)
       << "\n";
   return kExitFailed;

@@ -7,8 +7,6 @@
 #include <optional>
 #include <string>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/time.h"
 #include "proxy/common/json_fields.h"
 
@@ -19,8 +17,7 @@ inline constexpr base::Duration kAnswerTimeout = std::chrono::seconds(30);
 struct AdminAnswer {
   int exit_code = 0;  ///< without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token)
   int status = 0;
-  nlohmann::ordered_json body;  ///< is_discarded() if the reply was not JSON
-  std::string text;             ///< the raw body
+  std::string text;  ///< the raw body
   bool was_sent = false;
 };
 
@@ -34,9 +31,6 @@ bool has_token_of(const std::string& admin);
 
 /// Returns the beginning of the body, made safe for a terminal.
 std::string excerpt_of(const AdminAnswer& answer);
-
-/// Returns what is wrong with a reply, in the words of the JSON library.
-std::string reason_of(const nlohmann::json::exception& error);
 
 /// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
@@ -60,9 +54,5 @@ template <class Reply>
 Reply reply_in(const AdminAnswer& answer) {
   return common::read_json<Reply>(answer.text).value();
 }
-
-/// Returns a value of a reply as text for a person, or "-" if the value is empty or missing.
-std::string shown(const nlohmann::ordered_json& value);
-std::string at(const nlohmann::ordered_json& object, const char* key);
 
 }  // namespace quorate::cli

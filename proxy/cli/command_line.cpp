@@ -140,10 +140,6 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   } catch (const CLI::ParseError& error) {
     const int code = app.exit(error, std::cout, std::cerr);
     return code == 0 ? kExitOk : kExitUsage;
-  } catch (const nlohmann::json::exception& error) {
-    std::cerr << "quorate: the admin port's reply has an unknown form: " << reason_of(error)
-              << "\n";
-    return kExitFailed;
   }
   return result;
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <ostream>
 
-#include <nlohmann/json.hpp>
-
 namespace quorate::cli {
 
 void Table::write(OutputForm form, std::ostream& out) const {
@@ -28,12 +26,6 @@ void Table::write(OutputForm form, std::ostream& out) const {
   };
   if (form == OutputForm::kTable) write_row(heading_);
   for (const auto& row : rows_) write_row(row);
-}
-
-void write(const Table& table, const nlohmann::ordered_json& json, OutputForm form,
-           std::ostream& out) {
-  if (form != OutputForm::kJson) return table.write(form, out);
-  out << json.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << "\n";
 }
 
 }  // namespace quorate::cli

@@ -7,8 +7,6 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "proxy/cli/output_form.h"
 #include "proxy/common/json_fields.h"
 
@@ -25,10 +23,6 @@ class Table {
   std::vector<std::string> heading_;
   std::vector<std::vector<std::string>> rows_;
 };
-
-/// Prints `json` for kJson, and otherwise `table`. Both hold the same data.
-void write(const Table& table, const nlohmann::ordered_json& json, OutputForm form,
-           std::ostream& out);
 
 /// Prints `rows` for kJson, and otherwise `table`. Both hold the same data.
 template <class Row>

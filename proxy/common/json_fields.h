@@ -18,6 +18,7 @@
 //   bool, number, string      the same in JSON; a number must fit its type
 //   enum with JSON_NAMES      its name; another name is an error. See also OpenEnum
 //   other enum, such as an id its number
+//   Duration                  whole milliseconds, from 0 on
 //   optional                  null, or the value
 //   vector, set               a list
 //   map, JsonObject           an object; the keys are strings
@@ -26,6 +27,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -38,6 +40,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "consensus/base/time.h"
 #include "proxy/common/json/values.h"
 
 /// Lists the fields, inside their struct. A field has the name of its member.
@@ -326,6 +329,8 @@ void write(JsonWriter out, const T& value) {
     out.set(json_name(value));
   } else if constexpr (std::is_enum_v<T>) {
     write(out, static_cast<std::underlying_type_t<T>>(value));
+  } else if constexpr (std::same_as<T, base::Duration>) {
+    write(out, value / std::chrono::milliseconds(1));
   } else if constexpr (std::floating_point<T>) {
     out.set(double{value});
   } else if constexpr (std::integral<T>) {
@@ -412,6 +417,12 @@ bool read(const JsonReader& in, T& value, const JsonBounds& bounds) {
     return true;
   } else if constexpr (std::integral<T>) {
     return read_whole_number(in, value, bounds.number);
+  } else if constexpr (std::same_as<T, base::Duration>) {
+    constexpr uint64_t kMaxMs = base::Duration::max() / std::chrono::milliseconds(1);
+    uint64_t ms = 0;
+    if (!in.get(ms, std::min(bounds.number, kMaxMs))) return false;
+    value = std::chrono::milliseconds(ms);
+    return true;
   } else if constexpr (Container<T>) {
     return read_items(in, value, bounds);
   } else {
@@ -456,6 +467,15 @@ Message read_json_loosely(std::string_view text, size_t max_fields = kMaxJsonFie
   JsonReader::parse(text, max_fields, document,
                     [&](const JsonReader& in) { json_detail::read(in, message, {}); });
   return message;
+}
+
+/// Returns true if `text` is a JSON object, within the bounds of the readers.
+inline bool is_json_object(std::string_view text, size_t max_fields = kMaxJsonFields) {
+  bool is_object = false;
+  JsonReader::Document document;
+  JsonReader::parse(text, max_fields, document,
+                    [&](const JsonReader& in) { is_object = in.expect_object(); });
+  return is_object;
 }
 
 }  // namespace quorate::common

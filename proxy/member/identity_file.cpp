@@ -4,15 +4,24 @@
 
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/storage/replace_file.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::member {
 
 namespace {
 
 constexpr int kFormatVersion = 1;
+
+struct IdentityFile {
+  int version = kFormatVersion;
+  Identity identity{};
+  std::string cluster{};  ///< for human readers only
+
+  JSON_FIELDS(version, identity.id, identity.name, defaulted(cluster),
+              named("cluster_high", identity.cluster.high),
+              named("cluster_low", identity.cluster.low))
+};
 
 base::Failure<storage::Error> malformed() {
   return base::Failure{storage::Error{storage::ErrorKind::kCorrupt, std::string(kIdentityFile), 0,
@@ -33,29 +42,16 @@ storage::Result<std::optional<Identity>> read_identity(storage::Directory& direc
   }
   auto bytes = directory.read(std::string(kIdentityFile));
   if (!bytes) return base::Failure{bytes.error()};
-  const auto json = nlohmann::json::parse(bytes.value(), nullptr, false);
-  Identity identity;
-  try {
-    if (json.at("version").get<int>() != kFormatVersion) return malformed();
-    identity.id = raft::MemberId{json.at("id").get<uint64_t>()};
-    identity.cluster = {json.at("cluster_high").get<uint64_t>(),
-                        json.at("cluster_low").get<uint64_t>()};
-    identity.name = json.at("name").get<std::string>();
-  } catch (const nlohmann::json::exception&) {
-    return malformed();
-  }
-  if (raft::number(identity.id) == 0) return malformed();
-  return std::optional(std::move(identity));
+  const auto file = common::read_json<IdentityFile>(bytes.value());
+  if (!file || file.value().version != kFormatVersion) return malformed();
+  if (raft::number(file.value().identity.id) == 0) return malformed();
+  return std::optional(file.value().identity);
 }
 
 storage::Status write_identity(storage::Directory& directory, const Identity& identity) {
-  const nlohmann::ordered_json json = {{"version", kFormatVersion},
-                                       {"id", raft::number(identity.id)},
-                                       {"name", identity.name},
-                                       {"cluster", hex(identity.cluster)},
-                                       {"cluster_high", identity.cluster.high},
-                                       {"cluster_low", identity.cluster.low}};
-  return storage::replace_file(directory, std::string(kIdentityFile), json.dump(2) + "\n");
+  const IdentityFile file{.identity = identity, .cluster = hex(identity.cluster)};
+  return storage::replace_file(directory, std::string(kIdentityFile),
+                               common::write_json(file, 2) + "\n");
 }
 
 }  // namespace quorate::member

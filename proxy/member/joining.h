@@ -46,8 +46,7 @@ std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
 std::string encode_refusal(const std::string& refusal);
 std::string encode_founder(const FounderState& state);
-enum class TableReader : uint8_t { kPeer, kAdminClient };
-std::string encode_table(const MemberTable& table, TableReader reader = TableReader::kPeer);
+std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
 /// Returns the reason for a refusal, or nullopt if the member was admitted.

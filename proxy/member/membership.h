@@ -117,7 +117,6 @@ struct MemberRow {
   std::optional<cluster::ClusterVersion> known_cluster_version{};
   std::string zone{};
   std::optional<double> down_seconds{};  ///< set by the proxy that shows the table
-  std::optional<uint64_t> epoch{};       ///< at `applied`; also set by that proxy
 };
 
 struct MemberTable {

@@ -6,7 +6,7 @@ namespace quorate::process {
 
 void AdminCommands::order_drill(const std::string& body, Answer answer) {
   if (const auto why = upgrader_.refusal_for_changes()) {
-    return answer(409, control::outcome_json({}, "invalid", *why));
+    return answer(409, control::invalid_json(*why));
   }
   drills_.api().take(body, std::move(answer));
 }

@@ -26,7 +26,7 @@ CONTROL_LAYERS = """
 # These folders do I/O, and so does every folder with the name io. All other code is pure.
 IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
 # These headers lie in such folders, but do no I/O.
-PURE_HEADERS = re.compile(r"proxy/(common/((untrusted|loose)_json|json_fields|json/values)|member/role|admin/(states|status_reply|(traffic_)?replies))\.h")
+PURE_HEADERS = re.compile(r"proxy/(common/(untrusted_json|json_fields|json/values)|member/role|admin/(states|status_reply|(command_|traffic_)?replies))\.h")
 MAX_FILES_IN_FOLDER = 40
 # A library is compiled as one unit, at about 1,800 of these lines a second.
 MAX_LINES_IN_LIBRARY = 45000

@@ -10,13 +10,13 @@
 #include <sstream>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/format.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
 #include "proxy/cli/reload_command.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/changes/policy_commands.h"
@@ -44,6 +44,39 @@ std::string id_of_plan(const control::ApplyPlan& plan) {
   return fmt::format("{:012x}", ring::hash_of(ring::HashKind::kXxh3, text) >> 16);
 }
 
+enum class ApplyOutcome : uint8_t {
+  kRefused,
+  kNeedsRestart,
+  kUnchanged,
+  kPlanned,
+  kFailed,
+  kApplied
+};
+JSON_NAMES(ApplyOutcome, "refused", "needs_restart", "unchanged", "planned", "failed", "applied")
+
+struct StepResult {
+  std::string command;
+  ApplyStep step;
+  bool done = false;
+
+  JSON_FIELDS(command, named("what", step.text), step.consequences, step.hides_keys,
+              step.stores_plaintext, done)
+};
+
+/// What `--output json` prints.
+struct ApplyResult {
+  bool ok = false;
+  ApplyOutcome outcome{};
+  bool changed = false;
+  std::string plan{};
+  std::vector<StepResult> steps{};
+  std::string text{};
+  std::vector<std::string> notes{};
+  std::vector<std::string> needs_restart{};
+
+  JSON_FIELDS(ok, outcome, changed, plan, steps, text, notes, needs_restart)
+};
+
 /// One run of `quorate apply`. A method that returns an int returns the exit code.
 class Applier {
  public:
@@ -57,7 +90,7 @@ class Applier {
   int run() {
     const int code = plan_and_apply();
     if (code == kExitOk && !sides_.needs_restart.empty()) {
-      if (!options_.change.request.dry_run) outcome_ = "needs_restart";
+      if (!options_.change.request.dry_run) outcome_ = ApplyOutcome::kNeedsRestart;
       progress_ << "this proxy still needs quorate upgrade, or a restart, for:\n";
       for (const std::string& line : sides_.needs_restart)
         progress_ << "  " << config::printable(line) << "\n";
@@ -73,7 +106,7 @@ class Applier {
     if (const int problem = make_plan(); problem != kExitOk) return problem;
     for (const std::string& note : sides_.notes) err_ << "note: " << note << "\n";
     if (plan_.steps.empty()) {
-      outcome_ = "unchanged";
+      outcome_ = ApplyOutcome::kUnchanged;
       if (sides_.needs_restart.empty()) progress_ << "nothing to do\n";
       return kExitOk;
     }
@@ -84,7 +117,7 @@ class Applier {
     if (!is_json() || !(options_.change.request.dry_run || options_.change.yes)) write_plan();
     if (const int problem = check_consent(); problem != kExitOk) return problem;
     if (options_.change.request.dry_run) {
-      outcome_ = "planned";
+      outcome_ = ApplyOutcome::kPlanned;
       return kExitOk;
     }
     if (!options_.change.yes) {
@@ -197,21 +230,20 @@ class Applier {
       std::ostringstream reply;
       std::ostringstream complaint;
       const int code = run_change(change, in_, reply, complaint);
-      const auto json = nlohmann::json::parse(reply.str(), nullptr, false);
-      if (!json.is_object()) {
+      if (!common::is_json_object(reply.str())) {
         err_ << complaint.str();
         return code;
       }
+      const auto planned = common::read_json_loosely<admin::ChangeReply>(reply.str());
       if (code != kExitOk) {
         refuse("`" + control::command_line_of(step.request) +
-               "` would be refused: " + json.value("text", ""));
+               "` would be refused: " + planned.text);
         return code;
       }
-      if (step.migrates && !json.value("migrates", false))
+      if (step.migrates && !planned.migrates)
         return refuse("with the file that this proxy has loaded, the keys would not migrate");
       // The proxy has also counted the keys. That holds only for the present ring.
-      if (is_exact && step.changes_ring)
-        step.consequences = json.value("consequences", step.consequences);
+      if (is_exact && step.changes_ring) step.consequences = planned.consequences;
     }
     return kExitOk;
   }
@@ -231,7 +263,7 @@ class Applier {
   }
 
   int carry_out() {
-    outcome_ = "failed";
+    outcome_ = ApplyOutcome::kFailed;
     int code = kExitOk;
     for (size_t i = 0; i < plan_.steps.size() && code == kExitOk; ++i) {
       const ApplyStep step = plan_.steps[i];
@@ -249,7 +281,7 @@ class Applier {
                           base::counted(plan_.steps.size(), "step"));
       return code;
     }
-    outcome_ = "applied";
+    outcome_ = ApplyOutcome::kApplied;
     progress_ << "applied " << base::counted(done_, "step") << "\n";
     return kExitOk;
   }
@@ -346,21 +378,18 @@ class Applier {
   }
 
   void write_json(int code) {
-    auto steps = nlohmann::ordered_json::array();
+    ApplyResult result{.ok = code == kExitOk,
+                       .outcome = outcome_,
+                       .changed = done_ > 0,
+                       .plan = id_,
+                       .text = text_,
+                       .notes = sides_.notes,
+                       .needs_restart = sides_.needs_restart};
     for (const ApplyStep& step : plan_.steps) {
-      steps.push_back({{"command", control::command_line_of(step.request)},
-                       {"what", step.text},
-                       {"consequences", step.consequences},
-                       {"hides_keys", step.hides_keys},
-                       {"stores_plaintext", step.stores_plaintext},
-                       {"done", steps.size() < done_}});
+      result.steps.push_back(
+          {control::command_line_of(step.request), step, result.steps.size() < done_});
     }
-    const nlohmann::ordered_json result{
-        {"ok", code == kExitOk},     {"outcome", outcome_},
-        {"changed", done_ > 0},      {"plan", id_},
-        {"steps", std::move(steps)}, {"text", text_},
-        {"notes", sides_.notes},     {"needs_restart", sides_.needs_restart}};
-    out_ << result.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+    out_ << common::write_json(result, 2) << "\n";
   }
 
   ApplyOptions options_;
@@ -372,7 +401,7 @@ class Applier {
   control::ApplyPlan plan_;
   std::string id_;
   size_t done_ = 0;
-  std::string outcome_ = "refused";
+  ApplyOutcome outcome_ = ApplyOutcome::kRefused;
   std::string text_;
 };
 

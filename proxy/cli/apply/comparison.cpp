@@ -7,9 +7,11 @@
 
 #include "consensus/base/error.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "proxy/admin/status_reply.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/reload_command.h"
+#include "proxy/cli/table.h"
 #include "proxy/config/load.h"
 #include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
@@ -86,23 +88,23 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
   const AdminAnswer answer = admin_get(sides.admin, "/api/v1/status", err);
   if (const int problem = problem_with(answer, sides.admin, err); problem != kExitOk)
     return base::Failure{problem};
-  const nlohmann::ordered_json& status = answer.body;
-  const nlohmann::ordered_json& group = status.at("cluster");
+  const auto status = reply_in<admin::StatusReply>(answer);
+  const admin::ClusterReply& group = status.cluster;
   control::ApplyContext& context = sides.context;
-  context.is_alone = at(group, "role") == "alone";
-  if (!context.is_alone && (!group.value("has_leader", false) || group.contains("outdated"))) {
+  context.is_alone = group.is_alone();
+  if (!context.is_alone && (!group.has_leader || !group.outdated.empty())) {
     err << "quorate: no leader answers, so this proxy may not know the present pools\n";
     return base::Failure{int{kExitNoLeader}};
   }
-  context.member = at(group, "member");
+  context.member = cell_of(group.member);
   context.no_migrate = options.change.request.no_migrate;
   context.only_pool = options.change.request.pool;
-  for (const auto& pool : status.at("pools")) context.served.insert(at(pool, "name"));
+  for (const admin::PoolReply& pool : status.pools) context.served.insert(pool.name);
   auto map = fetch_map(sides.admin, err);
   if (!map.ok()) return base::Failure{map.error()};
   sides.map = std::move(map).value();
 
-  const std::string own_file = at(status, "config_file");
+  const std::string own_file = cell_of(status.config_file);
   // On another host, the same path is another file.
   const bool shares_files = has_token_of(sides.admin);
   if (options.file.empty() && !shares_files) {

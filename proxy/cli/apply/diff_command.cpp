@@ -1,15 +1,22 @@
 #include <ostream>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/cli/apply/apply_command.h"
 #include "proxy/cli/apply/comparison.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
 
 namespace {
+
+/// What `quorate diff --output json` prints.
+struct DiffResult {
+  std::vector<std::string> differences;
+  std::vector<std::string> notes;
+
+  JSON_FIELDS(differences, notes)
+};
 
 std::vector<std::string> lines_of_diff(const FileAndCluster& sides) {
   std::vector<std::string> lines;
@@ -36,8 +43,7 @@ int run_diff(const ApplyOptions& options, std::ostream& out, std::ostream& err) 
   if (!sides.ok()) return sides.error() == kExitFailed ? kExitUnreachable : sides.error();
   const std::vector<std::string> lines = lines_of_diff(sides.value());
   if (options.change.form == OutputForm::kJson) {
-    const nlohmann::ordered_json result{{"differences", lines}, {"notes", sides.value().notes}};
-    out << result.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+    out << common::write_json(DiffResult{lines, sides.value().notes}, 2) << "\n";
   } else {
     for (const std::string& line : lines) out << config::printable(line) << "\n";
     for (const std::string& note : sides.value().notes) err << "note: " << note << "\n";

@@ -11,7 +11,7 @@
 #include "consensus/base/assert.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/value_limit.h"
-#include "proxy/common/untrusted_json.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::backup {
 
@@ -62,7 +62,7 @@ ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
   std::string lines =
       fmt::format("{} {} {} {} {}\n", kArchiveName, label.policies ? kRawFormat : kPlainFormat,
                   label.protocol, label.pool, label.began_ms);
-  if (label.policies) lines += admin::json_of(*label.policies).dump() + "\n";
+  if (label.policies) lines += common::write_json(*label.policies) + "\n";
   put(skippable_frame(lines));
 }
 
@@ -111,8 +111,7 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
     throw Error(path + " is truncated or damaged: its checksum is wrong");
   }
   if (std::string line; format == kRawFormat && std::getline(words >> std::ws, line)) {
-    auto policies = admin::read_reply<admin::PoliciesReply>(
-        common::parse_untrusted_json<nlohmann::ordered_json>(line));
+    auto policies = common::read_json<admin::PoliciesReply>(line);
     if (policies) label_.policies = std::move(policies).value();
   }
   if ((format != kPlainFormat && !label_.policies) ||

@@ -30,7 +30,7 @@ admin::StatusReply status_at(const std::string& admin) {
   std::ostringstream problem;
   const cli::AdminAnswer answer = cli::admin_get(admin, "/api/v1/status", problem);
   const int code = cli::problem_with(answer, admin, problem);
-  if (code == kExitOk) return admin::read_reply<admin::StatusReply>(answer.body).value();
+  if (code == kExitOk) return cli::reply_in<admin::StatusReply>(answer);
   throw printed_error(problem.str(), code);
 }
 

@@ -10,11 +10,11 @@
 #include <ostream>
 #include <sstream>
 #include <string>
-
-#include <nlohmann/json.hpp>
+#include <vector>
 
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/rollout.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_list.h"
@@ -23,11 +23,34 @@
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/stop_signals.h"
 #include "proxy/client/keys/rewriter.h"
+#include "proxy/common/json_fields.h"
+#include "proxy/control/changes/operator_request.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
 
 namespace {
+
+struct FailedKey {
+  std::string key;
+  uint32_t database = 0;
+  std::string reason;
+
+  JSON_FIELDS(key, database, reason)
+};
+
+/// What `--output json` prints.
+struct ReencryptionResult {
+  bool ok = false;
+  std::string pool;
+  uint64_t checked = 0;
+  uint64_t rewritten = 0;
+  uint64_t failed = 0;
+  std::vector<FailedKey> failed_keys;
+  std::string text;
+
+  JSON_FIELDS(ok, pool, checked, rewritten, failed, failed_keys, text)
+};
 
 class Reencryption {
  public:
@@ -58,18 +81,14 @@ class Reencryption {
   /// `problem` is empty if run() has succeeded.
   void report(const std::string& problem, std::ostream& out) const {
     if (options_.output == "json") {
-      const nlohmann::ordered_json json{{"ok", problem.empty()}, {"pool", pool_.name},
-                                        {"checked", checked_},   {"rewritten", rewritten_},
-                                        {"failed", failed_},     {"failed_keys", failures_},
-                                        {"text", problem}};
-      out << json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+      const ReencryptionResult result{problem.empty(), pool_.name, checked_, rewritten_,
+                                      failed_,         failures_,  problem};
+      out << common::write_json(result, 2) << "\n";
       return;
     }
-    for (const nlohmann::ordered_json& failure : failures_) {
-      const auto database = failure["database"].get<uint32_t>();
-      out << fmt::format("key \"{}\"{}: {}\n", failure["key"].get<std::string>(),
-                         database == 0 ? "" : fmt::format(" in database {}", database),
-                         failure["reason"].get<std::string>());
+    for (const auto& [key, database, reason] : failures_) {
+      out << fmt::format("key \"{}\"{}: {}\n", key,
+                         database == 0 ? "" : fmt::format(" in database {}", database), reason);
     }
     if (failed_ > failures_.size()) out << "and " << keys_text(failed_ - failures_.size()) << "\n";
     if (!problem.empty() && rewritten_ == 0) return;
@@ -122,7 +141,7 @@ class Reencryption {
     failures_.clear();
     const auto on_failure = [this](const std::string& key, const std::string& reason) {
       if (++failed_ > kMaxNamed) return;
-      failures_.push_back({{"key", printable(key)}, {"database", database_}, {"reason", reason}});
+      failures_.push_back({printable(key), database_, reason});
     };
     pool_.endpoint.is_raw = true;
     keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas, retry_policy_,
@@ -173,17 +192,19 @@ class Reencryption {
         pool_.policies.rollout_state == cluster::RolloutState::kRewritten) {
       return;
     }
-    const nlohmann::json request{{"do", "pool reencrypt"},
-                                 {"pool", pool_.name},
-                                 {"set", {{"epoch", std::to_string(pool_.policies.rollout_epoch)}}},
-                                 {"dry_run", is_dry_run}};
+    const control::OperatorRequest request{
+        .action = "pool reencrypt",
+        .pool = pool_.name,
+        .texts = {{"epoch", std::to_string(pool_.policies.rollout_epoch)}},
+        .dry_run = is_dry_run};
     std::ostringstream problem;
     const cli::AdminAnswer answer =
-        cli::admin_post(options_.admin, "/api/v1/change", request.dump(), problem);
+        cli::admin_post(options_.admin, "/api/v1/change", common::write_json(request), problem);
     if (answer.exit_code != kExitOk) throw printed_error(problem.str(), answer.exit_code);
     if (answer.status == 200) return;
+    const auto refusal = common::read_json<admin::Refusal>(answer.text);
     throw Error("the cluster has not confirmed the record of this work: " +
-                (answer.body.is_object() ? cli::at(answer.body, "text") : cli::excerpt_of(answer)));
+                (refusal ? refusal.value().text : cli::excerpt_of(answer)));
   }
 
   const Options& options_;
@@ -195,7 +216,7 @@ class Reencryption {
   uint32_t database_ = 0;
   uint64_t checked_ = 0;
   uint64_t failed_ = 0;
-  nlohmann::ordered_json failures_ = nlohmann::ordered_json::array();
+  std::vector<FailedKey> failures_;
 };
 
 }  // namespace

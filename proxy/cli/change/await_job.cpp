@@ -64,16 +64,11 @@ int await_job(const Job& job, std::ostream& err) {
   }
 }
 
-std::optional<nlohmann::ordered_json> poll_status(const std::string& admin) {
+std::optional<admin::StatusReply> poll_status(const std::string& admin) {
   std::ostringstream ignored;
-  AdminAnswer answer = admin_get_status(admin, ignored);
-  if (answer.exit_code != kExitOk || answer.status != 200 || !answer.body.is_object())
-    return std::nullopt;
-  return std::make_optional(std::move(answer.body));
-}
-
-uint64_t applied_index(const nlohmann::ordered_json& status) {
-  return status.at("cluster").value("applied", uint64_t{0});
+  const AdminAnswer answer = admin_get_status(admin, ignored);
+  if (answer.exit_code != kExitOk || answer.status != 200) return std::nullopt;
+  return reply_in<admin::StatusReply>(answer);
 }
 
 }  // namespace quorate::cli

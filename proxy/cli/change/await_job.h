@@ -13,9 +13,8 @@
 #include <optional>
 #include <string>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/time.h"
+#include "proxy/admin/status_reply.h"
 
 namespace quorate::cli {
 
@@ -41,8 +40,6 @@ struct Job {
 int await_job(const Job& job, std::ostream& err);
 
 /// Returns the status page of the proxy, or nullopt if it does not answer. Prints nothing.
-std::optional<nlohmann::ordered_json> poll_status(const std::string& admin);
-/// Returns the index of the last change that a status page includes.
-uint64_t applied_index(const nlohmann::ordered_json& status);
+std::optional<admin::StatusReply> poll_status(const std::string& admin);
 
 }  // namespace quorate::cli

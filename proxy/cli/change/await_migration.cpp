@@ -25,10 +25,8 @@ bool deletes_keys(const admin::MigrationReply& migration) {
 
 int await_goal(const std::string& admin, MigrationWait wait, bool terminal, std::ostream& err) {
   const auto poll = [&](base::Duration waited) {
-    const auto page = poll_status(admin);
-    if (!page) return wait.on_status(nullptr, waited);
-    const auto status = admin::read_reply<admin::StatusReply>(*page);
-    return wait.on_status(&status.value(), waited);
+    const auto status = poll_status(admin);
+    return wait.on_status(status ? &*status : nullptr, waited);
   };
   return await_job({.poll = poll, .interval = std::chrono::milliseconds(250), .redraws = terminal},
                    err);

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "consensus/base/error.h"
-#include "proxy/cli/admin_client.h"
+#include "proxy/admin/status_reply.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
@@ -17,7 +17,6 @@ namespace quorate::cli {
 namespace {
 
 using namespace std::chrono_literals;
-using Json = nlohmann::ordered_json;
 
 constexpr uint32_t kBarWidth = 30;
 /// A reachable backend is admitted within this time.
@@ -25,44 +24,38 @@ constexpr double kStallSeconds = 5;
 /// The command gives up after this many failed polls in a row.
 constexpr int kMaxFailedPolls = 40;
 
-const Json* pool_of(const Json& status, const std::string& name) {
-  for (const Json& pool : status.at("pools")) {
-    if (pool.value("name", "") == name && pool.contains("replication")) return &pool;
-  }
-  return nullptr;
+const admin::PoolReply* quorum_pool_named(const admin::StatusReply& status,
+                                          const std::string& name) {
+  const auto pool = std::ranges::find(status.pools, name, &admin::PoolReply::name);
+  return pool != status.pools.end() && pool->replication ? &*pool : nullptr;
 }
 
-bool keeps_a_backend_that_is_down(const Json& pool) {
-  return std::ranges::any_of(pool.at("backends"), [](const Json& backend) {
-    return backend.value("state", "") != "draining" && !backend.value("connected", true);
+bool keeps_a_backend_that_is_down(const admin::PoolReply& pool) {
+  return std::ranges::any_of(pool.backends, [](const admin::BackendReply& backend) {
+    return backend.state != admin::BackendStatus::kDraining && !backend.connected;
   });
 }
 
 /// Returns the hint of `quorate status` if the pool has lost its majority, or "".
-std::string hint_to_recover(const Json& status, const std::string& pool) {
-  for (const Json& incident :
-       status.value("incidents", Json::object()).value("active", Json::array())) {
-    if (at(incident, "pool") == pool &&
-        base::tells_of(at(incident, "command"), base::ErrorKind::kNeedsRecovery))
-      return at(incident, "next");
+std::string hint_to_recover(const admin::StatusReply& status, const std::string& pool) {
+  for (const admin::IncidentReply& incident : status.incidents.active) {
+    if (incident.pool == pool && base::tells_of(incident.command, base::ErrorKind::kNeedsRecovery))
+      return incident.next;
   }
   return {};
 }
 
 /// Returns a line for each backend that cannot receive keys. Each reason is returned once.
-std::string new_refusals(const Json& pool, std::set<std::string>& printed) {
+std::string new_refusals(const admin::PoolReply& pool, std::set<std::string>& printed) {
   std::string lines;
-  for (const Json& backend : pool.at("backends")) {
-    const std::string address = backend.value("address", "");
-    const std::string failure = backend.value("copy_failure", "");
-    if (!failure.empty() && printed.insert(address).second) {
-      const std::string data = backend.value("client_data", "");
-      lines += fmt::format("copies fail at {}: {}{}\n", address, failure,
-                           data.empty() ? "" : "; " + data);
+  for (const admin::BackendReply& backend : pool.backends) {
+    if (!backend.copy_failure.empty() && printed.insert(backend.address).second) {
+      lines += fmt::format("copies fail at {}: {}{}\n", backend.address, backend.copy_failure,
+                           backend.client_data.empty() ? "" : "; " + backend.client_data);
     }
-    const std::string why = backend.value("refusal", "");
-    const std::string line = fmt::format("{} cannot receive keys: {}\n", address, why);
-    if (!why.empty() && printed.insert(line).second) lines += line;
+    const std::string line =
+        fmt::format("{} cannot receive keys: {}\n", backend.address, backend.refusal);
+    if (!backend.refusal.empty() && printed.insert(line).second) lines += line;
   }
   return lines;
 }
@@ -124,12 +117,13 @@ int await_moves(const AwaitOptions& options, std::ostream& err) {
     const auto status = poll_status(options.admin);
     if (!status) return ++failed_polls < kMaxFailedPolls ? JobStatus{} : lost;
     failed_polls = 0;
-    const Json* pool = pool_of(*status, options.pool);
+    const admin::PoolReply* pool = quorum_pool_named(*status, options.pool);
     if (pool == nullptr) return lost;
-    if (applied_index(*status) < options.index) return {};
-    const Json& slots = pool->at("replication").at("slots");
-    progress.on_left(slots.value("total", 0u) - slots.value("in_place", 0u),
-                     slots.value("held", 0u), std::chrono::duration<double>(waited).count());
+    if (status->cluster.applied < options.index) return {};
+    const admin::SlotCountsReply& slots = pool->replication->slots;
+    progress.on_left(static_cast<uint32_t>(slots.total - slots.in_place),
+                     static_cast<uint32_t>(slots.held),
+                     std::chrono::duration<double>(waited).count());
     JobStatus now{.progress = progress.text(kBarWidth), .message = new_refusals(*pool, printed)};
     const std::string hint = hint_to_recover(*status, options.pool);
     const bool waits_for_all =

@@ -6,16 +6,16 @@
 #include <chrono>
 #include <sstream>
 
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
+#include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 /// Returns "proxy c lacks the change", or the same for several proxies.
 std::string lag_text(const std::vector<LaggingProxy>& proxies) {
@@ -27,19 +27,17 @@ std::string lag_text(const std::vector<LaggingProxy>& proxies) {
 
 /// Returns which shard still fences, and why; or "". A removed server matters only to a proxy that
 /// lags.
-std::string fencing_in(const Json& pool, bool has_lagging_proxy) {
-  for (const Json& shard : pool.at("shards")) {
-    if (has_lagging_proxy && shard.contains("removed_unfenced")) {
-      return "the removed server " + at(shard, "removed_unfenced") +
-             " has not fenced the proxies yet";
+std::string fencing_in(const admin::PoolReply& pool, bool has_lagging_proxy) {
+  for (const admin::ShardReply& shard : pool.shards) {
+    if (has_lagging_proxy && !shard.removed_unfenced.empty()) {
+      return "the removed server " + shard.removed_unfenced + " has not fenced the proxies yet";
     }
-    if (!shard.value("fencing", false)) continue;
-    std::string text = fmt::format("shard {} has not fenced the proxies yet", at(shard, "name"));
-    for (const Json& backend : pool.at("backends")) {
-      if (backend.at("address") != shard.at("primary")) continue;
-      const std::string why = backend.value("refusal", backend.value("warning", ""));
-      if (!why.empty())
-        text += fmt::format(" ({} {})", at(shard, "primary"), config::printable(why));
+    if (!shard.fencing) continue;
+    std::string text = fmt::format("shard {} has not fenced the proxies yet", cell_of(shard.name));
+    for (const admin::BackendReply& backend : pool.backends) {
+      if (backend.address != shard.primary) continue;
+      const std::string& why = backend.refusal.empty() ? backend.warning : backend.refusal;
+      if (!why.empty()) text += fmt::format(" ({} {})", shard.primary, config::printable(why));
     }
     return text;
   }
@@ -51,19 +49,19 @@ struct ChangeProgress {
   std::vector<LaggingProxy> lagging{};
 };
 
-ChangeProgress ask_for_progress(const std::string& admin, const Json& done, uint64_t& index) {
+ChangeProgress ask_for_progress(const std::string& admin, const std::string& fenced_pool,
+                                uint64_t& index) {
   const auto status = poll_status(admin);
   if (!status) return {admin + " does not answer"};
-  const uint64_t applied = applied_index(*status);
+  const uint64_t applied = status->cluster.applied;
   if (index == 0) index = applied;  // the pool had the settings already
   if (applied < index) return {admin + " has not applied the change"};
   auto lagging = proxies_without(admin, index);
   if (!lagging) return {"no leader answers"};
   ChangeProgress found{lagging->empty() ? "" : lag_text(*lagging), *lagging};
-  for (const Json& pool : status->at("pools")) {
-    const bool fences = pool.contains("shards") && at(pool, "protocol") == "redis" &&
-                        at(pool, "consistency") != "none";
-    if (pool.at("name") != done.at("awaits").at("fenced_pool") || !fences) continue;
+  for (const admin::PoolReply& pool : status->pools) {
+    const bool fences = !pool.shards.empty() && pool.protocol == cluster::Protocol::kRedis;
+    if (pool.name != fenced_pool || !fences) continue;
     const std::string fencing = fencing_in(pool, !lagging->empty());
     found.outstanding =
         fencing.empty() || lagging->empty() ? fencing : found.outstanding + ", and " + fencing;
@@ -76,23 +74,23 @@ ChangeProgress ask_for_progress(const std::string& admin, const Json& done, uint
 std::optional<std::vector<LaggingProxy>> proxies_without(const std::string& admin, uint64_t index) {
   std::ostringstream ignored;
   const AdminAnswer table = admin_get(admin, "/api/v1/members", ignored);
-  if (!table.body.is_object() || table.body.value("members", Json::array()).empty()) {
-    return std::nullopt;
-  }
+  if (table.exit_code != kExitOk || table.status != 200) return std::nullopt;
+  const std::vector<admin::MemberReply> members = reply_in<admin::MembersReply>(table).members;
+  if (members.empty()) return std::nullopt;
   std::vector<LaggingProxy> lagging;
-  for (const Json& member : table.body.at("members")) {
-    const Json applied = member.value("applied", Json());
-    if (applied.is_number() && applied.get<uint64_t>() >= index) continue;
-    lagging.push_back({at(member, "name"), member.contains("down_seconds")});
+  for (const admin::MemberReply& member : members) {
+    if (member.applied && *member.applied >= index) continue;
+    lagging.push_back({cell_of(member.name), member.down_seconds.has_value()});
   }
   return lagging;
 }
 
-int await_proxies(const std::string& admin, const Json& done, std::ostream& err) {
+int await_proxies(const std::string& admin, const admin::ChangeReply& done, std::ostream& err) {
   using namespace std::chrono_literals;
-  auto index = done.value("index", uint64_t{0});
+  const std::string& fenced_pool = done.awaits->fenced_pool;
+  uint64_t index = done.index.value_or(0);
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const auto [outstanding, lagging] = ask_for_progress(admin, done, index);
+    const auto [outstanding, lagging] = ask_for_progress(admin, fenced_pool, index);
     if (!outstanding.empty()) {
       if (waited < 1min) return {.progress = "waiting: " + outstanding};
       return {.exit_code = kExitFailed,
@@ -105,8 +103,7 @@ int await_proxies(const std::string& admin, const Json& done, std::ostream& err)
     if (waited < 1s && !std::ranges::all_of(lagging, &LaggingProxy::is_down)) return {};
     return {.exit_code = kExitOk,
             .message = lag_text(lagging) + ": such a proxy is fenced at the servers of pool " +
-                       at(done.at("awaits"), "fenced_pool") +
-                       ", until it has reached the cluster\n"};
+                       fenced_pool + ", until it has reached the cluster\n"};
   };
   return await_job({.poll = poll, .interval = 20ms, .first_line = 500ms}, err);
 }

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
+#include "proxy/admin/command_replies.h"
 
 namespace quorate::cli {
 
@@ -22,7 +22,7 @@ struct LaggingProxy {
 std::optional<std::vector<LaggingProxy>> proxies_without(const std::string& admin, uint64_t index);
 
 /// Returns the exit code. Waits until every proxy obeys the change, or is fenced at the servers.
-/// Only Redis shards with replicas can fence. `done` is the reply to the change.
-int await_proxies(const std::string& admin, const nlohmann::ordered_json& done, std::ostream& err);
+/// Only Redis shards with replicas can fence. `done` is the reply to the change, with `awaits`.
+int await_proxies(const std::string& admin, const admin::ChangeReply& done, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <iosfwd>
@@ -12,9 +13,8 @@
 #include <thread>
 #include <utility>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "consensus/base/error.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
@@ -24,6 +24,8 @@
 #include "proxy/cli/change/orphans_command.h"
 #include "proxy/cli/change/rollout_command.h"
 #include "proxy/cli/status/shard_tables.h"
+#include "proxy/cli/table.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/changes/policy_commands.h"
 #include "proxy/control/changes/ramp_command.h"
@@ -33,17 +35,17 @@ namespace quorate::cli {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+using admin::ChangeReply;
 using control::OperatorRequest;
 
 // Tells the operator when the server of a drained backend may be stopped.
 
-bool shows_drained(const Json& status, const std::string& pool_name, const std::string& name) {
-  for (const Json& pool : status.value("pools", Json::array())) {
-    if (pool_name != "-" && at(pool, "name") != pool_name) continue;
-    for (const Json& backend : pool.at("backends")) {
-      const bool is_meant = at(backend, "name") == name || at(backend, "address") == name;
-      if (is_meant && backend.value("drained", false)) return true;
+bool shows_drained(const admin::StatusReply& status, const std::string& pool_name,
+                   const std::string& name) {
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool_name.empty() && pool.name != pool_name) continue;
+    for (const admin::BackendReply& backend : pool.backends) {
+      if ((backend.name == name || backend.address == name) && backend.drained) return true;
     }
   }
   return false;
@@ -56,7 +58,7 @@ std::string use_of_drained(const std::string& admin, const std::string& pool,
   if (index == 0) {
     const auto status = poll_status(admin);
     if (!status || !shows_drained(*status, pool, name)) return "its pool still needs it";
-    index = applied_index(*status);
+    index = status->cluster.applied;
   }
   const auto lagging = proxies_without(admin, index);
   if (!lagging) return "no leader answers";
@@ -71,12 +73,12 @@ std::string use_of_drained(const std::string& admin, const std::string& pool,
 
 /// Waits a few seconds until every proxy that the leader hears has applied the drain of the backend
 /// `name`. Says on `err` whether its server is safe to stop. `done` is the reply to the change.
-void report_drained(const std::string& admin, const std::string& name,
-                    const nlohmann::ordered_json& done, std::ostream& err) {
+void report_drained(const std::string& admin, const std::string& name, const ChangeReply& done,
+                    std::ostream& err) {
   uint64_t index = 0;
   std::string absent;
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const std::string use = use_of_drained(admin, at(done, "pool"), name, index, absent);
+    const std::string use = use_of_drained(admin, done.pool, name, index, absent);
     if (!use.empty() && waited < std::chrono::seconds(5)) return {};
     return {.exit_code = kExitOk,
             .message = use.empty() ? name + " is drained (safe to stop)" + absent + "\n"
@@ -96,76 +98,71 @@ struct Outstanding {
   bool is_copying = false;  ///< a replica is syncing, which may take any time
 };
 
-/// Returns "primary", the stage of a replica, or "" if the server has no part in a shard.
-std::string part_in_shard(const Json& pool, const std::string& address) {
-  for (const Json& shard : pool.value("shards", Json::array())) {
-    if (shard.value("primary", "") == address) return "primary";
-    for (const Json& replica : shard.value("replicas", Json::array())) {
-      if (replica.value("address", "") == address) return replica.value("stage", "");
+/// Returns nullopt if the server has no part in a shard.
+std::optional<common::OpenEnum<admin::ShardRole>> part_in_shard(const admin::PoolReply& pool,
+                                                                const std::string& address) {
+  for (const admin::ShardReply& shard : pool.shards) {
+    if (shard.primary == address) return admin::ShardRole::kPrimary;
+    for (const admin::ReplicaReply& replica : shard.replicas) {
+      if (replica.address == address) return common::OpenEnum<admin::ShardRole>(replica.stage.name);
     }
   }
-  return {};
+  return std::nullopt;
 }
 
-Json backend_at(const Json& pool, const std::string& address) {
-  for (const Json& backend : pool.at("backends")) {
-    if (backend.value("address", "") == address) return backend;
-  }
-  return Json::object();
+admin::BackendReply backend_at(const admin::PoolReply& pool, const std::string& address) {
+  const auto found = std::ranges::find(pool.backends, address, &admin::BackendReply::address);
+  if (found == pool.backends.end()) return {.state = admin::BackendStatus::kRemoved};
+  return *found;
 }
 
-Outstanding outstanding_in(const Json& pool, const Json& awaits) {
-  const std::string former = awaits.value("demoted", "");
-  if (!former.empty() && part_in_shard(pool, former) == "primary") {
-    return {.text = former + " is still the primary"};
+Outstanding outstanding_in(const admin::PoolReply& pool, const admin::Awaits& awaits) {
+  using admin::ShardRole;
+  if (!awaits.demoted.empty() && part_in_shard(pool, awaits.demoted) == ShardRole::kPrimary) {
+    return {.text = awaits.demoted + " is still the primary"};
   }
-  for (const Json& entry : awaits.value("in_sync", Json::array())) {
-    const std::string address = entry.get<std::string>();
-    const std::string part = part_in_shard(pool, address);
-    const Json backend = backend_at(pool, address);
-    const std::string state = backend.value("state", "removed");
-    if (state == "up" && (part == "primary" || part == "in-sync")) continue;
-    if (state == "joining") {
+  for (const std::string& address : awaits.in_sync) {
+    const auto part = part_in_shard(pool, address);
+    const admin::BackendReply backend = backend_at(pool, address);
+    const bool is_up = backend.state == admin::BackendStatus::kUp;
+    if (is_up && (part == ShardRole::kPrimary || part == ShardRole::kInSync)) continue;
+    if (backend.state == admin::BackendStatus::kJoining) {
       return {.text = address + " has not passed its health checks: " +
-                      config::printable(at(backend, "reason"))};
+                      config::printable(cell_of(backend.reason))};
     }
     // A joining server is ejected while it loads the primary's data.
-    if (state != "up" && part != "joining") {
-      return {.text = fmt::format("{} is {}, and not up", address, state)};
+    if (!is_up && part != ShardRole::kJoining) {
+      return {.text = fmt::format("{} is {}, and not up", address, backend.state.name)};
     }
-    for (const Json& shard : pool.value("shards", Json::array())) {
-      if (at(shard, "name") != at(backend, "shard") ||
-          !lacks_primary(admin::read_reply<admin::PoolReply>(pool).value(),
-                         admin::read_reply<admin::ShardReply>(shard).value()))
-        continue;
+    for (const admin::ShardReply& shard : pool.shards) {
+      if (shard.name != backend.shard || !lacks_primary(pool, shard)) continue;
       return {.text = fmt::format("{} cannot replicate while {} does not answer; backend remove "
                                   "--force gives that primary up",
-                                  address, at(shard, "primary"))};
+                                  address, shard.primary)};
     }
-    return {.text = address + (part.empty() ? " does not replicate yet" : " is syncing"),
-            .refusal = backend.value("refusal", ""),
-            .is_copying = !part.empty()};
+    return {.text = address + (part ? " is syncing" : " does not replicate yet"),
+            .refusal = backend.refusal,
+            .is_copying = part.has_value()};
   }
   return {};
 }
 
-Outstanding ask_for_outstanding(const std::string& admin, const Json& done) {
+Outstanding ask_for_outstanding(const std::string& admin, const ChangeReply& done) {
   const auto status = poll_status(admin);
   if (!status) return {.text = admin + " does not answer"};
-  if (applied_index(*status) < done.value("index", uint64_t{0})) {
+  if (status->cluster.applied < done.index.value_or(0)) {
     return {.text = admin + " has not applied the change"};
   }
-  for (const Json& pool : status->at("pools")) {
-    if (pool.at("name") == done.at("pool")) return outstanding_in(pool, done.at("awaits"));
+  for (const admin::PoolReply& pool : status->pools) {
+    if (pool.name == done.pool) return outstanding_in(pool, *done.awaits);
   }
-  const Json& awaits = done.at("awaits");
-  if (awaits.at("in_sync").empty() && awaits.value("demoted", "").empty()) return {};
+  if (done.awaits->in_sync.empty() && done.awaits->demoted.empty()) return {};
   return {.text = admin + " does not serve the pool"};
 }
 
-/// Returns the exit code. `done` is the proxy's reply to the change, with "pool", "index" and
-/// "awaits". Gives up if the cluster refuses a server, or no switchover happens within a minute.
-int await_shard(const std::string& admin, const Json& done, std::ostream& err) {
+/// Returns the exit code. `done` is the proxy's reply to the change, with `awaits`.
+/// Gives up if the cluster refuses a server, or no switchover happens within a minute.
+int await_shard(const std::string& admin, const ChangeReply& done, std::ostream& err) {
   using namespace std::chrono_literals;
   base::Duration timeout = 1min;
   const auto poll = [&](base::Duration waited) -> JobStatus {
@@ -197,44 +194,43 @@ OperatorRequest as_dry_run(OperatorRequest request) {
 }
 
 /// Prints the reply as one line of JSON.
-void write_line(const Json& answered, std::ostream& out) {
-  out << answered.dump(-1, ' ', false, Json::error_handler_t::replace) << "\n" << std::flush;
+void write_line(const auto& reply, std::ostream& out) {
+  out << common::write_json(reply) << "\n" << std::flush;
 }
 
 /// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
-int ask(const ChangeOptions& options, const OperatorRequest& body, Json& answered,
+int ask(const ChangeOptions& options, const OperatorRequest& body, ChangeReply& answered,
         std::ostream& out, std::ostream& err) {
   const AdminAnswer answer =
       admin_post(options.admin, "/api/v1/change", common::write_json(body), err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (!answer.body.is_object() || !answer.body.contains("ok")) {
+  if (!common::read_json<admin::Refusal>(answer.text)) {
     err << "quorate: " << options.admin << " answered " << answer.status << ": "
         << excerpt_of(answer) << "\n";
     return kExitFailed;
   }
-  answered = answer.body;
-  if (answer.status == 200 && answered.value("ok", false)) return kExitOk;
-  if (options.form == OutputForm::kJson) write_line(answered, out);
-  err << "quorate: " << at(answered, "text") << "\n";
+  answered = common::read_json_loosely<ChangeReply>(answer.text);
+  if (answer.status == 200 && answered.ok) return kExitOk;
+  if (options.form == OutputForm::kJson) write_line(common::RawJson{answer.text}, out);
+  err << "quorate: " << cell_of(answered.text) << "\n";
   return exit_code_of(answer.status);
 }
 
-void show_plan(const Json& plan, std::ostream& out) {
-  out << "plan: " << at(plan, "what") << "\n";
-  for (const Json& line : plan.at("consequences")) out << "  - " << shown(line) << "\n";
+void show_plan(const ChangeReply& plan, std::ostream& out) {
+  out << "plan: " << plan.what << "\n";
+  for (const std::string& line : plan.consequences) out << "  - " << line << "\n";
 }
 
 /// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
 /// plan of `member raise-version`. Only the leader knows these proxies.
-int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
+int complete_version_plan(const ChangeOptions& options, ChangeReply& plan, std::ostream& err) {
   if (options.request.action != "member raise-version") return kExitOk;
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
   int result = problem_with(answer, options.admin, err);
   if (result != kExitOk) return result;
-  for (const Json& entry : answer.body.value("version_waits_for", Json::array())) {
-    const std::string proxy = shown(entry);
+  for (const std::string& proxy : reply_in<admin::MembersReply>(answer).version_waits_for) {
     if (base::tells_of(proxy, base::ErrorKind::kOldObserver)) {
-      plan["consequences"].push_back("cut off: " + proxy);
+      plan.consequences.push_back("cut off: " + proxy);
     } else {
       err << "quorate: the cluster version cannot rise because of " << proxy << "\n";
       result = kExitFailed;
@@ -249,17 +245,17 @@ std::optional<int> review_plan(const ChangeOptions& options, OperatorRequest& bo
                                std::istream& in, std::ostream& out, std::ostream& err) {
   const bool shows = options.request.dry_run || (options.dangerous && !options.yes);
   if (!shows && !options.moves_keys) return std::nullopt;
-  Json plan;
+  ChangeReply plan;
   OperatorRequest question = as_dry_run(body);
   if (options.over) question.action = kRampAction;
   int problem = ask(options, question, plan, out, err);
   if (problem == kExitOk) problem = complete_version_plan(options, plan, err);
   if (problem != kExitOk) return problem;
-  const bool hides_keys = plan.value("hides_keys", false);
-  const bool counts_orphans = options.moves_keys && !plan.value("migrates", false);
+  const bool hides_keys = plan.hides_keys;
+  const bool counts_orphans = options.moves_keys && !plan.migrates;
   const KeysInPlan keys =
       counts_orphans ? keys_in_plan(options, as_dry_run(body), hides_keys) : KeysInPlan();
-  for (const std::string& line : keys.lines) plan["consequences"].push_back(line);
+  for (const std::string& line : keys.lines) plan.consequences.push_back(line);
   if (options.request.dry_run && options.form == OutputForm::kJson) {
     write_line(plan, out);
     return kExitOk;
@@ -272,7 +268,7 @@ std::optional<int> review_plan(const ChangeOptions& options, OperatorRequest& bo
   }
   if (options.request.dry_run) return kExitOk;
   if (lacks_consent) {
-    err << "quorate: nothing was changed, because pool " << at(plan, "pool")
+    err << "quorate: nothing was changed, because pool " << plan.pool
         << " has keys, and they do not move with their data; --no-migrate does it anyway\n";
     return kExitFailed;
   }
@@ -283,26 +279,25 @@ std::optional<int> review_plan(const ChangeOptions& options, OperatorRequest& bo
 
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
-int await_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
+int await_change(const ChangeOptions& options, const ChangeReply& done, std::ostream& err) {
   if (options.request.action == control::kRolloutAction) return await_rollout(options, done, err);
-  if (done.value("lacks_new_server", false)) {
+  if (done.lacks_new_server) {
     err << "the keys migrate when the new server answers; quorate pool migration shows the "
            "progress\n";
     return kExitOk;
   }
-  if (done.value("migrates", false)) {
-    return await_migration(options.admin, at(done, "pool"), done.value("id", uint64_t{0}),
-                           options.terminal, err);
+  if (done.migrates) {
+    return await_migration(options.admin, done.pool, done.id.value_or(0), options.terminal, err);
   }
-  if (done.contains("awaits")) {
+  if (done.awaits) {
     const int followed = await_shard(options.admin, done, err);
-    const bool goes_on = followed == kExitOk && !done.at("awaits").value("fenced_pool", "").empty();
+    const bool goes_on = followed == kExitOk && !done.awaits->fenced_pool.empty();
     return goes_on ? await_proxies(options.admin, done, err) : followed;
   }
-  if (!done.contains("moves_slots_of")) return kExitOk;
+  if (done.moves_slots_of.empty()) return kExitOk;
   return await_moves({.admin = options.admin,
-                      .pool = at(done, "moves_slots_of"),
-                      .index = done.value("index", uint64_t{0}),
+                      .pool = done.moves_slots_of,
+                      .index = done.index.value_or(0),
                       .all = options.request.action != "pool recover",
                       // The operator replaces lost servers one after the other.
                       .ends_if_one_is_down = options.request.action == "backend replace",
@@ -310,12 +305,12 @@ int await_change(const ChangeOptions& options, const Json& done, std::ostream& e
                      err);
 }
 
-void write_step(const ChangeOptions& options, const Json& answered, std::ostream& out) {
+void write_step(const ChangeOptions& options, const ChangeReply& answered, std::ostream& out) {
   if (options.form == OutputForm::kJson) return write_line(answered, out);
-  out << at(answered, "what");
-  if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
+  out << answered.what;
+  if (answered.epoch.value_or(0) != 0) out << ", epoch " << *answered.epoch;
   if (options.request.action == "pool release") {
-    for (const Json& line : answered.at("consequences")) out << "\n  - " << shown(line);
+    for (const std::string& line : answered.consequences) out << "\n  - " << line;
   }
   out << "\n" << std::flush;
 }
@@ -324,15 +319,16 @@ void write_step(const ChangeOptions& options, const Json& answered, std::ostream
 /// of the adoption stays the same. Returns the exit code. The adoption itself tells of a refusal.
 int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
   using namespace std::chrono_literals;
-  Json last;
+  std::string last;
   base::Duration since{};
   const auto poll = [&](base::Duration waited) -> JobStatus {
     std::ostringstream ignored;
-    Json plan;
+    ChangeReply plan;
     const bool is_planned =
         ask(options, as_dry_run(options.request), plan, ignored, ignored) == kExitOk;
-    if (std::exchange(last, plan) != plan) since = waited;
-    const bool is_founded = !plan.contains("then");
+    const std::string json = common::write_json(plan);
+    if (std::exchange(last, json) != json) since = waited;
+    const bool is_founded = plan.then.text.empty();
     if (waited < 30s && (!is_founded || waited - since < (is_planned ? 1s : 5s)))
       return {.progress = "waiting for the new cluster"};
     if (is_founded) return {.exit_code = kExitOk};
@@ -347,7 +343,7 @@ int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
 int add_in_steps(const ChangeOptions& options, base::Duration time, OperatorRequest body,
                  std::ostream& out, std::ostream& err) {
   body.action = kRampAction;
-  Json answered;
+  ChangeReply answered;
   for (uint32_t step = 1; step <= control::kRampSteps; ++step) {
     if (step > 1) std::this_thread::sleep_for(time / (control::kRampSteps - 1));
     body.numbers["step"] = step;
@@ -387,11 +383,11 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
   }
   if (options.over) return add_in_steps(options, *options.over, body, out, err);
   while (true) {
-    Json answered;
+    ChangeReply answered;
     if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
       return problem;
     write_step(options, answered, out);
-    const bool goes_on = answered.contains("then");
+    const bool goes_on = !answered.then.text.empty();
     if (goes_on && options.request.action == "pool adopt") {
       const int founded = await_adoption_plan(options, err);
       return founded == kExitOk ? run_change(options, in, out, err) : founded;
@@ -401,16 +397,16 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       if (options.request.action == "backend drain" && options.wait && followed == kExitOk) {
         report_drained(options.admin, options.request.name, answered, err);
       }
-      const bool drops = options.request.deletes_orphans && followed == kExitOk &&
-                         !answered.value("migrates", false);
+      const bool drops =
+          options.request.deletes_orphans && followed == kExitOk && !answered.migrates;
       return drops ? delete_orphans_after(options, answered, err) : followed;
     }
+    body = control::parse_operator_request(answered.then.text).value_or(OperatorRequest{});
     if (!options.wait || followed != kExitOk) {
-      err << (answered.contains("moves_slots_of") ? "when the slots have moved" : "afterwards")
-          << ", run: quorate backend remove " << at(answered.at("then"), "name") << "\n";
+      err << (!answered.moves_slots_of.empty() ? "when the slots have moved" : "afterwards")
+          << ", run: quorate backend remove " << body.name << "\n";
       return followed;
     }
-    body = control::parse_operator_request(answered.at("then").dump()).value_or(OperatorRequest{});
   }
 }
 

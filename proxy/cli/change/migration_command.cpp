@@ -10,6 +10,7 @@
 #include "consensus/base/format.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_migration.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/phrases.h"
 #include "proxy/exit_code.h"
@@ -67,19 +68,25 @@ std::vector<admin::PoolReply> pools_meant(std::vector<admin::PoolReply> pools,
   return pools;
 }
 
+struct MigrationRow {
+  std::string pool;
+  admin::MigrationReply migration;
+
+  JSON_FIELDS(pool, flatten(migration))
+};
+
 void show_migrations(const std::vector<admin::PoolReply>& pools, OutputForm form,
                      std::ostream& out) {
-  auto rows = nlohmann::ordered_json::array();
+  std::vector<MigrationRow> rows;
   for (const admin::PoolReply& pool : pools) {
     const auto& newest = pool.migration ? pool.migration : pool.last_migration;
-    rows.push_back({{"pool", pool.name}});
-    rows.back().update(admin::json_of(
-        newest.value_or(admin::MigrationReply{.state = admin::MigrationStatus::kNone})));
+    rows.push_back({pool.name, newest.value_or(
+                                   admin::MigrationReply{.state = admin::MigrationStatus::kNone})});
     if (form == OutputForm::kJson) continue;
     if (rows.size() > 1) out << "\n";
     write_migration(pool, out);
   }
-  if (form == OutputForm::kJson) out << rows.dump(2) << "\n";
+  if (form == OutputForm::kJson) out << common::write_json(rows, 2) << "\n";
 }
 
 int cancel_migration(ChangeOptions change, uint64_t id, std::istream& in, std::ostream& out,
@@ -104,7 +111,7 @@ int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& 
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk)
     return problem;
-  const admin::StatusReply status = admin::read_reply<admin::StatusReply>(answer.body).value();
+  const auto status = reply_in<admin::StatusReply>(answer);
   const std::vector<admin::PoolReply> pools = pools_meant(status.pools, options.request.pool);
   if (pools.empty()) {
     err << "quorate: this proxy serves no pool \"" << options.request.pool << "\"\n";

@@ -7,8 +7,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/command_replies.h"
 #include "proxy/cli/change/change_command.h"
 
 namespace quorate::cli {
@@ -33,7 +32,7 @@ int delete_orphans_before(const ChangeOptions& options, const control::OperatorR
                           std::ostream& err);
 /// Returns the exit code. Waits until the ring has the change, then deletes the newly orphaned
 /// keys. `done` is the proxy's reply to the change.
-int delete_orphans_after(const ChangeOptions& options, const nlohmann::ordered_json& done,
+int delete_orphans_after(const ChangeOptions& options, const admin::ChangeReply& done,
                          std::ostream& err);
 
 }  // namespace quorate::cli

@@ -64,13 +64,12 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
   command.footer("Without a change, the command waits for the rollout that runs.");
 }
 
-int await_rollout(const ChangeOptions& options, const nlohmann::ordered_json& done,
-                  std::ostream& err) {
+int await_rollout(const ChangeOptions& options, const admin::ChangeReply& done, std::ostream& err) {
   using namespace std::chrono_literals;
-  const std::string pool = at(done, "pool");
+  const std::string& pool = done.pool;
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const std::string pending = config::printable(
-        pending_in_rollout(options.admin, pool, done.value("index", uint64_t{0})));
+    const std::string pending =
+        config::printable(pending_in_rollout(options.admin, pool, done.index.value_or(0)));
     if (pending.empty()) return {.exit_code = kExitOk};
     if (waited < 1min) return {.progress = pending};
     return {.exit_code = kExitFailed,

@@ -4,8 +4,8 @@
 #include <iosfwd>
 
 #include <CLI/CLI.hpp>
-#include <nlohmann/json.hpp>
 
+#include "proxy/admin/command_replies.h"
 #include "proxy/cli/change/change_command.h"
 
 namespace quorate::cli {
@@ -14,7 +14,6 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change);
 
 /// Waits until the rollout is complete, for a minute at most. `done` is the proxy's reply to the
 /// change. Returns the exit code.
-int await_rollout(const ChangeOptions& options, const nlohmann::ordered_json& done,
-                  std::ostream& err);
+int await_rollout(const ChangeOptions& options, const admin::ChangeReply& done, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -6,7 +6,9 @@
 #include <sstream>
 #include <thread>
 
+#include "proxy/admin/command_replies.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::cli {
 
@@ -20,7 +22,7 @@ std::string bare_line(std::string text) {
 
 DrillProblem problem_of(const std::string& admin, const AdminAnswer& answer, std::string printed) {
   if (answer.exit_code != kExitOk) return {answer.exit_code, bare_line(std::move(printed)), true};
-  std::string text = field<std::string>(answer.body, "text");
+  std::string text = common::read_json_loosely<admin::Refusal>(answer.text).text;
   if (text.empty()) {
     text = fmt::format("{} answered {}: {:.200}", admin, answer.status, bare_line(answer.text));
   }
@@ -30,7 +32,7 @@ DrillProblem problem_of(const std::string& admin, const AdminAnswer& answer, std
 
 }  // namespace
 
-DrillResult<AdminPorts::Json> AdminPorts::ask(const Request& request) {
+DrillResult<std::string> AdminPorts::ask(const Request& request) {
   std::optional<DrillProblem> problem;
   bool may_have_acted = false;
   const size_t first = preferred_;
@@ -38,9 +40,10 @@ DrillResult<AdminPorts::Json> AdminPorts::ask(const Request& request) {
     const size_t index = (first + tried) % addresses_.size();
     std::ostringstream printed;
     AdminAnswer answer = request(addresses_[index], printed);
-    if (answer.exit_code == kExitOk && answer.status == 200 && answer.body.is_object()) {
+    if (answer.exit_code == kExitOk && answer.status == 200 &&
+        common::is_json_object(answer.text, SIZE_MAX)) {
       preferred_ = index;
-      return std::move(answer.body);
+      return common::write_json(common::RawJson{std::move(answer.text)});
     }
     DrillProblem found = problem_of(addresses_[index], answer, printed.str());
     may_have_acted = may_have_acted || found.may_have_acted;
@@ -55,13 +58,13 @@ DrillResult<AdminPorts::Json> AdminPorts::ask(const Request& request) {
   return base::Failure{std::move(result)};
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Duration timeout) {
+DrillResult<std::string> AdminPorts::get(const std::string& path, base::Duration timeout) {
   return ask([&](const std::string& admin, std::ostream& err) {
     return admin_get(admin, path, err, timeout);
   });
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::get_with_client_data(const std::string& path) {
+DrillResult<std::string> AdminPorts::get_with_client_data(const std::string& path) {
   return ask([&](const std::string& admin, std::ostream& err) {
     std::ostringstream unsaid;
     AdminAnswer answer = admin_get_with_token(admin, path, unsaid);
@@ -69,18 +72,18 @@ DrillResult<AdminPorts::Json> AdminPorts::get_with_client_data(const std::string
   });
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::post(const std::string& path, const std::string& body,
-                                               base::Duration timeout) {
+DrillResult<std::string> AdminPorts::post(const std::string& path, const std::string& body,
+                                          base::Duration timeout) {
   return ask([&](const std::string& admin, std::ostream& err) {
     return admin_post(admin, path, body, err, timeout);
   });
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::post_drill(const Json& body) {
+DrillResult<std::string> AdminPorts::post_drill(const drill::DrillRequest& request) {
   const base::Instant deadline = common::monotonic_now() + kElectionTimeout;
   bool may_have_acted = false;
   while (true) {
-    auto answer = post("/api/v1/drill", json_text(body));
+    auto answer = post("/api/v1/drill", drill::encode(request));
     if (answer.ok()) return answer;
     DrillProblem problem = answer.error();
     may_have_acted = problem.may_have_acted = may_have_acted || problem.may_have_acted;
@@ -89,15 +92,6 @@ DrillResult<AdminPorts::Json> AdminPorts::post_drill(const Json& body) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
-}
-
-std::string json_text(const nlohmann::ordered_json& json, int indent) {
-  return json.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
-}
-
-const nlohmann::ordered_json& part(const nlohmann::ordered_json& object, const char* key) {
-  static const nlohmann::ordered_json kNothing;
-  return object.contains(key) ? object.at(key) : kNothing;
 }
 
 }  // namespace quorate::cli

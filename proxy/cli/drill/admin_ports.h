@@ -8,11 +8,10 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/base/result.h"
 #include "consensus/base/time.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/drill/api/drill_request.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -35,42 +34,27 @@ inline constexpr base::Duration kElectionTimeout = std::chrono::seconds(5);
 
 class AdminPorts {
  public:
-  using Json = nlohmann::ordered_json;
-
   explicit AdminPorts(std::vector<std::string> addresses) : addresses_(std::move(addresses)) {}
 
   const std::vector<std::string>& addresses() const { return addresses_; }
 
-  /// Both return the JSON object of an answer with status 200.
-  DrillResult<Json> get(const std::string& path, base::Duration timeout = kLongTimeout);
-  DrillResult<Json> post(const std::string& path, const std::string& body,
-                         base::Duration timeout = kLongTimeout);
+  /// Both return the JSON object of an answer with status 200, in one line.
+  DrillResult<std::string> get(const std::string& path, base::Duration timeout = kLongTimeout);
+  DrillResult<std::string> post(const std::string& path, const std::string& body,
+                                base::Duration timeout = kLongTimeout);
   /// Like get(). The answer names keys and clients if this user has the proxy's token.
-  DrillResult<Json> get_with_client_data(const std::string& path);
+  DrillResult<std::string> get_with_client_data(const std::string& path);
   /// Sends a request to POST /api/v1/drill. Repeats it for a few seconds while the cluster has no
   /// leader.
-  DrillResult<Json> post_drill(const Json& body);
+  DrillResult<std::string> post_drill(const drill::DrillRequest& request);
 
  private:
   using Request = std::function<AdminAnswer(const std::string& admin, std::ostream& err)>;
 
-  DrillResult<Json> ask(const Request& request);
+  DrillResult<std::string> ask(const Request& request);
 
   const std::vector<std::string> addresses_;
   std::atomic<size_t> preferred_ = 0;
 };
-
-std::string json_text(const nlohmann::ordered_json& json, int indent = -1);
-
-/// Returns the member `key` of a reply. Returns `otherwise` if it is missing or has another type.
-template <typename T>
-T field(const nlohmann::ordered_json& object, const char* key, T otherwise = {}) try {
-  return object.contains(key) ? object.at(key).get<T>() : otherwise;
-} catch (const nlohmann::json::exception&) {
-  return otherwise;
-}
-
-/// Returns the member `key` of a reply, or null.
-const nlohmann::ordered_json& part(const nlohmann::ordered_json& object, const char* key);
 
 }  // namespace quorate::cli

@@ -20,6 +20,7 @@
 #include "proxy/cli/drill/kept_drills.h"
 #include "proxy/cli/drill/report_output.h"
 #include "proxy/cli/drill/scenario_file.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/parser/document.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/utf8.h"
@@ -30,7 +31,30 @@ namespace quorate::cli {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+struct PlannedHypothesis : drill::Hypothesis {
+  JSON_FIELDS(lost_writes, named("longest_pause_ms", longest_pause), errors,
+              named("healthy_within_ms", healthy_within))
+};
+
+struct PlannedPool {
+  std::string name;
+  double keys_hit = 0;
+  std::string expected;
+  PlannedHypothesis hypothesis;
+
+  JSON_FIELDS(name, keys_hit, expected, hypothesis)
+};
+
+/// The plan of a drill, for `--output json`.
+struct PlannedDrill {
+  bool ok = false;
+  std::string title;
+  std::vector<std::string> refusals;
+  std::vector<PlannedPool> pools;
+  std::vector<std::string> lines;
+
+  JSON_FIELDS(ok, title, refusals, pools, lines)
+};
 
 /// Parses options, and keeps the first error.
 struct OptionParser {
@@ -211,7 +235,7 @@ class DrillCall {
     const bool is_refused = !refusals.empty() && !options_.allows_outage;
     const bool is_json = options_.output == "json";
     if (is_json && (options_.dry_run || is_refused)) {
-      out_ << json_text(plan_json(lines, is_refused), 2) << "\n";
+      out_ << plan_json(lines, is_refused) << "\n";
     } else {
       std::ostream& stream = options_.dry_run ? out_ : err_;
       for (const std::string& line : lines) stream << config::printable(line) << "\n";
@@ -226,27 +250,12 @@ class DrillCall {
     return problem ? fail(kExitFailed, *problem) : kExitOk;
   }
 
-  AdminPorts::Json plan_json(const std::vector<std::string>& lines, bool is_refused) const {
-    const auto limit = [](const auto& value) { return value ? Json(*value) : Json(); };
-    const auto millis = [](const std::optional<base::Duration>& time) {
-      return time ? Json(*time / std::chrono::milliseconds(1)) : Json();
-    };
-    Json pools = Json::array();
+  std::string plan_json(const std::vector<std::string>& lines, bool is_refused) const {
+    PlannedDrill planned{!is_refused, drill::title_of(scenario_), plan_.refusals(), {}, lines};
     for (const drill::PoolRecord& pool : plan_.pools) {
-      pools.push_back({{"name", pool.name},
-                       {"keys_hit", pool.keys_hit},
-                       {"expected", pool.expected},
-                       {"hypothesis",
-                        {{"lost_writes", limit(pool.hypothesis.lost_writes)},
-                         {"longest_pause_ms", millis(pool.hypothesis.longest_pause)},
-                         {"errors", limit(pool.hypothesis.errors)},
-                         {"healthy_within_ms", millis(pool.hypothesis.healthy_within)}}}});
+      planned.pools.push_back({pool.name, pool.keys_hit, pool.expected, {pool.hypothesis}});
     }
-    return {{"ok", !is_refused},
-            {"title", drill::title_of(scenario_)},
-            {"refusals", plan_.refusals()},
-            {"pools", std::move(pools)},
-            {"lines", lines}};
+    return common::write_json(planned, 2);
   }
 
   int confirm() {

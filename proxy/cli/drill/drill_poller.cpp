@@ -6,6 +6,8 @@
 
 #include "proxy/cli/drill/fleet_reader.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
+#include "proxy/drill/record/observations.h"
 
 namespace quorate::cli {
 
@@ -50,8 +52,8 @@ void DrillPoller::repeat(base::Duration pause, void (DrillPoller::*task)()) {
 }
 
 void DrillPoller::send_alive() {
-  const auto answer = ports_.post("/api/v1/drill",
-                                  json_text({{"do", "alive"}, {"number", number_}}), kShortTimeout);
+  const drill::DrillRequest request{.kind = drill::DrillRequest::Kind::kAlive, .number = number_};
+  const auto answer = ports_.post("/api/v1/drill", drill::encode(request), kShortTimeout);
   const base::Instant now = common::monotonic_now();
   const std::scoped_lock lock(mutex_);
   if (!answer.ok()) {
@@ -59,23 +61,24 @@ void DrillPoller::send_alive() {
     return;
   }
   last_contact_ = now;
-  if (field<bool>(answer.value(), "running", true)) return;
-  last_poll_.stopped = field<std::string>(answer.value(), "why");
-  if (last_poll_.stopped.empty()) last_poll_.stopped = "the proxies have ended the drill";
+  const auto alive = common::read_json_loosely<drill::DrillAlive>(answer.value());
+  if (alive.running) return;
+  last_poll_.stopped = alive.why.empty() ? "the proxies have ended the drill" : alive.why;
 }
 
 void DrillPoller::read_clients() {
   const auto answer = ports_.get(
       "/api/v1/drill/observations?brief=1&number=" + std::to_string(number_), kShortTimeout);
-  if (!answer.ok() || !part(answer.value(), "pools").is_object()) return;
+  const auto observations = answer.ok() ? drill::decode_observations(answer.value()) : std::nullopt;
+  if (!observations) return;
   const std::scoped_lock lock(mutex_);
-  for (const auto& [name, pool] : part(answer.value(), "pools").items()) {
-    last_poll_.clients[name] = {
-        .commands = field<uint64_t>(pool, "commands"),
-        .errors = field<uint64_t>(pool, "errors"),
-        .unknown = field<uint64_t>(pool, "unknown"),
-        .longest_pause = std::chrono::microseconds(field<int64_t>(pool, "longest_pause_us")),
-        .p99 = std::chrono::microseconds(field<int64_t>(pool, "p99_us"))};
+  for (const auto& [name, traffic] : observations->pools) {
+    const drill::CommandCounts total = traffic.total();
+    last_poll_.clients[name] = {.commands = total.commands,
+                                .errors = total.errors,
+                                .unknown = total.unknown,
+                                .longest_pause = std::chrono::microseconds(total.longest_us),
+                                .p99 = std::chrono::microseconds(total.percentile_us(0.99))};
   }
 }
 

@@ -232,9 +232,9 @@ DrillOutcome DrillRun::finish() {
   if (!warning.empty()) screen_.event(warning);
   const drill::ReportSummary heading =
       drill::read_summary(outcome.report).value_or(drill::ReportSummary{});
-  if (heading.verdict == "failed" || runner_.stopped() == Stop::kLimit) {
+  if (heading.verdict == drill::Verdict::kFailed || runner_.stopped() == Stop::kLimit) {
     outcome.exit_code = kExitDeviated;
-  } else if (!heading.passed()) {
+  } else if (heading.verdict != drill::Verdict::kPassed) {
     outcome.exit_code = failure_code_;
   }
   return outcome;

@@ -10,11 +10,14 @@
 #include "proxy/cli/drill/drill_environment.h"
 #include "proxy/cli/drill/drill_targets.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/drill/report/report.h"
 
 namespace quorate::cli {
 
 namespace {
+
+using DrillRequestKind = drill::DrillRequest::Kind;
 
 /// By this id the proxy recognizes a repeated "begin".
 std::string random_drill_id() {
@@ -31,14 +34,16 @@ class FleetEnvironment final : public DrillEnvironment {
                                     const CanaryOptions& common, CanarySet& canary_set) override {
     using std::chrono::milliseconds;
     const int64_t asked_ms = common::wall_now() / milliseconds(1);
-    const auto answer = ports_.post_drill({{"do", "begin"},
-                                           {"id", random_drill_id()},
-                                           {"title", record.title},
-                                           {"by", record.by},
-                                           {"length_ms", length / milliseconds(1)}});
+    const auto length_ms = std::min<int64_t>(length / milliseconds(1), UINT32_MAX);
+    const auto answer = ports_.post_drill({.kind = DrillRequestKind::kBegin,
+                                           .title = record.title,
+                                           .by = record.by,
+                                           .request_id = random_drill_id(),
+                                           .length_ms = static_cast<uint32_t>(length_ms)});
     if (!answer.ok()) return answer.error();
-    number_ = record.number = field<uint64_t>(answer.value(), "number");
-    record.began_ms = field<int64_t>(answer.value(), "began_ms");
+    const auto begun = common::read_json_loosely<drill::DrillBegun>(answer.value());
+    number_ = record.number = begun.number;
+    record.began_ms = begun.began_ms;
     // A time between the question and the answer shows no difference between the clocks.
     const int64_t answered_ms = std::max<int64_t>(asked_ms, common::wall_now() / milliseconds(1));
     shift_ms_ = record.began_ms - std::clamp(record.began_ms, asked_ms, answered_ms);
@@ -46,7 +51,7 @@ class FleetEnvironment final : public DrillEnvironment {
     for (drill::PoolRecord& pool : record.pools) {
       if (!pool.without_canaries.empty()) continue;
       CanaryOptions options = canary_options(common, pool.name, fleet_info_);
-      options.secret = field<std::string>(answer.value(), "secret");
+      options.secret = begun.secret;
       options.key_prefix = fmt::format("~q:d:{}:", number_);
       pool.without_canaries = canary_set.start(options).value_or("");
     }
@@ -69,19 +74,15 @@ class FleetEnvironment final : public DrillEnvironment {
   }
 
   DrillResult<drill::FaultWindow> inject(const control::Fault& fault) override {
-    control::Fault numbered = fault;
-    numbered.drill = number_;
     const auto answer =
-        ports_.post_drill({{"do", "fault"},
-                           {"number", number_},
-                           {"fault", AdminPorts::Json::parse(control::encode(numbered))}});
+        ports_.post_drill({.kind = DrillRequestKind::kFault, .number = number_, .fault = fault});
     if (!answer.ok()) return base::Failure{answer.error()};
-    return drill::FaultWindow{.began_ms = field<int64_t>(answer.value(), "began_ms"),
-                              .ended_ms = field<int64_t>(answer.value(), "ends_ms")};
+    const auto begun = common::read_json_loosely<drill::FaultBegun>(answer.value());
+    return drill::FaultWindow{.began_ms = begun.began_ms, .ended_ms = begun.ends_ms};
   }
 
   std::optional<std::string> lift() override {
-    const auto answer = ports_.post_drill({{"do", "lift"}, {"number", number_}});
+    const auto answer = ports_.post_drill({.kind = DrillRequestKind::kLift, .number = number_});
     if (answer.ok() || !poller_->last_poll().stopped.empty()) return std::nullopt;
     return answer.error().text;
   }
@@ -95,13 +96,13 @@ class FleetEnvironment final : public DrillEnvironment {
     poller_->watch_fleet(false);
     const auto observations =
         ports_.get_with_client_data(fmt::format("/api/v1/drill/observations?number={}", number_));
-    if (observations.ok()) record.observations = json_text(observations.value());
+    if (observations.ok()) record.observations = observations.value();
     std::string report = drill::make_report(record, earlier_report(record.kind));
     const auto kept = ports_.post("/api/v1/drills", report);
     if (!kept.ok()) warning = "no proxy has kept the report: " + kept.error().text;
     poller_.reset();
     // Without this request the proxy ends the drill a few seconds later.
-    static_cast<void>(ports_.post_drill({{"do", "end"}, {"number", number_}}));
+    static_cast<void>(ports_.post_drill({.kind = DrillRequestKind::kEnd, .number = number_}));
     return report;
   }
 
@@ -109,13 +110,10 @@ class FleetEnvironment final : public DrillEnvironment {
   std::string earlier_report(const std::string& kind) {
     const auto list = ports_.get("/api/v1/drills");
     if (!list.ok()) return {};
-    for (const AdminPorts::Json& row : part(list.value(), "drills")) {
-      const auto verdict = field<std::string>(row, "verdict");
-      const bool is_judged = verdict == "passed" || verdict == "failed";
-      if (!is_judged || field<std::string>(row, "kind") != kind) continue;
-      const auto report =
-          ports_.get(fmt::format("/api/v1/drills/{}", field<uint64_t>(row, "number")));
-      return report.ok() ? json_text(report.value()) : "";
+    for (const auto& row : common::read_json_loosely<drill::DrillList>(list.value()).drills) {
+      if (!row.is_judged() || row.kind != kind) continue;
+      const auto report = ports_.get(fmt::format("/api/v1/drills/{}", row.number));
+      return report.ok() ? report.value() : "";
     }
     return {};
   }

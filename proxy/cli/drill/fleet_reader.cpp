@@ -14,6 +14,7 @@
 #include "proxy/cli/admin_access.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/address.h"
 
 namespace quorate::cli {
@@ -28,7 +29,7 @@ template <class Reply>
 DrillResult<Reply> reply_at(const std::string& admin, const char* path, base::Duration timeout) {
   const auto answer = AdminPorts({admin}).get(path, timeout);
   if (!answer.ok()) return base::Failure{answer.error()};
-  return admin::read_reply<Reply>(answer.value()).value();
+  return common::read_json<Reply>(answer.value(), SIZE_MAX).value();
 }
 
 base::Duration time_or(std::optional<uint64_t> ms, base::Duration otherwise) {

@@ -13,6 +13,7 @@
 #include "proxy/cli/drill/scenario_file.h"
 #include "proxy/cli/operator_name.h"
 #include "proxy/cli/table.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"
 #include "proxy/drill/report/report_page.h"
@@ -24,8 +25,7 @@ namespace {
 DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
   const auto answer = ports.get_with_client_data(fmt::format("/api/v1/drills/{}", number));
   if (answer.ok()) {
-    std::string report = json_text(answer.value());
-    if (drill::read_summary(report)) return report;
+    if (drill::read_summary(answer.value())) return answer.value();
     return base::Failure{
         DrillProblem{.text = "the admin port's reply is not the report of a drill"}};
   }
@@ -62,15 +62,16 @@ int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream&
   const auto answer = AdminPorts(options.admins).get("/api/v1/drills");
   if (!answer.ok()) return print_problem(answer.error(), err);
   Table table({"DRILL", "VERDICT", "BEGAN", "BY", "TITLE"});
-  for (const AdminPorts::Json& row : part(answer.value(), "drills")) {
-    const auto text = [&row](const char* key) { return config::printable(at(row, key)); };
-    table.add({text("number"), text("verdict"),
-               base::format_date_ms(field<int64_t>(row, "began_ms")), text("by"), text("title")});
+  const auto list = common::read_json_loosely<drill::DrillList>(answer.value());
+  for (const drill::ReportSummary& row : list.drills) {
+    const auto text = [](const std::string& words) { return config::printable(cell_of(words)); };
+    table.add({std::to_string(row.number), text(row.verdict.name),
+               base::format_date_ms(row.began_ms), text(row.by), text(row.title)});
   }
   const OutputForm form = options.output == "json"       ? OutputForm::kJson
                           : ::isatty(STDOUT_FILENO) != 0 ? OutputForm::kTable
                                                          : OutputForm::kLines;
-  write(table, part(answer.value(), "drills"), form, out);
+  write(table, list.drills, form, out);
   return kExitOk;
 }
 
@@ -95,15 +96,15 @@ int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream&
 
 int run_drill_stop(const DrillOptions& options, std::ostream& out, std::ostream& err) {
   const auto answer =
-      AdminPorts(options.admins).post_drill({{"do", "stop"}, {"by", operator_name()}});
+      AdminPorts(options.admins)
+          .post_drill({.kind = drill::DrillRequest::Kind::kStop, .by = operator_name()});
   if (!answer.ok()) return print_problem(answer.error(), err);
-  if (field<std::string>(answer.value(), "text").empty()) {
+  const auto ended = common::read_json_loosely<drill::DrillEnded>(answer.value());
+  if (ended.text.empty()) {
     return print_problem({.text = "the admin port's reply does not say that the drill has ended"},
                          err);
   }
-  out << (options.output == "json" ? json_text(answer.value())
-                                   : config::printable(at(answer.value(), "text")))
-      << "\n";
+  out << (options.output == "json" ? answer.value() : config::printable(ended.text)) << "\n";
   return kExitOk;
 }
 

@@ -100,7 +100,7 @@ std::string last_report_in(const std::string& folder, const std::string& kind) {
     const auto text =
         config::read_file(report_stem(folder, number) + ".json", limits::kMaxReportBytes);
     const auto heading = text.ok() ? drill::read_summary(text.value()) : std::nullopt;
-    if (heading && heading->kind == kind && (heading->passed() || heading->verdict == "failed")) {
+    if (heading && heading->kind == kind && heading->is_judged()) {
       return text.value();
     }
   }

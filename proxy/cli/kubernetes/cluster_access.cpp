@@ -22,8 +22,8 @@ std::optional<admin::StatusReply> current_status(const std::string& admins) {
         admin_get(address, "/api/v1/status", ignored, std::chrono::seconds(2));
     if (problem_with(answer, address, ignored) != kExitOk) continue;
     auto status = reply_in<admin::StatusReply>(answer);
-    const bool is_current = status.cluster.has_leader && status.cluster.epoch != 0 &&
-                            !answer.body.at("cluster").contains("outdated");
+    const bool is_current =
+        status.cluster.has_leader && status.cluster.epoch != 0 && status.cluster.outdated.empty();
     if (is_current) return status;
   }
   return std::nullopt;

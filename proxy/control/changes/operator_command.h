@@ -12,6 +12,7 @@
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/group/output.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/control/changes/operator_request.h"
 
 namespace quorate::config {
@@ -26,16 +27,7 @@ struct OperatorCommand {
   bool dry_run = false;
   std::vector<group::Request> steps;  ///< each step starts when the step before is done
   std::string moves_slots_of;         ///< the quorum pool whose slots will move, or empty
-  /// What the operator waits for in a shard after the last step. Servers are named by address.
-  struct Awaits {
-    std::vector<std::string> in_sync;  ///< servers that are to be primary or in sync
-    std::string demoted;               ///< a primary that is to become a replica, or empty
-    /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
-    /// to be fenced at the servers of this pool.
-    std::string fenced_pool;
-
-    bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty(); }
-  } awaits;
+  admin::Awaits awaits;
   /// True if keys of a pool with replicas get other owners, where they are not found. The request
   /// must then say "no_migrate".
   bool hides_keys = false;

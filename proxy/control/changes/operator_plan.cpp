@@ -4,8 +4,7 @@
 #include <variant>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
+#include "proxy/common/json_fields.h"
 #include "proxy/control/changes/consequences.h"
 
 namespace quorate::control {
@@ -106,10 +105,9 @@ std::optional<std::string> add_step(OperatorCommand& command, const cluster::Clu
 
 void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
                        const cluster::Backend& backend) {
-  command.then = nlohmann::json{{"do", "backend remove"},
-                                {"pool", map.pools.at(backend.pool).spec.name},
-                                {"name", backend.spec.name}}
-                     .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  command.then = common::write_json(OperatorRequest{.action = "backend remove",
+                                                    .pool = map.pools.at(backend.pool).spec.name,
+                                                    .name = backend.spec.name});
 }
 
 }  // namespace quorate::control

@@ -2,18 +2,16 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include <nlohmann/json.hpp>
+#include "proxy/common/json_fields.h"
 
 namespace quorate::control {
 
 namespace {
 
-constexpr const char* kKindNames[] = {"dead", "frozen", "slow", "flaky", "corrupt", "rollback"};
-constexpr int64_t kLongestMs = int64_t{24} * 3600 * 1000;
+constexpr uint64_t kLongestMs = uint64_t{24} * 3600 * 1000;
 
 int64_t whole_ms(base::Duration duration) { return duration / std::chrono::milliseconds(1); }
 
@@ -21,7 +19,15 @@ bool is_share(double value) { return value >= 0 && value <= 1; }
 
 }  // namespace
 
-const char* to_string(FaultKind kind) { return kKindNames[static_cast<size_t>(kind)]; }
+JSON_NAMES(FaultKind, "dead", "frozen", "slow", "flaky", "corrupt", "rollback")
+JSON_FIELDS_OF(Fault, defaulted(self.drill), self.kind,
+               defaulted(named("delay_ms", at_most(kLongestMs, self.delay))),
+               defaulted(self.failing), defaulted(self.clients), defaulted(self.backends),
+               defaulted(self.zone), defaulted(self.proxies), defaulted(self.side_a),
+               defaulted(self.side_b), named("length_ms", at_most(kLongestMs, self.length)),
+               defaulted(self.ends_ms))
+
+std::string_view to_string(FaultKind kind) { return common::json_name(kind); }
 
 std::string describe(const Fault& fault) {
   if (!fault.side_a.empty()) {
@@ -44,44 +50,12 @@ const Fault* worse_of(const Fault* first, const Fault& second) {
   return first == nullptr || rank(second) < rank(*first) ? &second : first;
 }
 
-std::string encode(const Fault& fault) {
-  const nlohmann::ordered_json json = {{"drill", fault.drill},
-                                       {"kind", to_string(fault.kind)},
-                                       {"delay_ms", whole_ms(fault.delay)},
-                                       {"failing", fault.failing},
-                                       {"clients", fault.clients},
-                                       {"backends", fault.backends},
-                                       {"zone", fault.zone},
-                                       {"proxies", fault.proxies},
-                                       {"side_a", fault.side_a},
-                                       {"side_b", fault.side_b},
-                                       {"length_ms", whole_ms(fault.length)},
-                                       {"ends_ms", fault.ends_ms}};
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
+std::string encode(const Fault& fault) { return common::write_json(fault); }
 
-std::optional<Fault> decode_fault(std::string_view text) try {
-  using Names = std::vector<std::string>;
-  const auto json = nlohmann::ordered_json::parse(text);
-  const auto* kind = std::ranges::find(kKindNames, json.at("kind").get<std::string>());
-  const auto delay_ms = json.value("delay_ms", int64_t{0});
-  const auto length_ms = json.at("length_ms").get<int64_t>();
-  if (kind == std::end(kKindNames) || delay_ms < 0 || delay_ms > kLongestMs || length_ms <= 0 ||
-      length_ms > kLongestMs) {
-    return std::nullopt;
-  }
-  Fault fault{.drill = json.value("drill", uint64_t{0}),
-              .kind = static_cast<FaultKind>(kind - kKindNames),
-              .delay = std::chrono::milliseconds(delay_ms),
-              .failing = json.value("failing", 0.0),
-              .clients = json.value("clients", 1.0),
-              .backends = json.value("backends", Names{}),
-              .zone = json.value("zone", ""),
-              .proxies = json.value("proxies", Names{}),
-              .side_a = json.value("side_a", Names{}),
-              .side_b = json.value("side_b", Names{}),
-              .length = std::chrono::milliseconds(length_ms),
-              .ends_ms = json.value("ends_ms", int64_t{0})};
+std::optional<Fault> decode_fault(std::string_view text) {
+  auto read = common::read_json<Fault>(text);
+  if (!read || read.value().length == base::Duration{}) return std::nullopt;
+  Fault fault = std::move(read).value();
   const int targets = !fault.backends.empty() + !fault.zone.empty() + !fault.proxies.empty() +
                       !fault.side_a.empty();
   if (targets != 1 || fault.side_a.empty() != fault.side_b.empty() || !is_share(fault.failing) ||
@@ -89,8 +63,6 @@ std::optional<Fault> decode_fault(std::string_view text) try {
     return std::nullopt;
   }
   return fault;
-} catch (const nlohmann::json::exception&) {
-  return std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -48,7 +48,7 @@ struct Fault {
   bool operator==(const Fault&) const = default;
 };
 
-const char* to_string(FaultKind kind);
+std::string_view to_string(FaultKind kind);
 /// Returns words such as "backend 10.0.1.1:6379 slow by 200ms", without the fault's length.
 std::string describe(const Fault& fault);
 

@@ -2,9 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "proxy/common/json_fields.h"
 
 namespace quorate::control {
+
+JSON_FIELDS_OF(RunningDrill, self.title, self.by, self.began_ms, self.ends_ms, self.request)
 
 std::optional<RunningDrill> running_drill(const cluster::ClusterMap& map) {
   const cluster::Lease* lease = map.drill();
@@ -12,27 +16,15 @@ std::optional<RunningDrill> running_drill(const cluster::ClusterMap& map) {
   return drill_of(*lease);
 }
 
-RunningDrill drill_of(const cluster::Lease& lease) try {
-  const auto json = nlohmann::ordered_json::parse(lease.what);
-  return {.number = lease.drill,
-          .title = json.at("title").get<std::string>(),
-          .by = json.at("by").get<std::string>(),
-          .secret = lease.nonce,
-          .began_ms = json.at("began_ms").get<int64_t>(),
-          .ends_ms = json.at("ends_ms").get<int64_t>(),
-          .request = json.at("request").get<std::string>()};
-} catch (const nlohmann::json::exception&) {
-  return {.number = lease.drill, .secret = lease.nonce};
+RunningDrill drill_of(const cluster::Lease& lease) {
+  auto read = common::read_json<RunningDrill>(lease.what);
+  RunningDrill drill = read ? std::move(read).value() : RunningDrill{};
+  drill.number = lease.drill;
+  drill.secret = lease.nonce;
+  return drill;
 }
 
-std::string lease_text(const RunningDrill& drill) {
-  const nlohmann::ordered_json json = {{"title", drill.title},
-                                       {"by", drill.by},
-                                       {"began_ms", drill.began_ms},
-                                       {"ends_ms", drill.ends_ms},
-                                       {"request", drill.request}};
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
+std::string lease_text(const RunningDrill& drill) { return common::write_json(drill); }
 
 std::string secret_text(const cluster::Nonce& secret) {
   return fmt::format("{:016x}{:016x}", secret.high, secret.low);

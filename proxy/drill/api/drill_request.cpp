@@ -3,21 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
-#include "proxy/common/untrusted_json.h"
 #include "proxy/control/faults/active_faults.h"
 #include "proxy/control/faults/share_refusal.h"
 
 namespace quorate::drill {
 
+JSON_NAMES(DrillRequest::Kind, "begin", "fault", "lift", "alive", "end", "stop")
+
 namespace {
 
-constexpr std::string_view kRequestNames[] = {"begin", "fault", "lift", "alive", "end", "stop"};
 constexpr size_t kLongestTitle = 512;
 constexpr size_t kLongestSender = 200;
 constexpr size_t kLongestRequestId = 64;
@@ -34,16 +31,24 @@ bool is_plain(std::string_view text) {
   return true;
 }
 
-/// Reads the fields of a request, and keeps the first problem.
-class RequestFields {
+/// A request as its sender has written it.
+struct RequestBody {
+  std::optional<DrillRequest::Kind> kind{};
+  std::optional<std::string> id{};
+  std::string title{};
+  std::optional<std::string> by{};
+  uint64_t length_ms = 0;
+  uint64_t number = 0;
+  common::RawJson fault{};
+
+  JSON_FIELDS(named("do", kind), omit_empty(id), omit_empty(title), omit_empty(by),
+              omit_empty(length_ms), omit_empty(at_most(INT64_MAX, number)), omit_empty(fault))
+};
+
+/// Checks the fields of a request, and keeps the first problem.
+class RequestCheck {
  public:
-  explicit RequestFields(const nlohmann::ordered_json& json) : json_(json) {}
-
-  bool has(const char* key) const { return json_.contains(key); }
-
-  std::string text(const char* key, size_t longest) {
-    const bool is_text = has(key) && json_.at(key).is_string();
-    std::string value = is_text ? json_.at(key).get<std::string>() : "";
+  std::string text(const char* key, std::string value, size_t longest) {
     if (value.empty() || value.size() > longest || !is_plain(value)) {
       note(fmt::format("\"{}\" must be a text of 1 to {} bytes without control characters", key,
                        longest));
@@ -51,18 +56,15 @@ class RequestFields {
     return value;
   }
 
-  uint64_t count(const char* key, uint64_t max) {
-    const bool is_count = has(key) && json_.at(key).is_number_unsigned();
-    const uint64_t value = is_count ? json_.at(key).get<uint64_t>() : 0;
+  uint64_t count(const char* key, uint64_t value, uint64_t max) {
     if (value == 0 || value > max) {
       note(fmt::format("\"{}\" must be a whole number from 1 to {}", key, max));
     }
     return value;
   }
 
-  control::Fault fault() {
-    auto fault = has("fault") ? control::decode_fault(json_.at("fault").dump()) : std::nullopt;
-    if (fault) return std::move(*fault);
+  control::Fault fault(const common::RawJson& value) {
+    if (auto fault = control::decode_fault(value.text)) return std::move(*fault);
     note(
         "\"fault\" needs a kind (dead, frozen, slow, flaky, corrupt, rollback), a length_ms of "
         "at most 24 h, shares from 0 to 1, and one target: backends, zone, proxies, or side_a with "
@@ -77,7 +79,6 @@ class RequestFields {
     if (problem_.empty()) problem_ = std::move(problem);
   }
 
-  const nlohmann::ordered_json& json_;
   std::string problem_;
 };
 
@@ -103,32 +104,48 @@ std::optional<std::string> refusal_for_answers(const control::Fault& fault,
 
 }  // namespace
 
+std::string encode(const DrillRequest& request) {
+  RequestBody body{.kind = request.kind,
+                   .title = request.title,
+                   .length_ms = request.length_ms,
+                   .number = request.number};
+  if (!request.request_id.empty()) body.id = request.request_id;
+  if (!request.by.empty()) body.by = request.by;
+  if (request.kind == DrillRequest::Kind::kFault) body.fault = {control::encode(request.fault)};
+  return common::write_json(body);
+}
+
 base::Result<DrillRequest, std::string> parse_request(std::string_view body) {
-  const auto json = common::parse_untrusted_json<nlohmann::ordered_json>(body);
-  if (!json.is_object()) return base::Failure{std::string("the body must be a JSON object")};
-  RequestFields fields(json);
-  const auto* name = std::ranges::find(kRequestNames, fields.text("do", kLongestRequestId));
-  if (name == std::end(kRequestNames)) {
-    return base::Failure{fmt::format("\"do\" must be one of {}", fmt::join(kRequestNames, ", "))};
+  if (!common::is_json_object(body))
+    return base::Failure{std::string("the body must be a JSON object")};
+  const auto sent = common::read_json_loosely<RequestBody>(body);
+  if (!sent.kind) {
+    return base::Failure{
+        fmt::format("\"do\" must be one of {}", fmt::join(json_names(DrillRequest::Kind{}), ", "))};
   }
-  DrillRequest request{.kind = static_cast<DrillRequest::Kind>(name - kRequestNames)};
+  RequestCheck check;
+  DrillRequest request{.kind = *sent.kind};
   if (request.kind == DrillRequest::Kind::kBegin) {
-    request.title = fields.text("title", kLongestTitle);
-    request.by = fields.text("by", kLongestSender);
-    request.length_ms = static_cast<uint32_t>(fields.count("length_ms", kLongestDrillMs));
-    if (fields.has("id")) request.request_id = fields.text("id", kLongestRequestId);
+    request.title = check.text("title", sent.title, kLongestTitle);
+    request.by = check.text("by", sent.by.value_or(""), kLongestSender);
+    request.length_ms =
+        static_cast<uint32_t>(check.count("length_ms", sent.length_ms, kLongestDrillMs));
+    if (sent.id) request.request_id = check.text("id", *sent.id, kLongestRequestId);
   } else if (request.kind == DrillRequest::Kind::kStop) {
     // A stop must not fail for lack of a name.
-    request.by = fields.has("by") ? fields.text("by", kLongestSender) : "an operator";
+    request.by = check.text("by", sent.by.value_or("an operator"), kLongestSender);
   } else {
-    request.number = fields.count("number", INT64_MAX);
+    request.number = check.count("number", sent.number, INT64_MAX);
   }
   if (request.kind == DrillRequest::Kind::kFault) {
-    request.fault = fields.fault();
+    request.fault = check.fault(sent.fault);
     request.fault.drill = request.number;
     request.fault.ends_ms = 0;
   }
-  if (!fields.problem().empty()) return base::Failure{fields.problem()};
+  if (!check.problem().empty()) return base::Failure{check.problem()};
+  // The loose reader has passed over an optional field of a wrong type.
+  if (const auto exact = common::read_json<RequestBody>(body); !exact)
+    return base::Failure{exact.error()};
   return request;
 }
 

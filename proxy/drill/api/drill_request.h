@@ -1,4 +1,4 @@
-// DrillRequest: the body of POST /api/v1/drill, read and checked. Pure.
+// DrillRequest: the body of POST /api/v1/drill, read and checked; and the replies to it. Pure.
 //
 //   {"do":"begin","title","by","length_ms","id"}   a retry with the same id gets the same drill
 //   {"do":"fault","number","fault":{…}}            see fault.h; a retry gets the active fault
@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/control/faults/fault.h"
 
 namespace quorate::drill {
@@ -32,8 +33,47 @@ struct DrillRequest {
   control::Fault fault{};  ///< has the drill's number, and no end yet
 };
 
+std::string encode(const DrillRequest& request);
 /// Returns the request, or an error message. No text of the request has a control character.
 base::Result<DrillRequest, std::string> parse_request(std::string_view body);
+
+/// The reply to "begin".
+struct DrillBegun {
+  bool ok = true;
+  uint64_t number = 0;
+  std::string secret{};  ///< see control::secret_text()
+  int64_t began_ms = 0;
+
+  JSON_FIELDS(ok, number, secret, began_ms)
+};
+
+/// The reply to "fault".
+struct FaultBegun {
+  bool ok = true;
+  int64_t began_ms = 0;
+  int64_t ends_ms = 0;
+
+  JSON_FIELDS(ok, began_ms, ends_ms)
+};
+
+/// The reply to "alive".
+struct DrillAlive {
+  bool ok = true;
+  bool running = true;
+  std::string why{};  ///< why the drill does not run
+
+  JSON_FIELDS(ok, running, why)
+};
+
+/// The reply to "end" and "stop".
+struct DrillEnded {
+  bool ok = true;
+  std::optional<uint64_t> number{};  ///< nullopt if no drill has run
+  std::optional<bool> agreed{};      ///< false if the cluster map still has the drill
+  std::string text{};
+
+  JSON_FIELDS(ok, number, omit_empty(agreed), text)
+};
 
 /// All that a fault can name.
 struct Targets {

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/common/json_fields.h"
 #include "proxy/drill/record/traffic.h"
 
 namespace quorate::drill {
@@ -22,6 +23,8 @@ struct Occurrence {
   int64_t time_ms = 0;
 
   bool operator==(const Occurrence&) const = default;
+
+  JSON_FIELDS(at_most_bytes(kNameBytes, proxy), time_ms)
 };
 
 /// The kind of the event in which a proxy has evidence against a server, from a canary key.

@@ -12,10 +12,16 @@
 #include <string>
 #include <vector>
 
+#include "proxy/common/json_fields.h"
+
 namespace quorate::drill {
 
 /// The length of a sample that was never joined. Samples begin at multiples of this time.
 inline constexpr int64_t kSampleMs = 250;
+
+/// The bounds on the texts in another proxy's observations.
+inline constexpr size_t kNameBytes = 128;
+inline constexpr size_t kSentenceBytes = 512;
 
 /// The commands that ended in some time.
 struct CommandCounts {
@@ -55,6 +61,9 @@ struct AffectedClient {
   uint64_t longest_us = 0;
 
   bool operator==(const AffectedClient&) const = default;
+
+  JSON_FIELDS(at_most_bytes(kNameBytes, name), at_most_bytes(kNameBytes, address),
+              at_most_bytes(kNameBytes, proxy), waited, errors, unknown, longest_us)
 };
 
 struct Traffic {

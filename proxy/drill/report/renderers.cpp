@@ -9,23 +9,22 @@
 
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
-#include "proxy/common/loose_json.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/measurements.h"
 #include "proxy/drill/report/report.h"
+#include "proxy/drill/report/report_json.h"
 #include "proxy/drill/report/wording.h"
 
 namespace quorate::drill {
 
 namespace {
 
+using wording::harmless;
+
 constexpr size_t kColumns = 120;
 constexpr size_t kLabelColumns = 13;
 constexpr std::string_view kDamaged = "This is not a drill's report, or it is damaged.";
-
-std::string words_of(const common::loose::Json& object, const char* name) {
-  return wording::harmless(common::loose::text(object, name));
-}
 
 std::string capitals(std::string text) {
   for (char& c : text) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
@@ -39,53 +38,44 @@ struct Section {
   std::vector<ReportLine> lines;
 };
 
-void add_lines(const common::loose::Json& json, Section& section) {
-  for (const common::loose::Json& line : common::loose::list(json, "lines")) {
-    section.lines.push_back(
-        {wording::harmless(common::loose::text(line, "label"), kLabelColumns - 4),
-         words_of(line, "text")});
-    if (const std::string data = words_of(line, "client_data"); !data.empty())
-      section.lines.back().text += "; " + data;
+void add_lines(const std::vector<ReportLine>& lines, Section& section) {
+  for (const ReportLine& line : lines) {
+    section.lines.push_back({harmless(line.label, kLabelColumns - 4), harmless(line.text)});
+    if (!line.client_data.empty()) section.lines.back().text += "; " + harmless(line.client_data);
   }
 }
 
-Section pool_section(const common::loose::Json& pool) {
-  const std::string consistency = words_of(pool, "consistency");
-  Section section{consistency.empty()
-                      ? words_of(pool, "name")
-                      : fmt::format("Pool {} ({})", words_of(pool, "name"), consistency),
-                  words_of(pool, "verdict"),
+Section pool_section(const ReportedPool& pool) {
+  Section section{pool.consistency.empty() ? harmless(pool.name)
+                                           : fmt::format("Pool {} ({})", harmless(pool.name),
+                                                         harmless(pool.consistency)),
+                  harmless(pool.verdict.name),
                   {}};
-  if (std::string plan = words_of(pool, "plan"); !plan.empty()) {
-    section.lines.push_back({"plan", std::move(plan)});
+  if (!pool.plan.empty()) section.lines.push_back({"plan", harmless(pool.plan)});
+  for (const ReportedExpectation& one : pool.expectations) {
+    section.lines.push_back({one.outcome == CheckOutcome::kPassed   ? "passed"
+                             : one.outcome == CheckOutcome::kFailed ? "FAILED"
+                                                                    : "UNPROVEN",
+                             harmless(one.wanted) + ": " + harmless(one.found)});
   }
-  for (const common::loose::Json& one : common::loose::list(pool, "expectations")) {
-    const std::string outcome = common::loose::text(one, "outcome");
-    section.lines.push_back({outcome == "passed"   ? "passed"
-                             : outcome == "failed" ? "FAILED"
-                                                   : "UNPROVEN",
-                             words_of(one, "wanted") + ": " + words_of(one, "found")});
-  }
-  add_lines(pool, section);
+  add_lines(pool.lines, section);
   return section;
 }
 
-/// Returns no section if `json` is not a report.
-std::vector<Section> sections_of(const common::loose::Json& json) {
-  if (common::loose::text(json, "verdict").empty()) return {};
-  const uint64_t number = common::loose::count(json, "number");
-  Section drill{fmt::format("Drill{}: {}", number == 0 ? "" : fmt::format(" {}", number),
-                            words_of(json, "title")),
-                words_of(json, "verdict"),
-                {{"by", words_of(json, "by") + ", " +
-                            base::format_date_ms(common::loose::time(json, "began_ms"))}}};
-  for (const std::string& reason : common::loose::texts(json, "reasons")) {
-    drill.lines.push_back({"reason", wording::harmless(reason)});
+/// Returns no section if `report` was read from a text that is not a report.
+std::vector<Section> sections_of(const Report& report) {
+  if (report.verdict.name.empty()) return {};
+  Section drill{
+      fmt::format("Drill{}: {}", report.number == 0 ? "" : fmt::format(" {}", report.number),
+                  harmless(report.title)),
+      harmless(report.verdict.name),
+      {{"by", harmless(report.by) + ", " + base::format_date_ms(report.began_ms)}}};
+  for (const std::string& reason : report.reasons) {
+    drill.lines.push_back({"reason", harmless(reason)});
   }
-  add_lines(json, drill);
+  add_lines(report.lines, drill);
   std::vector<Section> sections = {std::move(drill)};
-  for (const common::loose::Json& pool : common::loose::list(json, "pools"))
-    sections.push_back(pool_section(pool));
+  for (const ReportedPool& pool : report.pools) sections.push_back(pool_section(pool));
   return sections;
 }
 
@@ -126,7 +116,7 @@ std::string painted(const std::string& word, bool colour) {
 
 std::string section_text(const Section& section, bool colour) {
   constexpr size_t kVerdictBytes = 16;
-  const std::string verdict = capitals(wording::harmless(section.verdict, kVerdictBytes));
+  const std::string verdict = capitals(harmless(section.verdict, kVerdictBytes));
   std::string text;
   for (const std::string_view row : wrap(section.heading, kColumns - kVerdictBytes - 4)) {
     text += text.empty() ? fmt::format("{}   {}\n", row, painted(verdict, colour))
@@ -200,28 +190,27 @@ std::string markdown(std::string_view text) {
 
 std::string render_text(std::string_view report, bool colour) {
   std::string text;
-  for (const Section& section : sections_of(common::loose::parse(report))) {
+  for (const Section& section : sections_of(common::read_json_loosely<Report>(report))) {
     text += (text.empty() ? "" : "\n") + section_text(section, colour);
   }
   return text.empty() ? std::string(kDamaged) + "\n" : text;
 }
 
 std::string render_junit(std::string_view report) {
-  const common::loose::Json json = common::loose::parse(report);
-  const std::vector<Section> sections = sections_of(json);
-  std::vector<std::string> reasons = common::loose::texts(json, "reasons");
+  const auto read = common::read_json_loosely<Report>(report);
+  const std::vector<Section> sections = sections_of(read);
+  std::vector<std::string> reasons = read.reasons;
   if (sections.empty()) reasons = {std::string(kDamaged)};
   JunitSuite suite;
   suite.add("drill", "the drill passes", sections.empty() ? "damaged" : sections[0].verdict,
-            wording::harmless(fmt::format("{}", fmt::join(reasons, ". "))));
-  for (const common::loose::Json& pool : common::loose::list(json, "pools")) {
-    for (const common::loose::Json& one : common::loose::list(pool, "expectations")) {
-      suite.add("drill." + words_of(pool, "name"), words_of(one, "wanted"),
-                words_of(one, "outcome"), words_of(one, "found"));
+            harmless(fmt::format("{}", fmt::join(reasons, ". "))));
+  for (const ReportedPool& pool : read.pools) {
+    for (const ReportedExpectation& one : pool.expectations) {
+      suite.add("drill." + harmless(pool.name), harmless(one.wanted), harmless(one.outcome.name),
+                harmless(one.found));
     }
   }
-  const int64_t length_ms = std::max<int64_t>(
-      common::loose::time(json, "ended_ms") - common::loose::time(json, "began_ms"), 0);
+  const int64_t length_ms = std::max<int64_t>(read.ended_ms - read.began_ms, 0);
   const std::string sums =
       fmt::format(R"(tests="{}" failures="{}" errors="{}" time="{:.3f}")", suite.tests,
                   suite.failures, suite.errors, static_cast<double>(length_ms) / 1000);
@@ -235,7 +224,7 @@ std::string render_junit(std::string_view report) {
 
 std::string render_markdown(std::string_view report) {
   std::string text;
-  for (const Section& section : sections_of(common::loose::parse(report))) {
+  for (const Section& section : sections_of(common::read_json_loosely<Report>(report))) {
     text += fmt::format("{} {}: {}\n\n| | |\n|---|---|\n", text.empty() ? "#" : "\n##",
                         markdown(section.heading), markdown(capitals(section.verdict)));
     for (const ReportLine& line : section.lines) {

@@ -9,6 +9,7 @@
 
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
+#include "proxy/drill/report/report_json.h"
 #include "proxy/drill/report/report_lines.h"
 #include "proxy/drill/report/report_stats.h"
 #include "proxy/drill/report/verdict.h"
@@ -21,63 +22,71 @@ namespace {
 constexpr uint64_t kFormat = 1;
 constexpr size_t kHeadingBytes = 512;
 constexpr size_t kMaxReasons = 50;
-// By CheckOutcome.
-constexpr const char* kOutcomes[] = {"passed", "unproven", "failed"};
-constexpr const char* kVerdicts[] = {"passed", "inconclusive", "failed"};
 
-common::loose::Json lines_json(const std::vector<ReportLine>& lines) {
-  common::loose::Json json = common::loose::Json::array();
-  for (const ReportLine& line : lines) {
-    json.push_back({{"label", line.label}, {"text", wording::harmless(line.text)}});
-    if (!line.client_data.empty()) json.back()["client_data"] = wording::harmless(line.client_data);
+/// The fields of a report whose drill has sent nothing.
+struct AbandonedReport : Report {
+  JSON_FIELDS(format, number, title, kind, by, verdict, reasons, began_ms, pools)
+};
+
+/// The fields of a report that read_summary() needs.
+struct SummarizedReport {
+  uint64_t format = 0;
+  ReportSummary summary{};
+
+  JSON_FIELDS(format, flatten(summary))
+};
+
+Verdict verdict_of(CheckOutcome worst) {
+  if (worst == CheckOutcome::kPassed) return Verdict::kPassed;
+  return worst == CheckOutcome::kFailed ? Verdict::kFailed : Verdict::kInconclusive;
+}
+
+std::vector<ReportLine> harmless_lines(std::vector<ReportLine> lines) {
+  for (ReportLine& line : lines) {
+    line.text = wording::harmless(line.text);
+    line.client_data = wording::harmless(line.client_data);
   }
-  return json;
+  return lines;
 }
 
 /// Returns what has changed between the same pool in two reports, or an empty string.
-std::string comparison(const common::loose::Json& then, const common::loose::Json& now) {
+std::string comparison(const ReportedPool& then, const ReportedPool& now) {
   std::vector<std::string> parts;
-  const auto compare = [&](const char* words, const common::loose::Json& was,
-                           const common::loose::Json& is, std::string (*written)(uint64_t)) {
-    if (!was.is_number() || !is.is_number()) return;
-    parts.push_back(fmt::format("{} {} → {}", words, written(common::loose::count(was)),
-                                written(common::loose::count(is))));
+  const auto compare = [&](const char* words, std::optional<uint64_t> was,
+                           std::optional<uint64_t> is, std::string (*written)(uint64_t)) {
+    if (was && is) parts.push_back(fmt::format("{} {} → {}", words, written(*was), written(*is)));
   };
-  const auto clients = [](const common::loose::Json& pool) -> auto& {
-    return common::loose::field(pool, "clients");
-  };
-  compare("longest pause", common::loose::field(then, "longest_pause_us"),
-          common::loose::field(now, "longest_pause_us"), wording::time_us);
-  compare("lost writes", common::loose::field(then, "lost_writes"),
-          common::loose::field(now, "lost_writes"), base::format_count);
-  compare("errors of real clients", common::loose::field(clients(then), "errors"),
-          common::loose::field(clients(now), "errors"), base::format_count);
-  compare("their p99",
-          common::loose::field(common::loose::field(clients(then), "during"), "p99_us"),
-          common::loose::field(common::loose::field(clients(now), "during"), "p99_us"),
-          wording::time_us);
+  compare("longest pause", then.longest_pause_us, now.longest_pause_us, wording::time_us);
+  compare("lost writes", then.lost_writes, now.lost_writes, base::format_count);
+  if (then.clients && now.clients) {
+    const ReportedClients& was = *then.clients;
+    const ReportedClients& is = *now.clients;
+    compare("errors of real clients", was.total.errors, is.total.errors, base::format_count);
+    if (was.during && is.during)
+      compare("their p99", was.during->p99_us, is.during->p99_us, wording::time_us);
+  }
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 /// Makes the JSON of one report.
 class ReportMaker {
  public:
-  ReportMaker(const DrillRecord& record, const Observations& observations,
-              const common::loose::Json& earlier)
+  ReportMaker(const DrillRecord& record, const Observations& observations, const Report& earlier)
       : record_(record), observations_(observations), earlier_(earlier) {}
 
   /// With `detail.items` 0, a pool keeps only its verdict and its main numbers.
   std::string make(const Detail& detail, size_t max_events) && {
-    common::loose::Json pools = common::loose::Json::array();
-    for (const PoolRecord& pool : record_.pools) pools.push_back(pool_json(pool, detail));
+    std::vector<ReportedPool> pools;
+    pools.reserve(record_.pools.size());
+    for (const PoolRecord& pool : record_.pools) pools.push_back(reported_pool(pool, detail));
     if (record_.windows.empty()) object(CheckOutcome::kUnproven, "no fault began");
     if (record_.pools.empty()) object(CheckOutcome::kUnproven, "no pool was checked");
     if (is_quorate() && observations_.reporters.empty()) {
       object(CheckOutcome::kUnproven, "no proxy sent its observations");
     }
-    const char* verdict = kVerdicts[static_cast<size_t>(worst_)];
+    Verdict verdict = verdict_of(worst_);
     if (!record_.aborted.empty()) {
-      if (worst_ != CheckOutcome::kFailed) verdict = "aborted";
+      if (worst_ != CheckOutcome::kFailed) verdict = Verdict::kAborted;
       reasons_.insert(reasons_.begin(),
                       wording::harmless("the drill ended early: " + record_.aborted));
     }
@@ -87,33 +96,31 @@ class ReportMaker {
     }
     Observations shown{.events = observations_.events};
     shown.shorten(0, max_events);
-    const auto after_ms = healthy_after_ms(record_);
-    common::loose::Json reporters = common::loose::Json::array();
+    std::vector<std::string> reporters;
     for (const auto& [name, since_ms] : observations_.reporters) reporters.push_back(name);
-    return common::loose::dump(
-        {{"format", kFormat},
-         {"number", record_.number},
-         {"title", wording::harmless(record_.title, kHeadingBytes)},
-         {"kind", record_.kind},
-         {"by", wording::harmless(record_.by, kHeadingBytes)},
-         {"verdict", verdict},
-         {"reasons", reasons_},
-         {"began_ms", record_.began_ms},
-         {"ended_ms", record_.ended_ms},
-         {"healthy_after_ms", after_ms ? common::loose::Json(*after_ms) : common::loose::Json()},
-         {"aborted", wording::harmless(record_.aborted)},
-         {"scenario", record_.scenario},
-         {"windows", windows_json(record_, detail)},
-         {"reported_by", std::move(reporters)},
-         {"silent", observations_.silent},
-         {"lines", lines_json(lines())},
-         {"pools", std::move(pools)},
-         {"events", events_json(shown)},
-         {"earlier", earlier_json()}});
+    return common::write_json(Report{.format = kFormat,
+                                     .number = record_.number,
+                                     .title = wording::harmless(record_.title, kHeadingBytes),
+                                     .kind = record_.kind,
+                                     .by = wording::harmless(record_.by, kHeadingBytes),
+                                     .verdict = verdict,
+                                     .reasons = reasons_,
+                                     .began_ms = record_.began_ms,
+                                     .ended_ms = record_.ended_ms,
+                                     .healthy_after_ms = healthy_after_ms(record_),
+                                     .aborted = wording::harmless(record_.aborted),
+                                     .scenario = record_.scenario,
+                                     .windows = reported_windows(record_, detail),
+                                     .reported_by = std::move(reporters),
+                                     .silent = observations_.silent,
+                                     .lines = harmless_lines(lines()),
+                                     .pools = std::move(pools),
+                                     .events = reported_events(shown),
+                                     .earlier = earlier_drill()});
   }
 
  private:
-  bool has_earlier() const { return common::loose::field(earlier_, "verdict").is_string(); }
+  bool has_earlier() const { return !earlier_.verdict.name.empty(); }
 
   bool is_quorate() const {
     return std::ranges::any_of(record_.pools,
@@ -129,19 +136,16 @@ class ReportMaker {
     reasons_.insert(place, wording::harmless(reason));
   }
 
-  common::loose::Json pool_json(const PoolRecord& pool, const Detail& detail) {
+  ReportedPool reported_pool(const PoolRecord& pool, const Detail& detail) {
     const PoolMeasurements measured = measurements_of(record_, pool, observations_);
     CheckOutcome worst = CheckOutcome::kPassed;
-    common::loose::Json expectations = common::loose::Json::array();
+    std::vector<ReportedExpectation> expectations;
     for (const Expectation& one : evaluate(record_, measured)) {
       worst = std::max(worst, one.outcome);
       object(one.outcome,
              fmt::format("{}: expected {}; {}: {}", pool.name, one.wanted,
                          one.outcome == CheckOutcome::kFailed ? "found" : "no proof", one.found));
-      expectations.push_back({{"name", one.name},
-                              {"wanted", one.wanted},
-                              {"found", one.found},
-                              {"outcome", kOutcomes[static_cast<size_t>(one.outcome)]}});
+      expectations.push_back({one.name, one.wanted, one.found, one.outcome});
     }
     if (const std::string harm = harm_to_writes(measured);
         worst == CheckOutcome::kPassed && !harm.empty() && allowed_harm_.size() < kMaxReasons) {
@@ -151,39 +155,34 @@ class ReportMaker {
     const bool knows_losses = pool.canaries && pool.canaries->acknowledged > 0 &&
                               pool.canaries->unchecked == 0 && !measured.has_uncounted_loss();
     const uint64_t lost = measured.lost_writes();
-    const auto pause_us = measured.longest_pause_us();
-    common::loose::Json json = {
-        {"name", pool.name},
-        {"consistency", pool.consistency},
-        {"on_eject", pool.on_eject},
-        {"keys_hit", pool.keys_hit},
-        {"plan", wording::harmless(pool.expected, kHeadingBytes)},
-        {"verdict", kVerdicts[static_cast<size_t>(worst)]},
-        {"expectations", std::move(expectations)},
-        {"longest_pause_us", pause_us ? common::loose::Json(*pause_us) : common::loose::Json()},
-        {"lost_writes",
-         lost > 0 || knows_losses ? common::loose::Json(lost) : common::loose::Json()}};
+    ReportedPool reported{
+        .name = pool.name,
+        .consistency = pool.consistency,
+        .on_eject = pool.on_eject,
+        .keys_hit = pool.keys_hit,
+        .plan = wording::harmless(pool.expected, kHeadingBytes),
+        .verdict = verdict_of(worst),
+        .expectations = std::move(expectations),
+        .longest_pause_us = measured.longest_pause_us(),
+        .lost_writes = lost > 0 || knows_losses ? std::optional(lost) : std::nullopt};
     if (!pool.faulty_servers.empty()) {
-      const auto after_ms = named_after_ms(namings_of(record_, measured));
-      json["named_after_ms"] = after_ms ? common::loose::Json(*after_ms) : common::loose::Json();
+      reported.named_after_ms.emplace(named_after_ms(namings_of(record_, measured)));
     }
-    if (detail.items == 0) return json;
-    json["clients"] = clients_json(measured, detail);
-    json["canaries"] = canaries_json(pool, detail);
-    json["without_canaries"] = wording::harmless(pool.without_canaries, kHeadingBytes);
-    json["writes_lost"] = losses_json(measured, detail);
+    if (detail.items == 0) return reported;
+    reported.has_details = true;
+    reported.clients = reported_clients(measured, detail);
+    reported.canaries = reported_canaries(pool, detail);
+    reported.without_canaries = wording::harmless(pool.without_canaries, kHeadingBytes);
+    reported.writes_lost = reported_losses(measured, detail);
     std::vector<ReportLine> told =
         describe_pool(record_, measured, !observations_.reporters.empty());
-    for (const common::loose::Json& then : common::loose::list(earlier_, "pools")) {
-      if (!has_earlier() || common::loose::text(then, "name") != pool.name) continue;
-      const std::string text = comparison(then, json);
-      if (text.empty()) break;
-      told.push_back({"previous",
-                      fmt::format("drill {}: {}", common::loose::count(earlier_, "number"), text)});
-      break;
+    const auto then = std::ranges::find(earlier_.pools, pool.name, &ReportedPool::name);
+    if (has_earlier() && then != earlier_.pools.end()) {
+      if (const std::string text = comparison(*then, reported); !text.empty())
+        told.push_back({"previous", fmt::format("drill {}: {}", earlier_.number, text)});
     }
-    json["lines"] = lines_json(told);
-    return json;
+    reported.lines = harmless_lines(std::move(told));
+    return reported;
   }
 
   std::vector<ReportLine> lines() const {
@@ -192,28 +191,25 @@ class ReportMaker {
     std::ranges::move(describe_other_pools(record_, observations_), std::back_inserter(told));
     if (is_quorate()) told.push_back(describe_reporters(record_, observations_));
     if (!has_earlier()) return told;
-    std::string text = fmt::format(
-        "drill {} of {} ({}): {}", common::loose::count(earlier_, "number"),
-        base::format_date_ms(common::loose::time(earlier_, "began_ms")),
-        common::loose::text(earlier_, "title"), common::loose::text(earlier_, "verdict"));
-    if (common::loose::field(earlier_, "healthy_after_ms").is_number()) {
-      text += ", healthy after " +
-              base::format_duration_ms(common::loose::time(earlier_, "healthy_after_ms"));
+    std::string text =
+        fmt::format("drill {} of {} ({}): {}", earlier_.number,
+                    base::format_date_ms(earlier_.began_ms), earlier_.title, earlier_.verdict.name);
+    if (earlier_.healthy_after_ms) {
+      text += ", healthy after " + base::format_duration_ms(*earlier_.healthy_after_ms);
     }
     told.push_back({"previous", std::move(text)});
     return told;
   }
 
-  common::loose::Json earlier_json() const {
-    if (!has_earlier()) return nullptr;
-    return {{"number", common::loose::count(earlier_, "number")},
-            {"began_ms", common::loose::time(earlier_, "began_ms")},
-            {"verdict", common::loose::text(earlier_, "verdict", kHeadingBytes)}};
+  std::optional<EarlierDrill> earlier_drill() const {
+    if (!has_earlier()) return std::nullopt;
+    return EarlierDrill{earlier_.number, earlier_.began_ms,
+                        earlier_.verdict.name.substr(0, kHeadingBytes)};
   }
 
   const DrillRecord& record_;
   const Observations& observations_;
-  const common::loose::Json& earlier_;
+  const Report& earlier_;
   CheckOutcome worst_ = CheckOutcome::kPassed;
   std::vector<std::string> reasons_;
   std::vector<ReportLine> allowed_harm_;
@@ -227,7 +223,7 @@ std::string make_report(const DrillRecord& record, std::string_view earlier) {
   constexpr size_t kPointsOfAPool = 320;
   const Observations observations =
       decode_observations(record.observations).value_or(Observations{});
-  const common::loose::Json then = common::loose::parse(earlier);
+  const auto then = common::read_json_loosely<Report>(earlier);
   const size_t points =
       std::min(kPointsOfAPool, kPointsInAll / std::max<size_t>(record.pools.size(), 1));
   const std::pair<Detail, size_t> attempts[] = {
@@ -241,34 +237,24 @@ std::string make_report(const DrillRecord& record, std::string_view earlier) {
 }
 
 std::string abandoned_report(const ReportSummary& drill) {
-  return common::loose::dump(
-      {{"format", kFormat},
-       {"number", drill.number},
-       {"title", wording::harmless(drill.title, kHeadingBytes)},
-       {"kind", ""},
-       {"by", wording::harmless(drill.by, kHeadingBytes)},
-       {"verdict", "abandoned"},
-       {"reasons",
-        common::loose::Json::array({"the drill has ended, and no report has reached this proxy. "
-                                    "The command that ran the drill may have died"})},
-       {"began_ms", drill.began_ms},
-       {"pools", common::loose::Json::array()}});
+  return common::write_json(
+      AbandonedReport{{.format = kFormat,
+                       .number = drill.number,
+                       .title = wording::harmless(drill.title, kHeadingBytes),
+                       .by = wording::harmless(drill.by, kHeadingBytes),
+                       .verdict = Verdict::kAbandoned,
+                       .reasons = {"the drill has ended, and no report has reached this proxy. "
+                                   "The command that ran the drill may have died"},
+                       .began_ms = drill.began_ms}});
 }
 
 std::optional<ReportSummary> read_summary(std::string_view report) {
-  const common::loose::Json json = common::loose::parse(report);
-  const auto words = [&](const char* name) {
-    return wording::harmless(common::loose::text(json, name), kHeadingBytes + 3);
-  };
-  ReportSummary heading{.number = common::loose::count(json, "number"),
-                        .title = words("title"),
-                        .kind = words("kind"),
-                        .by = words("by"),
-                        .verdict = words("verdict"),
-                        .began_ms = common::loose::time(json, "began_ms"),
-                        .scenario = common::loose::text(json, "scenario")};
-  if (common::loose::count(json, "format") == 0 || heading.verdict.empty()) return std::nullopt;
-  return heading;
+  auto [format, summary] = common::read_json_loosely<SummarizedReport>(report);
+  for (std::string* words : {&summary.title, &summary.kind, &summary.by, &summary.verdict.name}) {
+    *words = wording::harmless(*words, kHeadingBytes + 3);
+  }
+  if (format == 0 || summary.verdict.name.empty()) return std::nullopt;
+  return summary;
 }
 
 }  // namespace quorate::drill

@@ -10,7 +10,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "proxy/common/json_fields.h"
 #include "proxy/drill/report/drill_record.h"
 
 namespace quorate::drill {
@@ -19,19 +21,37 @@ namespace quorate::drill {
 /// the same kind, or is empty.
 std::string make_report(const DrillRecord& record, std::string_view earlier = {});
 
+enum class Verdict : uint8_t {
+  kPassed,
+  kInconclusive,
+  kFailed,
+  kAborted,    ///< the drill has ended early, and no expectation had failed
+  kAbandoned,  ///< the drill's command never sent a report
+};
+JSON_NAMES(Verdict, "passed", "inconclusive", "failed", "aborted", "abandoned")
+
 /// What `drill list` and `drill repeat` need from a report.
 struct ReportSummary {
   uint64_t number = 0;
   std::string title;
   std::string kind;
   std::string by;
-  /// "passed", "failed", "inconclusive", "aborted" (ended early, and no expectation had failed), or
-  /// "abandoned" (the drill's command never sent a report).
-  std::string verdict;
+  common::OpenEnum<Verdict> verdict;
   int64_t began_ms = 0;
-  std::string scenario;  ///< DrillRecord::scenario
+  std::string scenario;  ///< DrillRecord::scenario; a DrillList lacks it
 
-  bool passed() const { return verdict == "passed"; }
+  /// Returns true if a later drill of the same kind can be compared with this one.
+  bool is_judged() const { return verdict == Verdict::kPassed || verdict == Verdict::kFailed; }
+
+  JSON_FIELDS(number, defaulted(title), verdict, defaulted(by), defaulted(began_ms),
+              defaulted(kind), omit_empty(scenario))
+};
+
+/// The reply to GET /api/v1/drills.
+struct DrillList {
+  std::vector<ReportSummary> drills;  ///< the newest first
+
+  JSON_FIELDS(drills)
 };
 
 /// Returns the report of a drill whose command sent none.

@@ -3,20 +3,21 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <concepts>
+#include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
+#include "proxy/common/json_fields.h"
 #include "proxy/drill/report/markup.h"
 #include "proxy/drill/report/plot.h"
+#include "proxy/drill/report/report_json.h"
 
 namespace quorate::drill {
 
 namespace html {
 namespace {
-
-using Json = nlohmann::json;
 
 constexpr std::string_view kStyle =
 #include "proxy/drill/report/style.inc"
@@ -25,32 +26,8 @@ constexpr std::string_view kStyle =
 /// More events would hide the curves.
 constexpr size_t kMaxMarks = 100;
 
-// ---- The fields of a report. A field that is missing or has another type is empty.
-
-const Json& field(const Json& object, const char* name) {
-  static const Json kMissing;
-  const auto found = object.find(name);
-  return found == object.end() ? kMissing : *found;
-}
-
-const Json::array_t& list(const Json& object, const char* name) {
-  static const Json::array_t kEmpty;
-  const Json& value = field(object, name);
-  return value.is_array() ? value.get_ref<const Json::array_t&>() : kEmpty;
-}
-
-double number(const Json& object, const char* name) {
-  const Json& value = field(object, name);
-  return value.is_number() ? std::clamp(value.get<double>(), 0.0, 1e15) : 0;
-}
-
-/// Returns markup.
-std::string text(const Json& value) {
-  return value.is_string() ? escaped(value.get_ref<const std::string&>()) : "";
-}
-
-std::string text(const Json& object, const char* name) { return text(field(object, name)); }
-std::string count(const Json& object, const char* name) { return count_text(number(object, name)); }
+/// Returns a number of the report, for the arithmetic of the page.
+double real(std::integral auto number) { return std::min(static_cast<double>(number), 1e15); }
 
 // ---- Pieces. All arguments are markup.
 
@@ -66,11 +43,8 @@ std::string badge(const std::string& outcome) {
 
 std::string code(const std::string& markup) { return "<code>" + markup + "</code>"; }
 
-/// Returns " at NAME". A proxy without a cluster has the name "-", which is left out.
-std::string at_proxy(const Json& object) {
-  const std::string name = text(object, "proxy");
-  return name == "-" ? "" : " at " + name;
-}
+/// Returns " at NAME" as markup. A proxy without a cluster has the name "-", which is left out.
+std::string at_proxy(const std::string& name) { return name == "-" ? "" : " at " + escaped(name); }
 
 /// A table whose last `numbers` columns are aligned to the right.
 class Table {
@@ -105,14 +79,14 @@ class Table {
 };
 
 /// A label that repeats is written once.
-std::string lines_of(const Json& object) {
+std::string lines_of(const std::vector<ReportLine>& lines) {
   std::string out;
   std::string last_label;
-  for (const Json& line : list(object, "lines")) {
-    const std::string label = text(line, "label");
+  for (const ReportLine& line : lines) {
+    const std::string label = escaped(line.label);
     if (out.empty() || label != last_label) out += "<dt>" + label + "</dt>";
-    const std::string data = text(line, "client_data");
-    out += "<dd>" + with_units_kept(text(line, "text")) + (data.empty() ? "" : "; " + data) +
+    const std::string data = escaped(line.client_data);
+    out += "<dd>" + with_units_kept(escaped(line.text)) + (data.empty() ? "" : "; " + data) +
            "</dd>\n";
     last_label = label;
   }
@@ -121,10 +95,10 @@ std::string lines_of(const Json& object) {
 
 class Page {
  public:
-  explicit Page(const Json& report) : report_(report), began_ms_(number(report, "began_ms")) {}
+  explicit Page(const Report& report) : report_(report), began_ms_(real(report.began_ms)) {}
 
   std::string markup() const {
-    const std::string name = fmt::format("Drill {:.0f}", number(report_, "number"));
+    const std::string name = fmt::format("Drill {:.0f}", real(report_.number));
     std::string out = fmt::format(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
         R"(<meta http-equiv="Content-Security-Policy" )"
@@ -132,69 +106,67 @@ class Page {
         R"(<meta name="viewport" content="width=device-width, initial-scale=1">)"
         R"(<link rel="icon" href="data:,">)"
         "\n<title>{} {}: {}</title>\n<style>{}</style>\n<main>\n",
-        name, text(report_, "verdict"), text(report_, "title"), kStyle);
+        name, escaped(report_.verdict.name), escaped(report_.title), kStyle);
     out += heading(name) + summary();
-    for (const Json& one : list(report_, "pools")) out += pool(one);
+    for (const ReportedPool& one : report_.pools) out += pool(one);
     out += events();
-    if (const std::string scenario = text(report_, "scenario"); !scenario.empty()) {
+    if (const std::string scenario = escaped(report_.scenario); !scenario.empty()) {
       out += fmt::format(
           R"(<section class="card"><h2>Repeat this drill</h2><p><code>quorate drill repeat {:.0f})"
           "</code> runs this file:</p><pre>{}</pre></section>\n",
-          number(report_, "number"), scenario);
+          real(report_.number), scenario);
     }
     return out + "</main>\n</html>\n";
   }
 
  private:
   /// Returns the seconds since the drill began.
-  double time(const Json& object, const char* name) const {
-    return (number(object, name) - began_ms_) / 1000;
-  }
-  std::string moment(const Json& object, const char* name) const {
-    return fmt::format("{:.3f}&nbsp;s", time(object, name));
-  }
+  double time(int64_t unix_ms) const { return (real(unix_ms) - began_ms_) / 1000; }
+  std::string moment(int64_t unix_ms) const { return fmt::format("{:.3f}&nbsp;s", time(unix_ms)); }
 
   std::string heading(const std::string& name) const {
-    const std::string verdict = text(report_, "verdict");
+    const std::string verdict = escaped(report_.verdict.name);
     std::string about = date_text(began_ms_);
-    if (const std::string by = text(report_, "by"); !by.empty()) about += " · by " + by;
-    if (const double length = time(report_, "ended_ms"); length > 0) {
+    if (const std::string by = escaped(report_.by); !by.empty()) about += " · by " + by;
+    if (const double length = time(report_.ended_ms); length > 0) {
       about += " · took " + latency_text(length * 1e6);
     }
     std::string reasons;
-    for (const Json& reason : list(report_, "reasons")) reasons += "<li>" + text(reason) + "</li>";
+    for (const std::string& reason : report_.reasons) reasons += "<li>" + escaped(reason) + "</li>";
     return fmt::format(R"(<header class="card {}"><p class="verdict">{}</p><h1>{}: {}</h1>)"
                        R"(<p class="soft">{}</p><ul>{}</ul></header>)"
                        "\n",
-                       style_of(verdict), badge(verdict), name, text(report_, "title"), about,
+                       style_of(verdict), badge(verdict), name, escaped(report_.title), about,
                        reasons);
   }
 
   std::string summary() const {
     Table faults({"Fault", "From", "To"}, 2);
-    for (const Json& window : list(report_, "windows")) {
-      faults.add({text(window, "what"), moment(window, "began_ms"), moment(window, "ended_ms")});
+    for (const FaultWindow& window : report_.windows) {
+      faults.add({escaped(window.what), moment(window.began_ms), moment(window.ended_ms)});
     }
     const std::string body =
-        lines_of(report_) + (list(report_, "windows").size() > 1 ? faults.markup("") : "");
+        lines_of(report_.lines) + (report_.windows.size() > 1 ? faults.markup("") : "");
     if (body.empty()) return {};
     return R"(<section class="card"><h2>What happened</h2>)" + body + "</section>\n";
   }
 
-  std::string pool(const Json& one) const {
+  std::string pool(const ReportedPool& one) const {
     Table expectations({"Outcome", "Expected", "Found"}, 0);
-    for (const Json& row : list(one, "expectations")) {
-      expectations.add({badge(text(row, "outcome")), with_units_kept(text(row, "wanted")),
-                        with_units_kept(text(row, "found"))});
+    for (const ReportedExpectation& row : one.expectations) {
+      expectations.add({badge(escaped(row.outcome.name)), with_units_kept(escaped(row.wanted)),
+                        with_units_kept(escaped(row.found))});
     }
-    std::string about = text(one, "consistency");
+    std::string about = escaped(one.consistency);
     if (!about.empty()) about = "consistency " + about;
-    if (const std::string plan = text(one, "plan"); !plan.empty()) {
+    if (const std::string plan = escaped(one.plan); !plan.empty()) {
       about += (about.empty() ? "the plan: " : " · the plan: ") + plan;
     }
     const TimeAxis axis = axis_of(one);
-    std::string drawn = plots(axis, "Real clients", field(one, "clients")) +
-                        plots(axis, "Canaries", field(one, "canaries"));
+    const ReportedClients seen = one.clients.value_or(ReportedClients{});
+    const ReportedCanaries canaries = one.canaries.value_or(ReportedCanaries{});
+    std::string drawn = plots(axis, "Real clients", seen.total.commands, seen.series) +
+                        plots(axis, "Canaries", canaries.commands, canaries.series);
     if (!drawn.empty()) {
       drawn = R"(<div class="pair">)" + drawn +
               R"(</div><p class="soft small">A fault was active in the shaded time. The numbers )"
@@ -203,36 +175,36 @@ class Page {
     return fmt::format(R"(<section class="card"><div><h2>{} {}</h2><p class="soft">{}</p></div>)"
                        R"({}{}{}<div class="pair">{}</div>{}</section>)"
                        "\n",
-                       text(one, "name"), badge(text(one, "verdict")), about,
-                       expectations.markup(""), lines_of(one), drawn,
-                       clients(field(one, "clients")), losses(one));
+                       escaped(one.name), badge(escaped(one.verdict.name)), about,
+                       expectations.markup(""), lines_of(one.lines), drawn, clients(seen),
+                       losses(one, canaries));
   }
 
-  TimeAxis axis_of(const Json& one) const {
-    TimeAxis axis{.length = std::max(time(report_, "ended_ms"), 1.0)};
-    for (const Json& window : list(report_, "windows")) {
-      axis.faults.push_back({time(window, "began_ms"), time(window, "ended_ms")});
+  TimeAxis axis_of(const ReportedPool& one) const {
+    TimeAxis axis{.length = std::max(time(report_.ended_ms), 1.0)};
+    for (const FaultWindow& window : report_.windows) {
+      axis.faults.push_back({time(window.began_ms), time(window.ended_ms)});
     }
-    const Json::array_t& all = list(report_, "events");
+    const std::vector<ReportedEvent>& all = report_.events;
     for (size_t i = 0; i < all.size() && axis.marks.size() < kMaxMarks; ++i) {
-      const std::string about = text(all[i], "pool");
-      if (about.empty() || about == text(one, "name")) {
-        axis.marks.push_back({time(all[i], "time_ms"), i + 1});
+      if (all[i].pool.empty() || all[i].pool == one.name) {
+        axis.marks.push_back({time(all[i].time_ms), i + 1});
       }
     }
     std::ranges::stable_sort(axis.marks, {}, &TimeAxis::Mark::time);
     return axis;
   }
 
-  std::string plots(const TimeAxis& axis, const char* title, const Json& traffic) const {
-    if (!traffic.is_object()) return {};
-    if (number(traffic, "commands") == 0 || list(traffic, "series").empty()) return {};
-    const auto curve = [&](const char* label, const char* style, const char* name, Scale scale) {
+  std::string plots(const TimeAxis& axis, const char* title, uint64_t commands,
+                    const std::vector<SeriesPoint>& series) const {
+    if (commands == 0 || series.empty()) return {};
+    const auto curve = [&](const char* label, const char* style, uint64_t ReportedCounts::*count,
+                           Scale scale) {
       Curve result{label, style, {}};
-      for (const Json& point : list(traffic, "series")) {
-        const double from = time(point, "time_ms");
-        const double seconds = std::max(number(point, "length_ms"), 1.0) / 1000;
-        const double value = number(point, name);
+      for (const SeriesPoint& point : series) {
+        const double from = time(point.time_ms);
+        const double seconds = std::max(real(point.length_ms), 1.0) / 1000;
+        const double value = real(point.counts.*count);
         if (scale == Scale::kLatency && value == 0) continue;  // no command was measured
         // A series leaves out the intervals without a command.
         if (scale == Scale::kRate && !result.steps.empty() &&
@@ -246,65 +218,64 @@ class Page {
     };
     return fmt::format(R"(<div class="plots"><h3>{}</h3>{}{}{}</div>)", title,
                        plot(axis, "Commands a second", Scale::kRate,
-                            {curve("commands", "first", "commands", Scale::kRate)}),
+                            {curve("commands", "first", &ReportedCounts::commands, Scale::kRate)}),
                        plot(axis, "Failures a second", Scale::kRate,
-                            {curve("unknown", "second", "unknown", Scale::kRate),
-                             curve("errors", "bad", "errors", Scale::kRate)}),
+                            {curve("unknown", "second", &ReportedCounts::unknown, Scale::kRate),
+                             curve("errors", "bad", &ReportedCounts::errors, Scale::kRate)}),
                        plot(axis, "Latency", Scale::kLatency,
-                            {curve("p50", "second", "p50_us", Scale::kLatency),
-                             curve("p99", "first", "p99_us", Scale::kLatency)}));
+                            {curve("p50", "second", &ReportedCounts::p50_us, Scale::kLatency),
+                             curve("p99", "first", &ReportedCounts::p99_us, Scale::kLatency)}));
   }
 
-  static std::string clients(const Json& seen) {
+  static std::string clients(const ReportedClients& seen) {
     Table phases({"", "Before", "During", "After"}, 3);
-    const auto add = [&](const char* label, const char* name, std::string (*words)(double)) {
-      const auto cell = [&](const char* when) {
-        const Json& phase = field(seen, when);
-        return number(phase, "commands") > 0 ? words(number(phase, name)) : "–";
+    const auto add = [&](const char* label, uint64_t ReportedCounts::*count,
+                         std::string (*words)(double)) {
+      const auto cell = [&](const std::optional<ReportedCounts>& phase) {
+        return phase && phase->commands > 0 ? words(real(*phase.*count)) : "–";
       };
-      phases.add({label, cell("before"), cell("during"), cell("after")});
+      phases.add({label, cell(seen.before), cell(seen.during), cell(seen.after)});
     };
-    if (number(seen, "commands") > 0) {
-      add("commands", "commands", count_text);
-      add("errors", "errors", count_text);
-      add("unknown", "unknown", count_text);
-      add("p50", "p50_us", latency_text);
-      add("p99", "p99_us", latency_text);
+    if (seen.total.commands > 0) {
+      add("commands", &ReportedCounts::commands, count_text);
+      add("errors", &ReportedCounts::errors, count_text);
+      add("unknown", &ReportedCounts::unknown, count_text);
+      add("p50", &ReportedCounts::p50_us, latency_text);
+      add("p99", &ReportedCounts::p99_us, latency_text);
     }
     Table worst({"Client", "Over 50&nbsp;ms", "Errors", "Unknown", "Longest"}, 4);
-    for (const Json& client : list(seen, "worst")) {
-      worst.add({fmt::format(R"({} <span class="soft">{}{}</span>)", text(client, "name"),
-                             text(client, "address"), at_proxy(client)),
-                 count(client, "waited"), count(client, "errors"), count(client, "unknown"),
-                 latency_text(number(client, "longest_us"))});
+    for (const AffectedClient& client : seen.worst) {
+      worst.add({fmt::format(R"({} <span class="soft">{}{}</span>)", escaped(client.name),
+                             escaped(client.address), at_proxy(client.proxy)),
+                 count_text(real(client.waited)), count_text(real(client.errors)),
+                 count_text(real(client.unknown)), latency_text(real(client.longest_us))});
     }
     return phases.markup("Real clients, around the fault") + worst.markup("Clients hit worst");
   }
 
-  std::string losses(const Json& one) const {
-    const Json& canaries = field(one, "canaries");
-    const Json::array_t& writes = list(canaries, "lost_writes");
+  std::string losses(const ReportedPool& one, const ReportedCanaries& canaries) const {
+    const std::vector<LostWrite>& writes = canaries.lost_writes;
     Table lost({"Command", "Acknowledged at"}, 1);
-    for (const Json& write : writes) {
-      lost.add({code(text(write, "command")), moment(write, "acknowledged_ms")});
+    for (const LostWrite& write : writes) {
+      lost.add({code(escaped(write.command)), moment(write.acknowledged_ms)});
     }
     std::string title = "Lost writes of the canaries";
-    if (number(canaries, "lost") > static_cast<double>(writes.size())) {
-      title += fmt::format(": the first {} of {}", writes.size(), count(canaries, "lost"));
+    if (canaries.lost > writes.size()) {
+      title += fmt::format(": the first {} of {}", writes.size(), count_text(real(canaries.lost)));
     }
     Table failovers({"Keys", "Kept in", "Writes"}, 1);
-    for (const Json& loss : list(one, "writes_lost")) {
+    for (const ReportedLoss& loss : one.writes_lost) {
       std::string keys;
-      for (const Json& key : list(loss, "keys"))
-        keys += (keys.empty() ? "" : ", ") + code(text(key));
-      if (field(loss, "keys_hidden") == true) keys = code("quorate drill show") + " names them";
-      const std::string file = text(loss, "file");
+      for (const std::string& key : loss.keys)
+        keys += (keys.empty() ? "" : ", ") + code(escaped(key));
+      if (loss.keys_hidden) keys = code("quorate drill show") + " names them";
+      const std::string file = escaped(loss.file);
       failovers.add({keys.empty() ? "not known" : keys,
-                     file.empty() ? "no file" : code(file) + at_proxy(loss),
-                     number(loss, "count") > 0 ? count(loss, "count") : "not known"});
+                     file.empty() ? "no file" : code(file) + at_proxy(loss.proxy),
+                     loss.count > 0 ? count_text(real(loss.count)) : "not known"});
     }
     std::string out = lost.markup(title) + failovers.markup("Writes that a failover has lost");
-    if (const std::string violation = text(canaries, "violation"); !violation.empty()) {
+    if (const std::string violation = escaped(canaries.violation); !violation.empty()) {
       out += "<div><h3>A history that is not linearizable</h3><pre>" + violation + "</pre></div>";
     }
     return out;
@@ -312,25 +283,25 @@ class Page {
 
   std::string events() const {
     std::string items;
-    for (const Json& event : list(report_, "events")) {
+    for (const ReportedEvent& event : report_.events) {
       std::string seen;
-      if (number(event, "proxies") > 1) {
-        seen = fmt::format("at {} proxies within {:.0f}&nbsp;ms", count(event, "proxies"),
-                           std::max(number(event, "last_ms") - number(event, "time_ms"), 1.0));
-      } else if (const Json::array_t& by = list(event, "seen"); !by.empty()) {
-        seen = at_proxy(by.front());
+      if (event.proxies > 1) {
+        seen = fmt::format("at {} proxies within {:.0f}&nbsp;ms", count_text(real(event.proxies)),
+                           std::max(real(event.last_ms) - real(event.time_ms), 1.0));
+      } else if (!event.seen.empty()) {
+        seen = at_proxy(event.seen.front().proxy);
       }
       items += fmt::format(R"(<li><span class="number">{}</span><span>{} )"
                            R"(<span class="soft small">{}</span></span></li>)"
                            "\n",
-                           moment(event, "time_ms"), text(event, "text"), seen);
+                           moment(event.time_ms), escaped(event.text), seen);
     }
     if (items.empty()) return {};
     return R"(<section class="card"><h2>Events</h2><ol class="events">)" + items +
            "</ol></section>\n";
   }
 
-  const Json& report_;
+  const Report& report_;
   double began_ms_;
 };
 
@@ -338,9 +309,7 @@ class Page {
 }  // namespace html
 
 std::string report_page(std::string_view report_json) {
-  // The parser and the destructor do not recurse, and nothing here copies a value. So deep nesting
-  // does no harm.
-  const auto report = nlohmann::json::parse(report_json, nullptr, false);
+  const auto report = common::read_json_loosely<Report>(report_json);
   return html::Page(report).markup();
 }
 

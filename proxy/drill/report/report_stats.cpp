@@ -14,37 +14,36 @@ namespace {
 
 constexpr size_t kWordBytes = 200;
 
-common::loose::Json first_words(const std::vector<std::string>& words, size_t max) {
-  common::loose::Json json = common::loose::Json::array();
-  for (size_t i = 0; i < words.size() && i < max; ++i) {
-    json.push_back(wording::harmless(words[i], kWordBytes));
-  }
-  return json;
+template <class Item>
+std::vector<Item> first_items(std::vector<Item> items, size_t max) {
+  items.resize(std::min(items.size(), max));
+  return items;
 }
 
-common::loose::Json counts_json(const CommandCounts& counts) {
-  return {{"commands", counts.commands},
-          {"errors", counts.errors},
-          {"unknown", counts.unknown},
-          {"p50_us", counts.percentile_us(0.5)},
-          {"p99_us", counts.percentile_us(0.99)}};
+std::vector<std::string> first_words(const std::vector<std::string>& words, size_t max) {
+  std::vector<std::string> first = first_items(words, max);
+  for (std::string& word : first) word = wording::harmless(word, kWordBytes);
+  return first;
 }
 
-common::loose::Json client_series(Traffic traffic, size_t points) {
-  common::loose::Json series = common::loose::Json::array();
+ReportedCounts reported_counts(const CommandCounts& counts) {
+  return {counts.commands, counts.errors, counts.unknown, counts.percentile_us(0.5),
+          counts.percentile_us(0.99)};
+}
+
+std::vector<SeriesPoint> client_series(Traffic traffic, size_t points) {
+  std::vector<SeriesPoint> series;
   if (points == 0) return series;
   traffic.shorten(points);
-  for (const TrafficSample& sample : traffic.samples) {
-    series.push_back(
-        {{"time_ms", sample.begin_ms}, {"length_ms", sample.end_ms - sample.begin_ms}});
-    series.back().update(counts_json(sample.counts));
+  for (const auto& [begin_ms, end_ms, counts] : traffic.samples) {
+    series.push_back({begin_ms, end_ms - begin_ms, reported_counts(counts)});
   }
   return series;
 }
 
 /// A point that joins several samples has the highest of their percentiles.
-common::loose::Json canary_series(const std::vector<CanarySample>& samples, size_t points) {
-  common::loose::Json series = common::loose::Json::array();
+std::vector<SeriesPoint> canary_series(const std::vector<CanarySample>& samples, size_t points) {
+  std::vector<SeriesPoint> series;
   if (points == 0 || samples.empty()) return series;
   int64_t interval_ms = samples.size() == 1 ? kSampleMs : INT64_MAX;
   for (size_t i = 1; i < samples.size(); ++i) {
@@ -53,130 +52,84 @@ common::loose::Json canary_series(const std::vector<CanarySample>& samples, size
   const size_t joined = (samples.size() + points - 1) / points;
   for (size_t first = 0; first < samples.size(); first += joined) {
     const size_t end = std::min(first + joined, samples.size());
-    CanarySample sum;
+    ReportedCounts sum;
     for (size_t i = first; i < end; ++i) {
       sum.commands += samples[i].commands;
       sum.errors += samples[i].errors;
       sum.unknown += samples[i].unknown;
-      sum.p50_us = std::max(sum.p50_us, samples[i].p50_us);
-      sum.p99_us = std::max(sum.p99_us, samples[i].p99_us);
+      sum.p50_us = std::max<uint64_t>(sum.p50_us, samples[i].p50_us);
+      sum.p99_us = std::max<uint64_t>(sum.p99_us, samples[i].p99_us);
     }
-    series.push_back(
-        {{"time_ms", samples[first].time_ms},
-         {"length_ms", samples[end - 1].time_ms - samples[first].time_ms + interval_ms},
-         {"commands", sum.commands},
-         {"errors", sum.errors},
-         {"unknown", sum.unknown},
-         {"p50_us", sum.p50_us},
-         {"p99_us", sum.p99_us}});
+    const int64_t time_ms = samples[first].time_ms;
+    series.push_back({time_ms, samples[end - 1].time_ms - time_ms + interval_ms, sum});
   }
   return series;
 }
 
 }  // namespace
 
-common::loose::Json clients_json(const PoolMeasurements& measured, const Detail& detail) {
-  if (measured.traffic == nullptr) return nullptr;
+std::optional<ReportedClients> reported_clients(const PoolMeasurements& measured,
+                                                const Detail& detail) {
+  if (measured.traffic == nullptr) return std::nullopt;
   const auto phase = [](const CommandCounts& counts) {
-    return counts == CommandCounts{} ? common::loose::Json() : counts_json(counts);
+    return counts == CommandCounts{} ? std::nullopt : std::optional(reported_counts(counts));
   };
-  common::loose::Json json = counts_json(measured.clients);
-  json["errors_by_kind"] = measured.traffic->errors_by_kind;
-  json["longest_pause_us"] = measured.clients.longest_us;
-  json["before"] = phase(measured.before);
-  json["during"] = phase(measured.during);
-  json["after"] = phase(measured.after);
-  json["worst"] = common::loose::Json::array();
-  for (const AffectedClient& client : measured.traffic->worst) {
-    if (json["worst"].size() == detail.items) break;
-    json["worst"].push_back({{"name", client.name},
-                             {"address", client.address},
-                             {"proxy", client.proxy},
-                             {"waited", client.waited},
-                             {"errors", client.errors},
-                             {"unknown", client.unknown},
-                             {"longest_us", client.longest_us}});
-  }
-  json["series"] = client_series(*measured.traffic, detail.points);
-  return json;
+  return ReportedClients{.total = reported_counts(measured.clients),
+                         .errors_by_kind = measured.traffic->errors_by_kind,
+                         .longest_pause_us = measured.clients.longest_us,
+                         .before = phase(measured.before),
+                         .during = phase(measured.during),
+                         .after = phase(measured.after),
+                         .worst = first_items(measured.traffic->worst, detail.items),
+                         .series = client_series(*measured.traffic, detail.points)};
 }
 
-common::loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
-  if (!pool.canaries) return nullptr;
+std::optional<ReportedCanaries> reported_canaries(const PoolRecord& pool, const Detail& detail) {
+  if (!pool.canaries) return std::nullopt;
   const CanaryResults& found = *pool.canaries;
-  common::loose::Json lost_writes = common::loose::Json::array();
-  for (const LostWrite& write : found.lost_writes) {
-    if (lost_writes.size() == detail.items) break;
-    lost_writes.push_back({{"key", wording::harmless(write.key, kWordBytes)},
-                           {"command", wording::harmless(write.command, kWordBytes)},
-                           {"acknowledged_ms", write.acknowledged_ms}});
+  ReportedCanaries reported{found, found.longest_pause / std::chrono::microseconds(1),
+                            canary_series(found.samples, detail.points)};
+  reported.violation = found.violation.substr(0, detail.items * kWordBytes);
+  reported.lost_writes = first_items(found.lost_writes, detail.items);
+  for (LostWrite& write : reported.lost_writes) {
+    write.key = wording::harmless(write.key, kWordBytes);
+    write.command = wording::harmless(write.command, kWordBytes);
   }
-  return {{"commands", found.commands},
-          {"acknowledged", found.acknowledged},
-          {"lost", found.lost},
-          {"missed", found.missed},
-          {"unchecked", found.unchecked},
-          {"errors", found.errors},
-          {"unknown", found.unknown},
-          {"errors_by_kind", found.errors_by_kind},
-          {"stale_reads", found.stale_reads},
-          {"unexpected", found.unexpected},
-          {"wrong_replies", found.wrong_replies},
-          {"linearizable",
-           found.linearizable ? common::loose::Json(*found.linearizable) : common::loose::Json()},
-          {"violation", found.violation.substr(0, detail.items * kWordBytes)},
-          {"longest_pause_us", found.longest_pause / std::chrono::microseconds(1)},
-          {"longest_pause_began_ms", found.longest_pause_began_ms},
-          {"lost_writes", std::move(lost_writes)},
-          {"series", canary_series(found.samples, detail.points)}};
+  return reported;
 }
 
-common::loose::Json losses_json(const PoolMeasurements& measured, const Detail& detail) {
-  common::loose::Json json = common::loose::Json::array();
+std::vector<ReportedLoss> reported_losses(const PoolMeasurements& measured, const Detail& detail) {
+  std::vector<ReportedLoss> losses;
   for (const ObservedEvent* loss : measured.losses) {
-    if (json.size() == detail.items) break;
+    if (losses.size() == detail.items) break;
     if (loss->is_exact && loss->count == 0) continue;
-    json.push_back({{"time_ms", loss->first_ms()},
-                    {"count", loss->count},
-                    {"is_exact", loss->is_exact},
-                    {"keys", first_words(loss->keys, detail.items)},
-                    {"file", loss->file},
-                    {"proxy", loss->member}});
+    losses.push_back({.time_ms = loss->first_ms(),
+                      .count = loss->count,
+                      .is_exact = loss->is_exact,
+                      .keys = first_words(loss->keys, detail.items),
+                      .file = loss->file,
+                      .proxy = loss->member});
   }
-  return json;
+  return losses;
 }
 
-common::loose::Json windows_json(const DrillRecord& record, const Detail& detail) {
-  common::loose::Json json = common::loose::Json::array();
-  for (const FaultWindow& window : record.windows) {
-    json.push_back({{"what", wording::harmless(window.what, kWordBytes)},
-                    {"began_ms", window.began_ms},
-                    {"ended_ms", window.ended_ms},
-                    {"backends", first_words(window.backends, detail.items)},
-                    {"proxies", first_words(window.proxies, detail.items)}});
+std::vector<FaultWindow> reported_windows(const DrillRecord& record, const Detail& detail) {
+  std::vector<FaultWindow> windows = record.windows;
+  for (FaultWindow& window : windows) {
+    window.what = wording::harmless(window.what, kWordBytes);
+    window.backends = first_words(window.backends, detail.items);
+    window.proxies = first_words(window.proxies, detail.items);
   }
-  return json;
+  return windows;
 }
 
-common::loose::Json events_json(const Observations& observations) {
-  common::loose::Json json = common::loose::Json::array();
+std::vector<ReportedEvent> reported_events(const Observations& observations) {
+  std::vector<ReportedEvent> events;
   for (const ObservedEvent& event : observations.events) {
-    common::loose::Json seen = common::loose::Json::array();
-    for (const Occurrence& one : event.seen) {
-      seen.push_back({{"proxy", one.proxy}, {"time_ms", one.time_ms}});
-    }
-    json.push_back({{"time_ms", event.first_ms()},
-                    {"last_ms", event.last_ms},
-                    {"kind", event.kind},
-                    {"pool", event.pool},
-                    {"backend", event.backend},
-                    {"member", event.member},
-                    {"epoch", event.epoch},
-                    {"text", wording::harmless(event.text)},
-                    {"proxies", event.proxies},
-                    {"seen", std::move(seen)}});
+    events.push_back({event, event.first_ms()});
+    events.back().text = wording::harmless(event.text);
   }
-  return json;
+  return events;
 }
 
 }  // namespace quorate::drill

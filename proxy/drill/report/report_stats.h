@@ -1,10 +1,12 @@
-// The stats of a report as JSON, for plots and for scripts.
+// The stats of a report, for plots and for scripts.
 #pragma once
 
 #include <cstddef>
+#include <optional>
+#include <vector>
 
-#include "proxy/common/loose_json.h"
 #include "proxy/drill/report/measurements.h"
+#include "proxy/drill/report/report_json.h"
 
 namespace quorate::drill {
 
@@ -14,12 +16,13 @@ struct Detail {
   size_t items = 0;   ///< of each list of writes, keys, clients and targets
 };
 
-/// These two return null if there is nothing to say.
-common::loose::Json clients_json(const PoolMeasurements& measured, const Detail& detail);
-common::loose::Json canaries_json(const PoolRecord& pool, const Detail& detail);
+/// These two return nullopt if there is nothing to say.
+std::optional<ReportedClients> reported_clients(const PoolMeasurements& measured,
+                                                const Detail& detail);
+std::optional<ReportedCanaries> reported_canaries(const PoolRecord& pool, const Detail& detail);
 
-common::loose::Json losses_json(const PoolMeasurements& measured, const Detail& detail);
-common::loose::Json windows_json(const DrillRecord& record, const Detail& detail);
-common::loose::Json events_json(const Observations& observations);
+std::vector<ReportedLoss> reported_losses(const PoolMeasurements& measured, const Detail& detail);
+std::vector<FaultWindow> reported_windows(const DrillRecord& record, const Detail& detail);
+std::vector<ReportedEvent> reported_events(const Observations& observations);
 
 }  // namespace quorate::drill

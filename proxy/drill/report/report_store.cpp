@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "consensus/base/limits.h"
-#include "proxy/common/loose_json.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::drill {
 
@@ -35,17 +35,11 @@ const std::string* ReportStore::find(uint64_t number) const {
 }
 
 std::string ReportStore::list() const {
-  common::loose::Json drills = common::loose::Json::array();
+  DrillList list;
   for (auto kept = reports_.rbegin(); kept != reports_.rend(); ++kept) {
-    const ReportSummary& heading = kept->second.heading;
-    drills.push_back({{"number", heading.number},
-                      {"title", heading.title},
-                      {"verdict", heading.verdict},
-                      {"by", heading.by},
-                      {"began_ms", heading.began_ms},
-                      {"kind", heading.kind}});
+    list.drills.push_back(kept->second.heading);
   }
-  return common::loose::dump({{"drills", std::move(drills)}}) + "\n";
+  return common::write_json(list) + "\n";
 }
 
 std::vector<uint64_t> ReportStore::offer() const {
@@ -59,7 +53,7 @@ std::vector<uint64_t> ReportStore::offer() const {
 bool ReportStore::lacks(uint64_t number) const {
   if (number <= highest_dropped_ || number > kHighestNumber) return false;
   const auto found = reports_.find(number);
-  return found == reports_.end() || found->second.heading.verdict == "abandoned";
+  return found == reports_.end() || found->second.heading.verdict == Verdict::kAbandoned;
 }
 
 }  // namespace quorate::drill

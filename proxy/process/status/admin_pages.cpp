@@ -4,7 +4,9 @@
 
 #include "backends/tls/tally.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/config/print.h"
 #include "proxy/control/api/where.h"
 #include "proxy/control/apply/drift.h"
@@ -19,7 +21,6 @@
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
-#include "proxy/member/joining.h"
 #include "proxy/process/status/pages.h"
 #include "proxy/process/status/pool_export.h"
 #include "proxy/version.h"
@@ -226,10 +227,22 @@ void AdminPages::members(std::function<void(std::string)> answer) {
     // Entries that change nothing bring no new map.
     const cluster::ClusterMap& map = from_.topology.map();
     epochs_.on_map(map.generation, member_status().applied, map.epoch);
-    for (member::MemberRow& row : table.rows) {
-      if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
+    admin::MembersReply reply{table.term, table.cluster_version, table.version_waits_for};
+    for (const member::MemberRow& row : table.rows) {
+      reply.members.push_back({.name = row.name,
+                               .id = row.id,
+                               .address = row.address,
+                               .state = row.state,
+                               .applied = row.applied,
+                               .behind = row.behind,
+                               .last_contact = row.last_contact_seconds,
+                               .release = row.release,
+                               .known_cluster_version = row.known_cluster_version,
+                               .zone = row.zone,
+                               .down_seconds = row.down_seconds});
+      if (row.applied) reply.members.back().epoch = epochs_.epoch_at(*row.applied);
     }
-    answer(member::encode_table(table, member::TableReader::kAdminClient));
+    answer(common::write_json(reply));
   });
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "consensus/base/time.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::process::upgrade {
 
@@ -24,6 +25,21 @@ struct Outcome {
   uint64_t clients_moved = 0;
   uint64_t clients_staying = 0;
   base::Duration drain_timeout{};
+};
+
+/// The reply to POST /api/v1/upgrade.
+struct Reply {
+  bool ok = false;
+  int64_t old_pid = 0;
+  std::string old_release;
+  Outcome outcome;
+  std::string drain_timeout;  ///< as in the configuration file
+
+  JSON_FIELDS(ok, old_pid, old_release, only_if(ok, outcome.new_pid),
+              only_if(ok, outcome.new_release), only_if(ok, outcome.warnings),
+              only_if(ok, outcome.clients_moved), only_if(ok, outcome.clients_staying),
+              only_if(ok, drain_timeout), omit_empty(outcome.problem),
+              only_if(!ok, outcome.old_serves), only_if(!ok, omit_empty(outcome.output)))
 };
 
 /// Returns the body of the admin port's response.

@@ -69,12 +69,12 @@ void ChangeApi::close() {
 
 void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   if (const auto why = refusal_()) {
-    return answer(409, outcome_json({}, "invalid", *why));
+    return answer(409, invalid_json(*why));
   }
   const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
   if (request.action == "pool release") {
     auto plan = plan_release(request, topology_.map(), settings_);
-    if (!plan.ok()) return answer(409, outcome_json({}, "invalid", plan.error()));
+    if (!plan.ok()) return answer(409, invalid_json(plan.error()));
     return release_->run(std::move(plan).value(), std::move(answer));
   }
   if (request.action == "pool adopt" &&
@@ -82,12 +82,11 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     return found_despite_marks(request, std::move(answer));
   }
   if (!settings_.cluster.grouped() && needs_cluster(request)) {
-    return answer(409, outcome_json({}, "invalid",
-                                    "this proxy is in no cluster: edit its configuration file and "
+    return answer(409, invalid_json("this proxy is in no cluster: edit its configuration file and "
                                     "run quorate reload. Replicas need a [cluster] and a restart"));
   }
   if (const std::string why = membership_->member_status().outdated; !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+    return answer(409, invalid_json(why));
   }
   if (busy_scripts_.allows_locally(body)) {
     OperatorCommand allowed;
@@ -95,7 +94,7 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     return steps_->carry_out(std::move(allowed), std::move(answer));
   }
   const auto planned = command_of(body);
-  if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
+  if (!planned.ok()) return answer(409, invalid_json(planned.error()));
   // An adoption exchanges the addresses of servers that the pool has already.
   if (request.skips_check || request.action == "pool adopt")
     return steps_->carry_out(planned.value(), std::move(answer));
@@ -104,13 +103,12 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   const auto on_checked = [this, body, answer,
                            needs_answer](const std::vector<ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
-    if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
+    if (!command.ok()) return answer(409, invalid_json(command.error()));
     const bool is_final = std::ranges::any_of(failures, &ServerCheck::Failure::is_final);
     for (const ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? needs_answer : !failure.is_warning) {
-        return answer(409, outcome_json({}, "invalid",
-                                        "nothing was changed, because " + failure.text +
-                                            (is_final ? "" : " (--skip-check changes it anyway)")));
+        return answer(409, invalid_json("nothing was changed, because " + failure.text +
+                                        (is_final ? "" : " (--skip-check changes it anyway)")));
       }
       if (failure.is_absent) command.value().lacks_new_server = command.value().migrates;
       command.value().consequences.push_back(
@@ -146,7 +144,7 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
 void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer) {
   if (!request.pool.empty() &&
       std::ranges::count(settings_.pools, request.pool, &config::PoolSettings::name) == 0) {
-    return answer(409, outcome_json({}, "invalid", "there is no pool \"" + request.pool + "\""));
+    return answer(409, invalid_json("there is no pool \"" + request.pool + "\""));
   }
   OperatorCommand command{
       .text = "found a new cluster",
@@ -161,7 +159,7 @@ void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorStep
 
 OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
   if (const auto why = refusal_()) {
-    return {409, outcome_json({}, "busy", *why)};
+    return {409, outcome_json({}, admin::CommandOutcome::kBusy, *why)};
   }
   return orphan_job_.answer(
       body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(), *membership_,

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <chrono>
 
-#include <nlohmann/json.hpp>
-
 #include "backends/redis/connection_names.h"
-#include "proxy/admin/replies.h"
+#include "proxy/admin/command_replies.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
-#include "proxy/common/untrusted_json.h"
 #include "proxy/control/changes/operator_plan.h"
 
 namespace quorate::control {
@@ -19,13 +17,8 @@ constexpr uint64_t kKeysForPlan = 1'000'000;
 constexpr std::chrono::seconds kSweepTimeout{10};
 constexpr const char* kOutdatedRing = "the ring has changed, or the cluster is unreachable";
 
-OrphanJob::Answer orphan_answer(int status, nlohmann::ordered_json body) {
-  body["ok"] = status == 200;
-  return {status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
-}
-
-OrphanJob::Answer orphan_refusal(const char* outcome, const std::string& text) {
-  return orphan_answer(409, {{"outcome", outcome}, {"text", text}});
+OrphanJob::Answer orphan_refusal(admin::CommandOutcome outcome, const std::string& text) {
+  return {409, common::write_json(admin::SweepRefusal{outcome, text}) + "\n"};
 }
 
 /// Returns nullptr if there is no such pool. An empty name stands for the only pool.
@@ -40,45 +33,50 @@ const relay::PoolPlan* served_pool(const relay::ServingPlan& plan, const std::st
 }  // namespace
 
 OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& context) {
-  auto body = common::parse_untrusted_json<nlohmann::json>(text);
-  if (!body.is_object()) return orphan_refusal("invalid", "the body is not a JSON object");
-  if (body.contains("id")) {
+  using admin::CommandOutcome;
+  if (!common::is_json_object(text))
+    return orphan_refusal(CommandOutcome::kInvalid, "the body is not a JSON object");
+  const auto request = common::read_json_loosely<admin::SweepRequest>(text);
+  const bool has_change = !request.change.text.empty();
+  if (!request.id.text.empty()) {
     if (deletes_ && !context.has_leader) job_.cancel(kOutdatedRing);
-    if (job_.id() == 0 || body["id"] != job_.id()) {
-      return orphan_refusal("gone", "this sweep no longer exists");
+    if (job_.id() == 0 || request.id.text != std::to_string(job_.id())) {
+      return orphan_refusal(CommandOutcome::kGone, "this sweep no longer exists");
     }
-    if (body["cancel"] == true) job_.cancel();
+    if (request.cancel) job_.cancel();
     return progress(context);
   }
-  std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
+  std::string name = request.pool;
   OperatorCommand command;
-  if (body.contains("change")) {
-    auto parsed = parse_operator_command(body["change"].dump(), context.map, {}, &context.settings);
-    if (!parsed.ok()) return orphan_refusal("invalid", parsed.error());
+  if (has_change) {
+    auto parsed = parse_operator_command(request.change.text, context.map, {}, &context.settings);
+    if (!parsed.ok()) return orphan_refusal(CommandOutcome::kInvalid, parsed.error());
     command = std::move(parsed).value();
     name = command.pool;
   }
   const relay::PoolPlan* pool = served_pool(*context.plan, name);
   if (pool == nullptr) {
-    return orphan_refusal("no_pool", name.empty() ? "which pool? Name it with --pool"
-                                                  : "this proxy serves no pool \"" + name + "\"");
+    return orphan_refusal(CommandOutcome::kNoPool,
+                          name.empty() ? "which pool? Name it with --pool"
+                                       : "this proxy serves no pool \"" + name + "\"");
   }
   if (!OrphanFinder::applies_to(*pool, context.map)) {
     return orphan_refusal(
-        "invalid",
+        CommandOutcome::kInvalid,
         "pool " + pool->name +
             " has no orphaned keys: it has replicas or discovery, or places keys at random");
   }
   if (context.map.find_pool(pool->name)->migration) {
-    return orphan_refusal("invalid",
+    return orphan_refusal(CommandOutcome::kInvalid,
                           "the keys of pool " + pool->name +
                               " are migrating, and their copies look like orphaned "
                               "keys: wait for the end, which quorate pool migration shows");
   }
-  if (job_.is_running()) return orphan_refusal("busy", "another sweep for orphans is under way");
-  deletes_ = body["delete"] == true;
+  if (job_.is_running())
+    return orphan_refusal(CommandOutcome::kBusy, "another sweep for orphans is under way");
+  deletes_ = request.deletes;
   if (deletes_ && !context.has_leader) {
-    return orphan_refusal("no_leader",
+    return orphan_refusal(CommandOutcome::kNoLeader,
                           "this proxy cannot reach its cluster: its ring may be outdated");
   }
   const auto after =
@@ -86,9 +84,8 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
           ? context.plan
           : PlanBuilder(context.builder).build(context.settings, map_after(command, context.map));
   begin(*pool, OrphanFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
-        servers_in_use(pool->id, *context.plan, *after, context.map),
-        body.contains("change") && !deletes_);
-  must_record_ = !body.contains("change");
+        servers_in_use(pool->id, *context.plan, *after, context.map), has_change && !deletes_);
+  must_record_ = !has_change;
   return progress(context);
 }
 
@@ -149,19 +146,18 @@ OrphanJob::Answer OrphanJob::progress(const Context& context) {
                           .pool = pool_name_,
                           .done = !job_.is_running() && !is_recording(context)};
   if (reply.done) {
-    auto& servers = reply.servers.emplace();
     for (const SweptServer& server : servers_) {
-      servers.push_back({.address = server.label,
-                         .keys = server.counts.keys,
-                         .orphans = server.counts.orphans,
-                         .returning = server.counts.returning,
-                         .leaving = server.counts.leaving,
-                         .deleted = server.counts.deleted,
-                         .partial = server.is_partial,
-                         .problem = server.problem});
+      reply.servers.push_back({.address = server.label,
+                               .keys = server.counts.keys,
+                               .orphans = server.counts.orphans,
+                               .returning = server.counts.returning,
+                               .leaving = server.counts.leaving,
+                               .deleted = server.counts.deleted,
+                               .partial = server.is_partial,
+                               .problem = server.problem});
     }
   }
-  return orphan_answer(200, admin::json_of(std::move(reply)));
+  return {200, common::write_json(reply) + "\n"};
 }
 
 void OrphanJob::on_plan(const relay::ServingPlan& plan) {

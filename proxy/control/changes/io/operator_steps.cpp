@@ -18,9 +18,11 @@ constexpr std::chrono::milliseconds kMapPause{5};
 }  // namespace
 
 void OperatorSteps::carry_out(OperatorCommand command, Answer answer) {
-  if (command.dry_run) return answer(200, outcome_json(command, "planned", {}));
+  if (command.dry_run)
+    return answer(200, outcome_json(command, admin::CommandOutcome::kPlanned, {}));
   // A command has no steps if the change is already made or in progress.
-  if (command.steps.empty()) return answer(200, outcome_json(command, "done", {}));
+  if (command.steps.empty())
+    return answer(200, outcome_json(command, admin::CommandOutcome::kDone, {}));
   send_step({.command = std::move(command), .next = 0, .attempts = 0, .answer = std::move(answer)});
 }
 

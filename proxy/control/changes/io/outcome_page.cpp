@@ -1,51 +1,53 @@
 #include "proxy/control/changes/io/outcome_page.h"
 
-#include <nlohmann/json.hpp>
-
+#include "proxy/common/json_fields.h"
 #include "proxy/member/group_log.h"
 
 namespace quorate::control {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+using admin::CommandOutcome;
 
-std::string page_text(const Json& json) {
-  return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+std::string page_text(const admin::ChangeReply& reply) {
+  return common::write_json(reply, 2) + "\n";
 }
 
-std::string word_for(group::Refused::Reason reason) {
+CommandOutcome outcome_of(group::Refused::Reason reason) {
   switch (reason) {
-    case group::Refused::Reason::kInvalid: return "invalid";
-    case group::Refused::Reason::kNoLeader: return "no_leader";
-    case group::Refused::Reason::kBusy: return "busy";
-    case group::Refused::Reason::kRejected: return "rejected";
+    case group::Refused::Reason::kInvalid: return CommandOutcome::kInvalid;
+    case group::Refused::Reason::kNoLeader: return CommandOutcome::kNoLeader;
+    case group::Refused::Reason::kBusy: return CommandOutcome::kBusy;
+    case group::Refused::Reason::kRejected: return CommandOutcome::kRejected;
   }
-  return "invalid";
+  return CommandOutcome::kInvalid;
+}
+
+admin::ChangeReply change_reply(const OperatorCommand& command, CommandOutcome outcome,
+                                const std::string& text) {
+  return {.ok = outcome == CommandOutcome::kDone || outcome == CommandOutcome::kPlanned,
+          .outcome = outcome,
+          .what = command.text,
+          .consequences = command.consequences,
+          .pool = command.pool,
+          .moves_slots_of = command.moves_slots_of,
+          .awaits = command.awaits.any() ? std::optional(command.awaits) : std::nullopt,
+          .hides_keys = command.hides_keys,
+          .migrates = command.migrates,
+          .lacks_new_server = command.lacks_new_server,
+          .then = {command.then},
+          .text = text};
 }
 
 }  // namespace
 
-std::string outcome_json(const OperatorCommand& command, const std::string& outcome,
+std::string outcome_json(const OperatorCommand& command, CommandOutcome outcome,
                          const std::string& text) {
-  Json body;
-  body["ok"] = outcome == "done" || outcome == "planned";
-  body["outcome"] = outcome;
-  body["what"] = command.text;
-  body["consequences"] = command.consequences;
-  if (!command.pool.empty()) body["pool"] = command.pool;
-  if (!command.moves_slots_of.empty()) body["moves_slots_of"] = command.moves_slots_of;
-  if (command.awaits.any()) {
-    body["awaits"] = {{"in_sync", command.awaits.in_sync},
-                      {"demoted", command.awaits.demoted},
-                      {"fenced_pool", command.awaits.fenced_pool}};
-  }
-  if (command.hides_keys) body["hides_keys"] = true;
-  if (command.migrates) body["migrates"] = true;
-  if (command.lacks_new_server) body["lacks_new_server"] = true;
-  if (!command.then.empty()) body["then"] = Json::parse(command.then);
-  body["text"] = text;
-  return page_text(body);
+  return page_text(change_reply(command, outcome, text));
+}
+
+std::string invalid_json(const std::string& text) {
+  return outcome_json({}, CommandOutcome::kInvalid, text);
 }
 
 std::pair<int, std::string> page_of(const OperatorCommand& command, const group::Outcome& outcome) {
@@ -53,22 +55,22 @@ std::pair<int, std::string> page_of(const OperatorCommand& command, const group:
   if (const auto* refused = std::get_if<group::Refused>(&outcome)) {
     const bool later = refused->reason == group::Refused::Reason::kNoLeader ||
                        refused->reason == group::Refused::Reason::kBusy;
-    return {later ? 503 : 409, outcome_json(command, word_for(refused->reason), text)};
+    return {later ? 503 : 409, outcome_json(command, outcome_of(refused->reason), text)};
   }
   if (const auto* done = std::get_if<group::Done>(&outcome)) {
-    Json body = Json::parse(outcome_json(command, "done", text));
-    body["index"] = done->index;
-    body["id"] = done->id;
-    body["epoch"] = done->epoch;
-    return {200, page_text(body)};
+    admin::ChangeReply reply = change_reply(command, CommandOutcome::kDone, text);
+    reply.index = done->index;
+    reply.id = done->id;
+    reply.epoch = done->epoch;
+    return {200, page_text(reply)};
   }
-  return {504, outcome_json(command, "unknown", text)};
+  return {504, outcome_json(command, CommandOutcome::kUnknown, text)};
 }
 
 std::string as_partly_done(const std::string& json) {
-  Json body = Json::parse(json);
-  body["partly_done"] = true;
-  return page_text(body);
+  auto reply = common::read_json_loosely<admin::ChangeReply>(json);
+  reply.partly_done = true;
+  return page_text(reply);
 }
 
 }  // namespace quorate::control

@@ -5,13 +5,15 @@
 #include <utility>
 
 #include "consensus/group/output.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/control/changes/operator_command.h"
 
 namespace quorate::control {
 
-/// `outcome`: "done" "planned" "invalid" "rejected" "no_leader" "busy" "unknown" "unfinished".
-std::string outcome_json(const OperatorCommand& command, const std::string& outcome,
+std::string outcome_json(const OperatorCommand& command, admin::CommandOutcome outcome,
                          const std::string& text);
+/// Returns the reply to a request that is invalid, and has changed nothing.
+std::string invalid_json(const std::string& text);
 /// Returns the HTTP status and body for the outcome of a command.
 std::pair<int, std::string> page_of(const OperatorCommand& command, const group::Outcome& outcome);
 /// Marks the reply to a command that has failed after its first step.

@@ -18,7 +18,9 @@ std::string server_in(const std::string& problem) { return problem.substr(0, pro
 
 void PoolRelease::run(ReleasePlan plan, OperatorSteps::Answer answer) {
   if (plan.command.steps.empty()) return steps_.carry_out(plan.command, std::move(answer));
-  if (answer_) return answer(409, outcome_json({}, "busy", "another release is under way"));
+  if (answer_)
+    return answer(409,
+                  outcome_json({}, admin::CommandOutcome::kBusy, "another release is under way"));
   plan_ = std::move(plan);
   answer_ = std::move(answer);
   at_servers(check_release, &PoolRelease::begin);
@@ -37,7 +39,7 @@ void PoolRelease::begin(const ReleaseReport& check) {
     const std::string text =
         fmt::format("nothing was changed, because {}; --force leaves such a server as it is",
                     fmt::join(check.problems, "; and "));
-    return reply(409, outcome_json({}, "invalid", text));
+    return reply(409, invalid_json(text));
   }
   OperatorCommand command = plan_.command;
   given_up_.clear();
@@ -65,7 +67,7 @@ void PoolRelease::end(const ReleaseReport& report) {
         "again",
         report.problems.empty() ? "the time is over"
                                 : fmt::to_string(fmt::join(report.problems, "; and ")));
-    return reply(409, outcome_json(plan_.command, "unfinished", text));
+    return reply(409, outcome_json(plan_.command, admin::CommandOutcome::kUnfinished, text));
   }
   OperatorCommand command{.text = "pool " + plan_.command.pool + " is released",
                           .consequences = report.notes,

@@ -6,9 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/group/observer_rights.h"
+#include "proxy/admin/drill_routes.h"
 #include "proxy/common/clock.h"
 #include "proxy/member/random.h"
 
@@ -25,21 +24,15 @@ constexpr base::Duration kAboutToEnd = std::chrono::seconds(1);
 /// An end has taken effect at once. Its answer waits only this long for the cluster's agreement.
 constexpr base::Duration kEndAwaited = std::chrono::seconds(2);
 
-std::string api_json(const nlohmann::ordered_json& json) {
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
-}
-
-std::string api_refusal(std::string_view text) { return api_json({{"ok", false}, {"text", text}}); }
+std::string api_json(const auto& reply) { return common::write_json(reply) + "\n"; }
 
 std::string drill_has_begun(uint64_t number, const cluster::Nonce& secret, int64_t began_ms) {
-  return api_json({{"ok", true},
-                   {"number", number},
-                   {"secret", control::secret_text(secret)},
-                   {"began_ms", began_ms}});
+  return api_json(
+      DrillBegun{.number = number, .secret = control::secret_text(secret), .began_ms = began_ms});
 }
 
 std::string fault_has_begun(int64_t began_ms, int64_t ends_ms) {
-  return api_json({{"ok", true}, {"began_ms", began_ms}, {"ends_ms", ends_ms}});
+  return api_json(FaultBegun{.began_ms = began_ms, .ends_ms = ends_ms});
 }
 
 int64_t length_ms_of(const control::Fault& fault) {
@@ -54,7 +47,7 @@ bool needs_agreement(const DrillRequest& request) {
 
 void DrillApi::take(const std::string& body, Answer answer) {
   auto parsed = parse_request(body);
-  if (!parsed) return answer(400, api_refusal(parsed.error()));
+  if (!parsed) return answer(400, admin::refusal_json(parsed.error()));
   DrillRequest& request = parsed.value();
   agent_.update();
   std::optional<Reply> reply = refusal_of(request);
@@ -73,17 +66,19 @@ void DrillApi::take(const std::string& body, Answer answer) {
 std::optional<DrillApi::Reply> DrillApi::refusal_of(const DrillRequest& request) const {
   const config::ClusterSettings& own = settings_.cluster;
   if (own.grouped() && own.secret.empty() && !own.observer_secret.empty()) {
-    return Reply{403, api_refusal(group::kObserverRefusal)};
+    return Reply{403, admin::refusal_json(group::kObserverRefusal)};
   }
   if (!needs_agreement(request)) return std::nullopt;
-  if (waiting_.size() >= kMaxWaiting) return Reply{503, api_refusal("too many requests wait")};
+  if (waiting_.size() >= kMaxWaiting)
+    return Reply{503, admin::refusal_json("too many requests wait")};
   const member::MemberStatus member_status = membership_.member_status();
-  if (!member_status.outdated.empty()) return Reply{409, api_refusal(member_status.outdated)};
+  if (!member_status.outdated.empty())
+    return Reply{409, admin::refusal_json(member_status.outdated)};
   const cluster::ClusterMap& map = topology_.map();
   const cluster::ClusterVersion needed = cluster::version_needed_by(cluster::BeginDrill{});
   if (map.cluster && map.cluster_version < needed) {
     return Reply{
-        409, api_refusal(fmt::format(
+        409, admin::refusal_json(fmt::format(
                  "drills need cluster version {}, and the cluster uses version {}: upgrade every "
                  "proxy; quorate member list shows the releases",
                  needed, map.cluster_version))};
@@ -91,7 +86,7 @@ std::optional<DrillApi::Reply> DrillApi::refusal_of(const DrillRequest& request)
   if (request.kind != RequestKind::kFault) return std::nullopt;
   const auto refusal = refusal_for(request.fault, targets());
   if (!refusal) return std::nullopt;
-  return Reply{409, api_refusal(*refusal)};
+  return Reply{409, admin::refusal_json(*refusal)};
 }
 
 /// Returns nullopt if the request has to wait. Gives a stop the number of the drill that it has
@@ -105,24 +100,23 @@ std::optional<DrillApi::Reply> DrillApi::carry_out(DrillRequest& request) {
       if (is_running(request.number)) agent_.alive();
       // A proxy that has just started must not make the command believe that its drill is over.
       if (request.number > agent_.drill_state().gossip().number && may_miss_a_drill()) {
-        return Reply{503, api_refusal("this proxy is not up to date with its cluster")};
+        return Reply{503, admin::refusal_json("this proxy is not up to date with its cluster")};
       }
       const bool runs = is_running(request.number);
-      return Reply{200, api_json({{"ok", true},
-                                  {"running", runs},
-                                  {"why", runs ? "" : why_not_running(request.number)}})};
+      return Reply{200, api_json(DrillAlive{.running = runs,
+                                            .why = runs ? "" : why_not_running(request.number)})};
     }
     case RequestKind::kLift:
     case RequestKind::kEnd:
       if (request.number > agent_.drill_state().gossip().number) {
-        return Reply{409, api_refusal(why_not_running(request.number))};
+        return Reply{409, admin::refusal_json(why_not_running(request.number))};
       }
       if (request.kind == RequestKind::kEnd) {
         if (is_running(request.number)) agent_.end(control::kDrillFinished);
         return std::nullopt;
       }
       if (is_running(request.number)) agent_.lift();
-      return Reply{200, api_json({{"ok", true}})};
+      return Reply{200, admin::kOkJson};
     case RequestKind::kStop:
       if (running) {
         request.number = running->number;
@@ -130,10 +124,11 @@ std::optional<DrillApi::Reply> DrillApi::carry_out(DrillRequest& request) {
         return std::nullopt;
       }
       if (may_miss_a_drill()) {
-        return Reply{503, api_refusal("this proxy knows of no running drill, but it is not up to "
-                                      "date with its cluster: try again, or ask another proxy")};
+        return Reply{
+            503, admin::refusal_json("this proxy knows of no running drill, but it is not up to "
+                                     "date with its cluster: try again, or ask another proxy")};
       }
-      return Reply{200, api_json({{"ok", true}, {"number", nullptr}, {"text", "no drill runs"}})};
+      return Reply{200, api_json(DrillEnded{.text = "no drill runs"})};
   }
   return std::nullopt;
 }
@@ -166,20 +161,19 @@ std::optional<DrillApi::Reply> DrillApi::reply_to(const Waiting& waiting, base::
         "drill {} has ended{}", request.number,
         is_agreed ? ""
                   : " at every proxy that this one reaches; the cluster has not agreed on it yet");
-    return Reply{
-        200,
-        api_json(
-            {{"ok", true}, {"number", request.number}, {"agreed", is_agreed}, {"text", text}})};
+    return Reply{200,
+                 api_json(DrillEnded{.number = request.number, .agreed = is_agreed, .text = text})};
   }
   auto reply =
       request.kind == RequestKind::kBegin ? reply_to_begin(waiting) : reply_to_fault(waiting);
   if (reply || now < waiting.deadline) return reply;
   if (waiting.verdict) return waiting.verdict;
   if (waiting.is_sent || waiting.was_unknown) {
-    return Reply{504, api_refusal("the cluster has not answered, so the outcome is unknown: see "
-                                  "quorate status; quorate drill stop ends whatever has begun")};
+    return Reply{504,
+                 admin::refusal_json("the cluster has not answered, so the outcome is unknown: see "
+                                     "quorate status; quorate drill stop ends whatever has begun")};
   }
-  return Reply{503, api_refusal("no leader is reachable; nothing has begun")};
+  return Reply{503, admin::refusal_json("no leader is reachable; nothing has begun")};
 }
 
 std::optional<DrillApi::Reply> DrillApi::reply_to_begin(const Waiting& waiting) const {
@@ -189,7 +183,7 @@ std::optional<DrillApi::Reply> DrillApi::reply_to_begin(const Waiting& waiting) 
   if (running->secret == waiting.nonce || is_retry) {
     return Reply{200, drill_has_begun(running->number, running->secret, running->began_ms)};
   }
-  return Reply{409, api_refusal(fmt::format(
+  return Reply{409, admin::refusal_json(fmt::format(
                         "drill {} is running ({}, by {}), and only one drill runs at a time; "
                         "quorate drill stop ends it",
                         running->number, running->title, running->by))};
@@ -200,7 +194,7 @@ std::optional<DrillApi::Reply> DrillApi::reply_to_fault(const Waiting& waiting) 
   if (!is_running(number)) {
     // This proxy may not have heard yet of a drill that has begun at another one.
     if (number > agent_.drill_state().gossip().number) return std::nullopt;
-    return Reply{409, api_refusal(why_not_running(number))};
+    return Reply{409, admin::refusal_json(why_not_running(number))};
   }
   for (const control::ActiveFault& active : agent_.faults().active().all()) {
     control::Fault same = active.fault;
@@ -262,7 +256,7 @@ void DrillApi::on_outcome(uint64_t id, const group::Outcome& outcome) {
     waiting.was_unknown = true;
   } else if (refused->reason == group::Refused::Reason::kInvalid ||
              refused->reason == group::Refused::Reason::kRejected) {
-    waiting.verdict = {409, api_refusal(refused->text)};
+    waiting.verdict = {409, admin::refusal_json(refused->text)};
   } else if (!waiting.was_unknown) {
     waiting.change.reset();  // the next attempt counts its time anew
   }

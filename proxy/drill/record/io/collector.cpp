@@ -6,7 +6,7 @@
 
 #include "consensus/base/text.h"
 #include "proxy/common/clock.h"
-#include "proxy/common/loose_json.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/member/random.h"
 
 namespace quorate::drill {
@@ -22,6 +22,15 @@ constexpr std::chrono::milliseconds kAskAgainAfter{1000};
 /// An observer without a session is not in the map. It gets this long to answer unexpectedly.
 constexpr std::chrono::milliseconds kMinCollectionTime{300};
 constexpr size_t kMaxAskers = 64;
+
+struct CollectQuestion {
+  uint64_t id = 0;
+  uint64_t drill = 0;
+  bool brief = false;
+  uint64_t bytes = 0;  ///< the most that the answer may have
+
+  JSON_FIELDS(id, drill, brief, at_most(member::DrillMessage::kMaxBodyBytes / 2, bytes))
+};
 
 }  // namespace
 
@@ -81,13 +90,9 @@ void Collector::collect(uint64_t number, bool is_brief, admin::Drills::Answer an
 void Collector::ask(const std::string& proxy, bool is_brief) {
   if (proxy == faults_.self().name) return;
   const Open& open = *open_[is_brief];
+  const CollectQuestion question{open.id, drill_, is_brief, open.collection.bytes_of_each()};
   membership_.send_drill_message(
-      {.to = proxy,
-       .topic = kCollectTopic,
-       .body = common::loose::dump({{"id", open.id},
-                                    {"drill", drill_},
-                                    {"brief", is_brief},
-                                    {"bytes", open.collection.bytes_of_each()}})});
+      {.to = proxy, .topic = kCollectTopic, .body = common::write_json(question)});
 }
 
 void Collector::on_message(const member::DrillMessage& message) {
@@ -107,18 +112,14 @@ void Collector::on_message(const member::DrillMessage& message) {
 /// Observations name clients and keys, so a proxy with only observer_secret gets none.
 void Collector::answer_question(const member::DrillMessage& message) {
   if (!message.is_trusted) return;
-  const common::loose::Json question = common::loose::parse(message.body);
-  if (drill_ == 0 || common::loose::count(question, "drill") != drill_) return;
-  const size_t bytes = std::min<uint64_t>(common::loose::count(question, "bytes"),
-                                          member::DrillMessage::kMaxBodyBytes / 2);
+  const auto question = common::read_json_loosely<CollectQuestion>(message.body);
+  if (drill_ == 0 || question.drill != drill_) return;
   recorder_.get_observations(
-      common::loose::flag(question, "brief"),
-      [this, to = message.from, id = common::loose::count(question, "id"),
-       bytes](Observations observations) {
-        membership_.send_drill_message(
-            {.to = to,
-             .topic = member::kObservationsTopic,
-             .body = std::to_string(id) + " " + encode(std::move(observations), bytes)});
+      question.brief, [this, to = message.from, question](Observations observations) {
+        membership_.send_drill_message({.to = to,
+                                        .topic = member::kObservationsTopic,
+                                        .body = std::to_string(question.id) + " " +
+                                                encode(std::move(observations), question.bytes)});
       });
 }
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/common/loose_json.h"
+#include "proxy/common/json_fields.h"
 
 namespace quorate::drill {
 
@@ -21,6 +21,12 @@ constexpr std::chrono::seconds kOfferInterval{1};
 constexpr std::chrono::seconds kOfferTime{60};
 /// Thousands of observers may fetch at once. Those that get nothing ask again at the next offer.
 constexpr size_t kBytesToObserversPerOffer = size_t{4} << 20;
+
+struct ReportOffer {
+  std::vector<uint64_t> numbers{};
+
+  JSON_FIELDS(at_most_items(ReportStore::kMaxReports, numbers))
+};
 
 }  // namespace
 
@@ -82,22 +88,16 @@ std::optional<std::string> ReportSync::keep(std::string report) {
 void ReportSync::offer(base::Instant now) {
   next_offer_ = now + kOfferInterval;
   bytes_to_observers_ = 0;
-  const std::vector<uint64_t> numbers = store_.offer();
-  if (numbers.empty()) return;
-  membership_.send_drill_message(
-      {.topic = kOfferTopic, .body = common::loose::dump({{"numbers", numbers}})});
+  const ReportOffer offered{store_.offer()};
+  if (offered.numbers.empty()) return;
+  membership_.send_drill_message({.topic = kOfferTopic, .body = common::write_json(offered)});
 }
 
 void ReportSync::on_message(const member::DrillMessage& message, base::Instant now) {
   if (!message.is_trusted) return;
   if (message.topic == kFetchTopic) return hand_out(message);
   if (message.topic == kOfferTopic && now >= source_until_) {
-    const common::loose::Json offered = common::loose::parse(message.body);
-    wanted_.clear();
-    for (const common::loose::Json& number : common::loose::list(offered, "numbers")) {
-      if (wanted_.size() < ReportStore::kMaxReports)
-        wanted_.push_back(common::loose::count(number));
-    }
+    wanted_ = common::read_json_loosely<ReportOffer>(message.body).numbers;
     source_ = message.from;
     fetch_next(now);
   } else if (message.topic == member::kReportTopic && message.from == source_) {

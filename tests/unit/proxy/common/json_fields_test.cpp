@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -53,6 +54,13 @@ struct House {
               omit_empty(at_most_bytes(3, at_most(9, counts))), omit_empty(times))
 };
 
+struct Countdown {
+  bool is_set = false;
+  base::Duration left{};
+
+  JSON_FIELDS(is_set, only_if(is_set, named("left_ms", left)))
+};
+
 std::string problem_of_house(const std::string& text) {
   const auto house = read_json<House>(text);
   return house ? "" : house.error();
@@ -71,6 +79,15 @@ TEST_CASE("a message is written in the order of its fields, and as it was read")
   }
   CHECK(write_json(Place{.room = "\xff"}, 1) ==
         "{\n \"floor\": 0,\n \"room\": \"\xef\xbf\xbd\"\n}");
+}
+
+TEST_CASE("a duration is a number of milliseconds, and a field may depend on a condition") {
+  CHECK(write_json(Countdown{true, std::chrono::seconds(2)}) ==
+        R"({"is_set":true,"left_ms":2000})");
+  CHECK(write_json(Countdown{}) == R"({"is_set":false})");
+  CHECK(read_json_loosely<Countdown>(R"({"left_ms":2000})").left == std::chrono::seconds(2));
+  CHECK_FALSE(read_json<Countdown>(R"({"is_set":true,"left_ms":-1})").ok());
+  CHECK_FALSE(read_json<Countdown>(R"({"is_set":true,"left_ms":9223372036854775807})").ok());
 }
 
 TEST_CASE("a reader accepts the fields and the names of a newer release") {

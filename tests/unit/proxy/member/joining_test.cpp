@@ -35,6 +35,26 @@ TEST_CASE("questions and answers survive the wire") {
   CHECK(!same.value().rows[1].applied);
 }
 
+TEST_CASE("questions and answers have the fields that release 0.3.0 reads") {
+  CHECK(encode(Question(Register{"d", "h:1"})) ==
+        R"({"op":"register","name":"d","address":"h:1"})");
+  CHECK(encode(Question(Admit{raft::MemberId{7}, "h:1", false})) ==
+        R"({"op":"admit","id":7,"address":"h:1","joining":false})");
+  CHECK(encode(Question(ListMembers{})) == R"({"op":"members"})");
+  CHECK(encode(Question(NewServer{"p", "n", "h:1"})) ==
+        R"({"op":"login","pool":"p","name":"n","address":"h:1"})");
+  CHECK(encode(Question(AskFounder{})) == R"({"op":"founder"})");
+  CHECK(encode_registered({raft::MemberId{4}, {1, 2}, "d"}) ==
+        R"({"id":4,"name":"d","cluster_high":1,"cluster_low":2})");
+  CHECK(encode_founder({.name = "b", .founded_with = {{"a", 5}}}) ==
+        R"({"name":"b","has_log":false,"founded_with":{"a":5},"disk":0,"has_searched":false,)"
+        R"("mark":"","ignores_marks":false})");
+  CHECK(encode_table({3, {{"o", 0, "", "observer", {}, {}, {}}}, 4}) ==
+        R"({"term":3,"rules":4,"rules_wait_for":[],"members":[{"name":"o","id":0,"address":"",)"
+        R"("state":"observer","applied":null,"behind":null,"last_contact":null,"release":null,)"
+        R"("known_rules":null,"zone":""}]})");
+}
+
 TEST_CASE("an error in place of an answer is told as it is") {
   CHECK(decode_registered(encode_error("no such luck")).error() == "no such luck");
   CHECK(decode_admitted(encode_error("no such luck")) == "no such luck");

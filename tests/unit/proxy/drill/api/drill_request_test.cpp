@@ -29,6 +29,22 @@ TEST_CASE("the sender of a fault chooses neither its drill nor its end") {
   CHECK(request.value().fault.ends_ms == 0);
 }
 
+TEST_CASE("the proxy reads a request as the command line has written it") {
+  for (const std::string body :
+       {R"({"do":"begin","id":"i","title":"t","by":"b","length_ms":5})",
+        R"({"do":"alive","number":3})", R"({"do":"stop","by":"b"})",
+        R"({"do":"fault","number":3,"fault":{"drill":3,"kind":"slow","delay_ms":2,"failing":0.0,)"
+        R"("clients":1.0,"backends":[],"zone":"east","proxies":[],"side_a":[],"side_b":[],)"
+        R"("length_ms":5,"ends_ms":0}})"}) {
+    CHECK(encode(parse_request(body).value()) == body);
+  }
+}
+
+TEST_CASE("a field of a wrong type is refused, also if it is optional") {
+  CHECK_FALSE(parse_request(R"({"do":"stop","by":5})").ok());
+  CHECK_FALSE(parse_request(R"({"do":"lift","number":18446744073709551615})").ok());
+}
+
 TEST_CASE("a name may be in any language, but has no control characters") {
   CHECK(parse_request(R"({"do":"stop","by":"Jürgen ©"})").value().by == "Jürgen ©");
   CHECK(parse_request(R"({"do":"stop"})").value().by == "an operator");

@@ -441,7 +441,7 @@ TEST_CASE("a report of 256 pools that all lost writes stays within its bound") {
   record.pools.assign(256, PoolRecord(record.pools[0]));
   const std::string report = make_report(record);
   CHECK(report.size() <= limits::kMaxReportBytes);
-  CHECK(read_summary(report).value_or(ReportSummary{}).verdict == "failed");
+  CHECK(read_summary(report).value_or(ReportSummary{}).verdict == Verdict::kFailed);
 }
 
 TEST_CASE("numbers are rounded, but never to nothing or to all") {
