@@ -10,7 +10,7 @@ namespace quorate::control {
 cluster::MemberId orphan_counter_of(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   for (const auto& [id, member] : map.members) {
     const bool runs = std::ranges::any_of(
-        map.sessions, [id = id](const auto& session) { return session.second.member == id; });
+        map.sessions, [owner = id](const auto& session) { return session.second.member == owner; });
     if (runs && in_file_of(member, pool) != nullptr) return id;
   }
   return {};

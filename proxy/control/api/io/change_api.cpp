@@ -32,7 +32,7 @@ std::optional<std::string> refusal_for_voters(const OperatorCommand& command,
     if (member.role != cluster::MemberRole::kVoter || id == removal->id) continue;
     ++voters;
     const bool has_session = std::ranges::any_of(
-        map.sessions, [id = id](const auto& one) { return one.second.member == id; });
+        map.sessions, [voter = id](const auto& one) { return one.second.member == voter; });
     const bool runs = has_session && (table.members.empty() || table.find(id) != nullptr);
     if (!runs) down.push_back(member.name);
   }

@@ -55,8 +55,8 @@ void SlotMover::end_moves(member::Membership& membership, const cluster::Cluster
     }
     copied.is_proposing = true;
     membership.request(
-        cluster::Change(std::move(end)), [this, serial = serial](const group::Outcome& outcome) {
-          const auto found = copied_.find(serial);
+        cluster::Change(std::move(end)), [this, key = serial](const group::Outcome& outcome) {
+          const auto found = copied_.find(key);
           if (found == copied_.end()) return;
           found->second.is_proposing = false;
           if (std::holds_alternative<group::Done>(outcome)) return;

@@ -72,8 +72,8 @@ void SlotRequests::propose_watermarks(member::Membership& membership) {
     if (raise.slots.empty()) continue;
     renewed.is_proposing = true;
     membership.request(cluster::Change(std::move(raise)),
-                       [this, serial = serial](const group::Outcome&) {
-                         const auto found = renewed_.find(serial);
+                       [this, key = serial](const group::Outcome&) {
+                         const auto found = renewed_.find(key);
                          if (found != renewed_.end()) found->second.is_proposing = false;
                        });
     return;  // the request may have replaced the map
