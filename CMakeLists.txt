@@ -13,24 +13,18 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 option(QUORATE_LTO "link the program with link-time optimization" OFF)
 option(QUORATE_TESTS "build the tests" ON)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
-option(QUORATE_PCH "precompile the headers that most units include (clang only); no ccache" OFF)
-set(QUORATE_UNITS "" CACHE STRING "compile each \"library\" as one unit; \"folder\" divides the tests further")
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
-# With huge pages for its heap, a compiler needs a tenth less time.
-set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
-find_program(CCACHE ccache)
-if(CCACHE AND NOT QUORATE_PCH)
-  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
-       ${CCACHE})
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Debug CACHE STRING "the preset \"release\" builds for production" FORCE)
+endif()
+# A newer compiler's warning must not stop a user's build. CI sets WERROR=1, and a build folder keeps it.
+if(DEFINED ENV{WERROR})
+  set(CMAKE_COMPILE_WARNING_AS_ERROR $ENV{WERROR} CACHE BOOL "a warning stops the build" FORCE)
 endif()
 
-# A thin archive only names its objects.
-set(CMAKE_CXX_ARCHIVE_CREATE "<CMAKE_AR> qcT <TARGET> <OBJECTS>")
-set(CMAKE_CXX_ARCHIVE_FINISH "")
-
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual
-                    -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers -Werror)
+                    -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers)
 # gcc 12 warns falsely about "text" + std::to_string(…) (gcc bug 105651).
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 # Line tables are enough for stack traces and profiles. The preset "debug" has full debug information.
@@ -68,10 +62,10 @@ find_library(ZSTD zstd REQUIRED)
 pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 
-include(proxy/units.cmake)
+include(conf/cmake/units.cmake)
 
 # Builds a library from all sources in the given folders and their subfolders. ONLY and EXCEPT take a
-# regular expression for the name of a subfolder. HEADERS names the precompiled headers (units.cmake).
+# regular expression for the name of a subfolder. HEADERS names the precompiled headers (conf/cmake).
 function(quorate_library name)
   cmake_parse_arguments(PARSE_ARGV 1 library "" "ONLY;EXCEPT;HEADERS" "")
   list(TRANSFORM library_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
@@ -182,6 +176,9 @@ if(QUORATE_LTO)
     target_compile_options(${part} PRIVATE -Os -ffunction-sections)
   endforeach()
   target_compile_options(quorate_consensus PRIVATE -O1)  # the simulations need its inlining
+  foreach(part quorate_cli quorate_config quorate_drill)  # they run seldom, and mostly wait
+    target_compile_options(${part} PRIVATE ${COMPILE_QUICKLY})
+  endforeach()
   # These files of them do serve requests of quorum pools.
   set_source_files_properties(consensus/cluster/replica_table.cpp
     proxy/control/quorum/io/forwarding.cpp proxy/member/peers/peer_link.cpp

@@ -1,6 +1,6 @@
 # docs/internals/testing.md describes the kinds of tests.
 
-# Builds a program from the given sources. HEADERS names the precompiled headers (proxy/units.cmake).
+# Builds a program from the given sources. HEADERS names the precompiled headers (conf/cmake).
 function(quorate_test_program name)
   cmake_parse_arguments(PARSE_ARGV 1 program "" HEADERS "")
   add_executable(${name} ${program_UNPARSED_ARGUMENTS})
@@ -11,34 +11,27 @@ add_subdirectory(simulation)
 add_subdirectory(conversation)
 add_subdirectory(unit)
 add_subdirectory(integration)
-add_subdirectory(mutations EXCLUDE_FROM_ALL)
 # The preset "fuzz" runs the fuzz targets under sanitizers.
 if(NOT QUORATE_SANITIZE AND NOT QUORATE_FUZZ)
   add_subdirectory(fuzz)
 endif()
-# The planted faults need many seeds. So a debug build tries only two, in the smallest simulation.
-add_subdirectory(mutations/control EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/messages EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/migration EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/near_cache EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/settlement EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/quorum EXCLUDE_FROM_ALL)
-add_subdirectory(mutations/shards EXCLUDE_FROM_ALL)
-if(QUORATE_SANITIZE)
-  add_subdirectory(mutations/memcached EXCLUDE_FROM_ALL)
-elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
-  add_subdirectory(mutations/memcached)
+
+# Each folder of mutations/ has a program FOLDER_mutations. The planted faults need many seeds, so a
+# debug build tries only two of them, in the smallest simulation.
+add_subdirectory(mutations EXCLUDE_FROM_ALL)
+add_custom_target(planted_faults ALL)
+file(GLOB subjects CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/mutations mutations/*/main.cpp)
+list(TRANSFORM subjects REPLACE /main.cpp "")
+foreach(subject ${subjects})
+  add_subdirectory(mutations/${subject} EXCLUDE_FROM_ALL)
+  if(NOT QUORATE_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+    add_dependencies(planted_faults ${subject}_mutations)
+    add_test(NAME mutations/${subject} COMMAND ${subject}_mutations --quick)
+  endif()
+endforeach()
+if(NOT QUORATE_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_dependencies(planted_faults memcached_mutations)
   add_test(NAME mutations/memcached COMMAND memcached_mutations deletes-not-sent skip-check)
-else()
-  add_subdirectory(mutations/memcached EXCLUDE_FROM_ALL)
-  add_test(NAME mutations/memcached COMMAND memcached_mutations)
-  add_test(NAME mutations/control COMMAND control_mutations --quick)
-  add_test(NAME mutations/messages COMMAND messages_mutations --quick)
-  add_test(NAME mutations/migration COMMAND migration_mutations --quick)
-  add_test(NAME mutations/near_cache COMMAND near_cache_mutations --quick)
-  add_test(NAME mutations/settlement COMMAND settlement_mutations --quick)
-  add_test(NAME mutations/quorum COMMAND quorum_mutations --quick)
-  add_test(NAME mutations/shards COMMAND shards_mutations --quick)
 endif()
 
 # These tests read the sources and the documents.

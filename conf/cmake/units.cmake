@@ -1,12 +1,39 @@
-# How sources become units of compilation. Headers and templates take most of the compile time, so
-# several sources are compiled as one unit, and the common headers are compiled once.
-#
-# A library of the program is one unit. So two of its sources must not use one name for two things,
-# even in an unnamed namespace. Each unit costs about two seconds, so smaller units would make the
-# first build a sixth longer. tests/docs/layers_test.py keeps them small enough for a quick edit.
-#
-# With QUORATE_UNITS=folder, each folder of a test program is a unit, but the folders of a line below
-# share one. The builds that are made once, such as the release, take `library`.
+# The options that shorten a build. README.md in this folder explains them.
+option(QUORATE_PCH "precompile the headers that most units include (clang only); no ccache" OFF)
+set(QUORATE_UNITS "" CACHE STRING "compile each \"library\" as one unit; \"folder\" divides the tests further")
+
+# With huge pages for its heap, a compiler needs a tenth less time.
+set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+find_program(CCACHE ccache)
+if(CCACHE AND NOT QUORATE_PCH)
+  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+       ${CCACHE})
+endif()
+
+# gcc collects its garbage from 1 GiB on. A unit needs that much memory in any case.
+if(QUORATE_UNITS)
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
+endif()
+
+# A thin archive only names its objects.
+set(CMAKE_CXX_ARCHIVE_CREATE "<CMAKE_AR> qcT <TARGET> <OBJECTS>")
+set(CMAKE_CXX_ARCHIVE_FINISH "")
+
+# apt gives an upgraded header the date of its package, which is older than the last build. ninja then
+# keeps the precompiled headers, and clang refuses them. So they depend on a file with the versions.
+set(PACKAGE_VERSIONS ${CMAKE_BINARY_DIR}/package_versions.txt)
+if(QUORATE_PCH)
+  execute_process(OUTPUT_VARIABLE versions ERROR_QUIET COMMAND dpkg-query --show
+    clang libc6-dev linux-libc-dev libstdc++-*-dev libclang-common-*-dev libfmt-dev libssl-dev
+    libuv1-dev nlohmann-json3-dev)
+  string(REGEX REPLACE "[^\n]*\t\n" "" versions "${versions}")  # packages that are not installed
+  file(CONFIGURE OUTPUT ${PACKAGE_VERSIONS} CONTENT "${versions}")
+  if(EXISTS /var/lib/dpkg/status)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS /var/lib/dpkg/status)
+  endif()
+endif()
+
+# With QUORATE_UNITS=folder, each folder of a test program is a unit, but the folders of a line share one.
 set(SHARED_UNITS
   "tests/unit/consensus/(cluster|ring|failover).*"
   "tests/unit/backends/redis.*"
@@ -48,14 +75,15 @@ function(quorate_precompile name below)
       COMPILE_FLAGS "-Xclang -include-pch -Xclang ${lower}" OBJECT_DEPENDS ${lower})
     target_link_libraries(${name}_code INTERFACE ${below}_code)
   else()
+    set_source_files_properties(${prefix}.cxx PROPERTIES OBJECT_DEPENDS ${PACKAGE_VERSIONS})
     target_link_libraries(${name}_code INTERFACE $<LINK_ONLY:fmt::fmt>)
   endif()
 endfunction()
 
-quorate_precompile(standard "" proxy/precompiled.h)
-quorate_precompile(cluster standard proxy/precompiled_cluster.h)
+quorate_precompile(standard "" conf/cmake/precompiled.h)
+quorate_precompile(cluster standard conf/cmake/precompiled_cluster.h)
 quorate_precompile(relay cluster proxy/relay/relay.h proxy/redis/common/command.h)
-quorate_precompile(json relay proxy/precompiled_json.h)
+quorate_precompile(json relay conf/cmake/precompiled_json.h)
 quorate_precompile(control json proxy/control/health/io/health_checker.h)
 
 # Divides the sources of `target` into units. A second argument names its precompiled headers.
