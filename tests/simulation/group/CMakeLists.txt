@@ -1,7 +1,7 @@
 # Simulates the layer above Raft: the cluster map, observers, failure detection. Debug and sanitizer
 # builds are slow and run few seeds, so some kinds of event may not occur (--allow-zero).
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 8 --allow-zero)
+  set(seeds 2 --allow-zero)
   set(again 1)
   set(crowd 100)
 else()

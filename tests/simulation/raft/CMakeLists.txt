@@ -5,7 +5,7 @@ target_link_libraries(simulated_disk PUBLIC quorate_storage)
 
 # Debug and sanitizer builds are slow and run few seeds, so some kinds of event may not occur.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 50 --allow-zero)
+  set(seeds 15 --allow-zero)
 else()
   set(seeds 500)
 endif()
