@@ -6,6 +6,8 @@ if(QUORATE_SANITIZE)
   list(APPEND environment "QUORATE_TIME_FACTOR=6" "QUORATE_EFFORT=0.2")
   list(APPEND environment "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/harness/tsan.supp")
   set(time_limit 1200)
+elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  list(APPEND environment QUORATE_CASES=quick)  # the slow cases need the optimized program
 endif()
 list(APPEND environment "QUORATE_TIME_LIMIT=${time_limit}")
 
