@@ -35,6 +35,16 @@ enum class ControlMutation : uint16_t {
   kSkipFenceRenewal,
   kRepairWithoutCommit,
   kRepairWithOldMap,
+  // Decisions without a state.
+  kDeleteClaimedMark,
+  kRepairNewerGeneration,
+  kFlushForeignCache,
+  kStopWritesOfNewPrimary,
+  kOverwriteNewerReplica,
+  kReleaseForeignServer,
+  kSweepAlias,
+  kSweepSwappedServer,
+  kOverwriteNewerLibrary,
   kEnd,
 };
 

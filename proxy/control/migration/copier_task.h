@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -63,5 +64,11 @@ struct CopierCounts {
   uint64_t copied = 0;
   uint64_t deleted = 0;
 };
+
+/// Carries out CopierStep::kRemoveGuards for one library, whose code was `expected`. `exchange`
+/// gives the server a code, or deletes the library for "", and returns the code that this has
+/// replaced.
+void remove_guard(std::string expected,
+                  const std::function<std::string(const std::string&)>& exchange);
 
 }  // namespace quorate::control

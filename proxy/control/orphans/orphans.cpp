@@ -6,6 +6,7 @@
 #include "backends/redis/connection_names.h"
 #include "backends/redis/lease_script.h"
 #include "proxy/config/settings.h"
+#include "proxy/control/mutation.h"
 
 namespace quorate::control {
 
@@ -36,6 +37,43 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
     servers.push_back({.server = nullptr, .pool = spec.name, .run_id = other.run_id});
   }
   return servers;
+}
+
+std::optional<std::string> refusal_by_alias(
+    const relay::BackendPlan& server, const std::vector<ServerInUse>& others,
+    cluster::Protocol protocol,
+    const std::function<std::string(const relay::BackendPlan&)>& identify) {
+  const auto address_of = [](const relay::BackendPlan& one) {
+    return config::Address{one.host, one.port, one.path}.text();
+  };
+  const std::string own = identify(server);
+  if (own.empty()) return "the server does not answer, or does not report its identity";
+  for (const ServerInUse& other : others) {
+    if (other.server != nullptr && address_of(*other.server) == address_of(server)) continue;
+    const std::string its = other.server != nullptr ? identify(*other.server) : other.run_id;
+    if (its == own && !mutated(ControlMutation::kSweepAlias))
+      return "the same server is in use under another address, in pool " + other.pool;
+    if (other.server == nullptr && protocol != cluster::Protocol::kRedis)
+      return "this proxy does not serve pool " + other.pool + ", which may use this server, too";
+    if (its.empty() && other.has_keys)
+      return other.server->label + " does not answer, and may be the same server";
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> refusal_by_mark(const cluster::MarkCheck& check,
+                                           const std::optional<cluster::DataMark>& mark) {
+  if (mark && !check) return "the server has the data of a pool with replicas";
+  return check.refusal_for_deleting(mark);
+}
+
+std::optional<std::string> refusal_by_sample(const OrphanCount& sample, bool is_on_ring) {
+  constexpr uint64_t kKeysThatTell = 20;  // fewer keys may all be orphans by chance
+  if (!is_on_ring || sample.keys < kKeysThatTell || sample.orphans != sample.keys ||
+      mutated(ControlMutation::kSweepSwappedServer))
+    return std::nullopt;
+  return "none of " + std::to_string(sample.keys) +
+         " keys belongs to the server, so it may have the data of another address";
 }
 
 bool OrphanFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {

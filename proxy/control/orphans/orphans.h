@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -42,6 +43,21 @@ struct ServerInUse {
 std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
                                         const relay::ServingPlan& after,
                                         const cluster::ClusterMap& map);
+
+/// Returns why nothing may be deleted on `server`, or nullopt: it is also one of `others`, or that
+/// cannot be ruled out. `identify` returns a text that is the same for all addresses of a server,
+/// or
+/// "" if the server gives none.
+std::optional<std::string> refusal_by_alias(
+    const relay::BackendPlan& server, const std::vector<ServerInUse>& others,
+    cluster::Protocol protocol,
+    const std::function<std::string(const relay::BackendPlan&)>& identify);
+/// Returns why the server's mark forbids deletions, or nullopt.
+std::optional<std::string> refusal_by_mark(const cluster::MarkCheck& check,
+                                           const std::optional<cluster::DataMark>& mark);
+/// Returns why a sample of the server's keys forbids deletions, or nullopt. A pool without replicas
+/// has no marks, so only the keys show that servers have changed places.
+std::optional<std::string> refusal_by_sample(const OrphanCount& sample, bool is_on_ring);
 
 /// Finds the orphans on one server, for the current ring and for the ring after a change.
 class OrphanFinder {

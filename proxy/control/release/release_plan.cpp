@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "proxy/config/address.h"
+#include "proxy/control/mutation.h"
 
 namespace quorate::control {
 
@@ -197,6 +198,29 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   }
   plan.command.steps.emplace_back(cluster::Change(std::move(change)));
   return plan;
+}
+
+std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const ReleasedServer& server,
+                                              bool is_primary, const failover::ServerState& seen) {
+  const cluster::Origin& origin = seen.mark.origin;
+  if (origin && std::ranges::count(server.origins, origin) == 0 &&
+      !mutated(ControlMutation::kReleaseForeignServer))
+    return "has the data of " + to_string(origin, server.origins.front().cluster);
+  if (seen.is_loading) return "is loading its data";
+  if (!plan.has_shards) return std::nullopt;
+  if (!seen.first_error.empty()) return "refuses " + seen.first_error;
+  if (seen.is_switching_over) return "is in a FAILOVER";
+  if (is_primary && seen.is_replica) return "is no primary any more";
+  return std::nullopt;
+}
+
+bool may_overwrite(const ReleasedShard& shard, const failover::ServerState& replica,
+                   const failover::ServerState& primary) {
+  const bool is_copy = replica.is_replica && replica.replid == primary.replid;
+  const bool is_older =
+      primary.run_id == shard.primary_run_id && replica.mark.origin &&
+      (replica.mark.view <= shard.view || mutated(ControlMutation::kOverwriteNewerReplica));
+  return is_copy || is_older || replica.keys == 0;
 }
 
 }  // namespace quorate::control

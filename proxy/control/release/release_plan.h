@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "backends/redis/command_names.h"
+#include "consensus/failover/server_state.h"
 #include "proxy/config/login.h"
 #include "proxy/control/changes/operator_plan.h"
 
@@ -45,5 +46,14 @@ struct ReleasePlan {
 
 OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluster::ClusterMap& map,
                                     const config::Settings& settings);
+
+/// Returns why the release must leave the server as it is, or nullopt. The words continue its
+/// address.
+std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const ReleasedServer& server,
+                                              bool is_primary, const failover::ServerState& seen);
+/// Returns true if `replica` may be linked to `primary`. A link replaces all data of the replica,
+/// so that data must not be the only copy of anything.
+bool may_overwrite(const ReleasedShard& shard, const failover::ServerState& replica,
+                   const failover::ServerState& primary);
 
 }  // namespace quorate::control

@@ -1,5 +1,6 @@
 #include "proxy/control/shards/cache_command.h"
 
+#include "proxy/control/mutation.h"
 #include "proxy/memcached/shards/marks.h"
 
 namespace quorate::control {
@@ -14,6 +15,20 @@ CacheData read_data(std::span<const std::string> replies) {
   return {cluster::parse_mark(memcached::value_in(replies[1]).value_or(""))
               .value_or(cluster::DataMark()),
           memcached::stat_in(replies[0], "curr_items").value_or(0)};
+}
+
+base::Result<CacheCommand, CacheResult> command_for(const cluster::ClusterMap& map,
+                                                    const cluster::Backend& backend,
+                                                    const CacheData& data, CacheCommand command) {
+  if (is_foreign(map, backend, data.mark.origin, data.items) &&
+      !mutated(ControlMutation::kFlushForeignCache)) {
+    return base::Failure{
+        CacheResult{.failure = refusal_of_foreign(map, backend, data.mark, data.items, ""),
+                    .foreign = data.mark}};
+  }
+  const cluster::DataMark own{.origin = origin_of(map, backend)};
+  if (command.flushes || data.mark != own) command.mark = to_text(own);
+  return command;
 }
 
 size_t append_command(std::string& out, memcached::CommandSet command_set,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "backends/memcached/own_requests.h"
+#include "consensus/base/result.h"
 #include "consensus/cluster/data_mark.h"
 
 namespace quorate::control {
@@ -39,6 +40,10 @@ struct CacheData {
 /// Returns the number of requests, which are appended to `out`.
 size_t append_data_question(std::string& out, memcached::CommandSet command_set);
 CacheData read_data(std::span<const std::string> replies);
+/// Returns the command with the mark that the server needs, or the result for a foreign server.
+base::Result<CacheCommand, CacheResult> command_for(const cluster::ClusterMap& map,
+                                                    const cluster::Backend& backend,
+                                                    const CacheData& data, CacheCommand command);
 
 /// Returns the number of requests, which are appended to `out`.
 size_t append_command(std::string& out, memcached::CommandSet command_set,

@@ -133,10 +133,13 @@ bool is_suspicious(const cluster::ClusterMap& map, const cluster::Backend& backe
 redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                           const OwnKeys& seen) {
   redis::Pipeline commands;
-  if (seen.claim && is_of_newer_generation(map, *seen.claim)) return commands;
+  if (seen.claim && is_of_newer_generation(map, *seen.claim) &&
+      !mutated(ControlMutation::kRepairNewerGeneration))
+    return commands;
   const bool is_mark_forged =
       seen.claim && has_suspicious_mark(map, backend, seen) &&
-      !(*seen.claim && seen.claim->cluster == seen.mark->origin.cluster.high);
+      (!*seen.claim || seen.claim->cluster != seen.mark->origin.cluster.high ||
+       mutated(ControlMutation::kDeleteClaimedMark));
   const bool is_fence_forged =
       has_malformed_fence(backend, seen) || (seen.claim && has_higher_fence(map, backend, seen));
   if (!is_mark_forged && !is_fence_forged) return commands;

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <utility>
 
+#include "proxy/control/mutation.h"
+
 namespace quorate::control {
 
 namespace {
@@ -153,6 +155,16 @@ void ProgressTable::estimate_keys(const cluster::ShardServer& former, uint64_t s
   if (had <= has) return;
   findings.writes = findings.keys = had - has;
   findings.bytes = rounded(real(track->newest.data_bytes) * real(had - has) / real(had));
+}
+
+std::optional<std::string> refusal_to_stop_writes(const cluster::Loss& loss,
+                                                  const redis::ServerProgress& seen,
+                                                  const std::optional<cluster::DataMark>& mark) {
+  if (seen.run_id != loss.former.run_id) return "the former primary has restarted";
+  const bool has_later_view =
+      mark && mark->view >= loss.view && !mutated(ControlMutation::kStopWritesOfNewPrimary);
+  if (!seen.is_primary || has_later_view) return "the former primary has been given other data";
+  return std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "backends/redis/server_progress.h"
@@ -16,6 +17,12 @@
 #include "consensus/failover/report.h"
 
 namespace quorate::control {
+
+/// Returns why the server is not the former primary of `loss` with its data, or nullopt. Only that
+/// server may be made to refuse all writes.
+std::optional<std::string> refusal_to_stop_writes(const cluster::Loss& loss,
+                                                  const redis::ServerProgress& seen,
+                                                  const std::optional<cluster::DataMark>& mark);
 
 class ProgressTable {
  public:

@@ -2,6 +2,7 @@
 // server. See tests/simulation/kit/planted_faults.h for the options.
 #include <array>
 #include <string>
+#include <string_view>
 
 #include "proxy/control/mutation.h"
 #include "tests/simulation/kit/planted_faults.h"
@@ -10,6 +11,10 @@ namespace quorate::mutations {
 namespace {
 
 using enum control::ControlMutation;
+
+/// Marks a fault for unit/proxy/control/server_safety_test.cpp. The simulation must catch the
+/// others.
+constexpr std::string_view kUnit = "unit";
 
 constexpr auto kFaults = std::to_array<kit::Fault>({
     {kEmptyOnlyCopy, "empty_only_copy", "stored data is deleted without a look at the others"},
@@ -34,11 +39,25 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kSkipFenceRenewal, "skip_fence_renewal", "a lost fence is not written again"},
     {kRepairWithoutCommit, "repair_without_commit", "a deposed leader sets a fence back"},
     {kRepairWithOldMap, "repair_with_old_map", "a repair does not wait for its commit's map"},
+    {kDeleteClaimedMark, "delete_claimed_mark", "the true mark of a cluster is deleted", kUnit},
+    {kRepairNewerGeneration, "repair_newer_generation", "an old generation repairs keys", kUnit},
+    {kFlushForeignCache, "flush_foreign_cache", "a foreign memcached is flushed", kUnit},
+    {kStopWritesOfNewPrimary, "stop_writes_of_new_primary", "a read-back stops a primary", kUnit},
+    {kOverwriteNewerReplica, "overwrite_newer_replica", "a release deletes newer data", kUnit},
+    {kReleaseForeignServer, "release_foreign_server", "a release changes a foreign server", kUnit},
+    {kSweepAlias, "sweep_alias", "a server with two addresses is swept", kUnit},
+    {kSweepSwappedServer, "sweep_swapped_server", "a server with others' keys is swept", kUnit},
+    {kOverwriteNewerLibrary, "overwrite_newer_library", "a client's new library is lost", kUnit},
 });
 static_assert(kFaults.size() + 1 == static_cast<size_t>(kEnd) - static_cast<size_t>(kNone));
 
 kit::Failures with_fault(const kit::Options& options, const kit::Fault& fault) {
-  return search_worlds(options.folder + "control_simulation_mutant --allow-zero", options, fault);
+  if (fault.mix != kUnit)
+    return search_worlds(options.folder + "control_simulation_mutant --allow-zero", options, fault);
+  const std::string tests = options.folder + "control_unit_tests_mutant";
+  const kit::Run planted = kit::run(tests, fault.number);
+  if (!planted.has_failed() || !kit::run(tests, kit::kNoFault).passed) return {};
+  return {"unit test: " + kit::first_with(planted, "TEST CASE:  ")};
 }
 
 }  // namespace

@@ -9,12 +9,12 @@
 #include <utility>
 
 #include "backends/redis/lease_script.h"
-#include "backends/redis/placement_guard.h"
 #include "consensus/base/format.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/control/migration/copier_task.h"
 
 namespace quorate::control {
 
@@ -434,14 +434,11 @@ void KeyCopier::prepare_cutover() {
 void KeyCopier::remove_guards() {
   for (auto& [index, node] : nodes_) {
     if (node.node().is_off_ring) continue;
-    for (auto& [name, expected] : libraries_at(index)) {
-      // A server cannot compare and set a library. So a client's newer version is put back.
-      for (std::string wanted = redis::unguarded_library(expected); wanted != expected;) {
+    for (const auto& library : libraries_at(index)) {
+      remove_guard(library.second, [&, at = index](const std::string& code) {
         listen();
-        const std::string found = exchange_library(index, name, wanted);
-        if (found == expected) break;
-        expected = std::exchange(wanted, redis::unguarded_library(found));
-      }
+        return exchange_library(at, library.first, code);
+      });
     }
   }
 }

@@ -28,8 +28,6 @@ using client::BlockingClient;
 
 constexpr size_t kKeysAtOnce = 500;
 constexpr uint64_t kKeysInSample = 10'000;
-/// Fewer keys may all be orphans by chance.
-constexpr uint64_t kKeysThatTell = 20;
 /// Limit of memcached keys that are buffered for deletion. More orphans need another listing.
 constexpr size_t kMaxKeptOrphans = 250'000;
 
@@ -84,8 +82,8 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
   return line == "END\r\n" && !may_store ? address : "";
 }
 
-/// Returns why the server's mark forbids deletions, or "".
-std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions& order) {
+/// Reads the server's mark. Returns why it forbids deletions, or "".
+std::string check_mark(const relay::BackendPlan& server, const SweepOptions& order) {
   BlockingClient connection = connect_to(server, order);
   std::string request;
   std::optional<cluster::DataMark> mark;
@@ -104,8 +102,7 @@ std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions
     }
   }
   if (!connection.ok()) return connection.problem();
-  if (mark && !server.mark_check) return "the server has the data of a pool with replicas";
-  return server.mark_check.refusal_for_deleting(mark).value_or("");
+  return refusal_by_mark(server.mark_check, mark).value_or("");
 }
 
 class ServerSweep {
@@ -257,27 +254,14 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
   };
   for (const OrphanFinder& finder : finders) identify(finder.server(), true);
 
+  const auto read_identity = [&](const relay::BackendPlan& server) {
+    return identify(server, false);
+  };
   std::vector<std::string> refusals;
-  for (const OrphanFinder& finder : finders) {
-    const std::string& own = identify(finder.server(), true);
-    const std::string address = client::address_of(finder.server()).text();
-    std::string& refusal = refusals.emplace_back();
-    if (own.empty()) refusal = "the server does not answer, or does not report its identity";
-    for (const ServerInUse& other : others) {
-      if (!refusal.empty()) break;
-      if (other.server != nullptr && client::address_of(*other.server).text() == address) continue;
-      const std::string its =
-          other.server != nullptr ? identify(*other.server, false) : other.run_id;
-      if (its == own) {
-        refusal = "the same server is in use under another address, in pool " + other.pool;
-      } else if (other.server == nullptr && !is_redis) {
-        refusal =
-            "this proxy does not serve pool " + other.pool + ", which may use this server, too";
-      } else if (its.empty() && other.has_keys) {
-        refusal = other.server->label + " does not answer, and may be the same server";
-      }
-    }
-  }
+  refusals.reserve(finders.size());
+  for (const OrphanFinder& finder : finders)
+    refusals.push_back(
+        refusal_by_alias(finder.server(), others, order.protocol, read_identity).value_or(""));
   for (const OrphanFinder& finder : finders) {
     if (is_redis || identify(finder.server(), true).empty()) continue;
     BlockingClient connection = connect_to(finder.server(), order);
@@ -289,17 +273,13 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
 
 SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order) {
   if (!order.deletes) return ServerSweep(finder, order).run();
-  // A pool without replicas has no marks, so only the keys show that servers have changed places.
   SweepOptions sample = order;
   sample.deletes = false;
   sample.max_keys = kKeysInSample;
   SweptServer seen = ServerSweep(finder, sample).run();
-  if (seen.problem.empty()) seen.problem = refusal_by_mark(finder.server(), order);
-  if (seen.problem.empty() && finder.is_on_ring() && seen.counts.keys >= kKeysThatTell &&
-      seen.counts.orphans == seen.counts.keys) {
-    seen.problem = "none of " + std::to_string(seen.counts.keys) +
-                   " keys belongs to the server, so it may have the data of another address";
-  }
+  if (seen.problem.empty()) seen.problem = check_mark(finder.server(), order);
+  if (seen.problem.empty())
+    seen.problem = refusal_by_sample(seen.counts, finder.is_on_ring()).value_or("");
   return seen.problem.empty() ? ServerSweep(finder, order).run() : seen;
 }
 

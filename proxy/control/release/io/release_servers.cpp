@@ -142,18 +142,9 @@ class ShardRelease {
   }
 
   void check(ServerInRelease& server) {
-    const failover::ServerState& seen = server.seen;
-    const cluster::Origin& origin = seen.mark.origin;
-    if (origin && std::ranges::count(server.plan.origins, origin) == 0)
-      server.fail("has the data of " + to_string(origin, server.plan.origins.front().cluster));
-    if (seen.is_loading) server.fail("is loading its data");
-    if (!plan_.has_shards) return;
-    if (!seen.first_error.empty()) server.fail("refuses " + seen.first_error);
-    if (seen.is_switching_over) server.fail("is in a FAILOVER");
-    if (&server == &primary() && seen.is_replica) server.fail("is no primary any more");
-    if (!server.plan.is_replica) return;
-    // A link replaces all data of the replica, so that data must not be the only copy of anything.
-    const failover::ServerState& source = primary().seen;
+    if (auto why = refusal_to_release(plan_, server.plan, &server == &primary(), server.seen))
+      server.fail(*why);
+    if (!plan_.has_shards || !server.plan.is_replica) return;
     if (!primary().problem().empty()) return server.fail("has no primary that could be released");
     if (!may_replicate_from(primary())) {
       return server.fail(fmt::format(
@@ -161,10 +152,7 @@ class ShardRelease {
           "+replconf",
           primary().plan.address.text()));
     }
-    const bool is_copy = seen.is_replica && seen.replid == source.replid;
-    const bool is_older =
-        source.run_id == shard_.primary_run_id && origin && seen.mark.view <= shard_.view;
-    if (is_copy || is_older || seen.keys == 0) return;
+    if (may_overwrite(shard_, server.seen, primary().seen)) return;
     server.fail(
         fmt::format("may have keys that {} lacks: send REPLICAOF to the one of the two whose data "
                     "you do not need, and set its masteruser and masterauth",

@@ -74,13 +74,9 @@ void CacheFailoverDriver::send(CacheCommand command, const CacheData& data) {
   const auto map = membership_->map();
   const auto backend = map->backends.find(command.server);
   if (backend == map->backends.end()) return fail(command.server, "it was removed");
-  if (is_foreign(*map, backend->second, data.mark.origin, data.items)) {
-    return end_command(command.server, {.failure = refusal_of_foreign(*map, backend->second,
-                                                                      data.mark, data.items, ""),
-                                        .foreign = data.mark});
-  }
-  const cluster::DataMark own{.origin = origin_of(*map, backend->second)};
-  if (command.flushes || data.mark != own) command.mark = to_text(own);
+  auto decided = command_for(*map, backend->second, data, command);
+  if (!decided.ok()) return end_command(command.server, decided.error());
+  command = std::move(decided).value();
   std::string requests;
   const size_t count = append_command(requests, line.command_set, command);
   async_client_.ask(line.connection, requests, count,

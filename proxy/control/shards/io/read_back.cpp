@@ -12,6 +12,7 @@
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/shards/io/lost_file.h"
+#include "proxy/control/shards/progress_table.h"
 #include "proxy/control/timeline/written_keys.h"
 
 namespace quorate::control {
@@ -51,10 +52,7 @@ std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::str
   reply = connection.ask({"iNFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
-  if (seen.run_id != loss.former.run_id) return impossible("the former primary has restarted");
-  if (!seen.is_primary || (mark && mark->view >= loss.view)) {
-    return impossible("the former primary has been given other data");
-  }
+  if (auto why = refusal_to_stop_writes(loss, seen, mark)) return impossible(*why);
   // With a lag of 0, Redis ignores min-replicas-to-write.
   if (connection.ask({config, "GET", "min-replicas-max-lag"}).ends_with("\r\n0\r\n")) {
     connection.ask({config, "SET", "min-replicas-max-lag", "10"});

@@ -1,0 +1,190 @@
+// The decisions without a state that keep quorate from emptying, overwriting or fencing the wrong
+// server. Each case tries all situations of a small model. tests/mutations/control plants faults.
+#include <doctest/doctest.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backends/redis/placement_guard.h"
+#include "proxy/control/migration/copier_task.h"
+#include "proxy/control/orphans/orphans.h"
+#include "proxy/control/release/release_plan.h"
+#include "proxy/control/shards/cache_command.h"
+#include "proxy/control/shards/forgery.h"
+#include "proxy/control/shards/progress_table.h"
+#include "tests/unit/consensus/cluster/maps.h"
+
+namespace quorate::control::server_safety {
+namespace {
+
+/// Calls `test` with each combination of `Count` truth values.
+template <size_t Count, class Test, class... Chosen>
+void for_all(const Test& test, Chosen... chosen) {
+  if constexpr (Count == 0) {
+    std::string situation;
+    ((situation += chosen ? '1' : '0'), ...);
+    CAPTURE(situation);
+    test(chosen...);
+  } else {
+    for (const bool value : {false, true}) for_all<Count - 1>(test, chosen..., value);
+  }
+}
+
+const cluster::Origin kForeign{{9, 9}, cluster::PoolSerial{1}, "cache", "a"};
+
+cluster::ClusterMap cache_map() {
+  cluster::ClusterMap map = cluster::map_with_pool(cluster::OnEject::kKeep);
+  map.cluster = {7, 7};
+  map.cluster_version = cluster::kNewestClusterVersion;
+  return map;
+}
+
+TEST_CASE("a repair deletes a foreign mark only if that is certainly forged") {
+  for_all<4>([](bool was_unmarked, bool shows_claim, bool is_claimed, bool has_newer_generation) {
+    cluster::ClusterMap map = cache_map();
+    cluster::Backend& backend = map.backends.begin()->second;
+    backend.unmarked_data = was_unmarked ? "data" : "other data";
+    OwnKeys seen{.data = "data", .mark = cluster::DataMark{.origin = kForeign}};
+    if (shows_claim) {
+      seen.claim = is_claimed             ? cluster::Claim{kForeign.cluster.high, 1}
+                   : has_newer_generation ? cluster::Claim{map.cluster.high, map.generation + 1}
+                                          : cluster::Claim();
+    }
+    const bool is_forged = was_unmarked && shows_claim && !is_claimed && !has_newer_generation;
+    CHECK(repair_of(map, backend, seen).count() == (is_forged ? 1 : 0));
+  });
+}
+
+TEST_CASE(
+    "a memcached with the data of another backend gets no command, and a flush renews the mark") {
+  const cluster::ClusterMap map = cache_map();
+  const cluster::Backend& backend = map.backends.begin()->second;
+  const cluster::Origin own = origin_of(map, backend);
+  const cluster::Origin neighbour = origin_of(map, map.backends.rbegin()->second);
+  for (const cluster::Origin& origin : {cluster::Origin(), own, neighbour, kForeign}) {
+    for_all<2>([&](bool has_items, bool flushes) {
+      const auto command = command_for(map, backend, {{.origin = origin}, has_items ? 1U : 0U},
+                                       {.flushes = flushes});
+      REQUIRE(command.ok() == (!origin || origin == own));
+      if (command.ok()) CHECK(command.value().mark.empty() == (origin == own && !flushes));
+    });
+  }
+}
+
+TEST_CASE("a read-back stops the writes only of the former primary with its old data") {
+  cluster::Loss loss;
+  loss.former.run_id = "former";
+  loss.view = 5;
+  for (const uint32_t view : {0, 4, 5, 6}) {
+    for_all<2>([&](bool has_restarted, bool is_primary) {
+      redis::ServerProgress seen;
+      seen.run_id = has_restarted ? "new" : "former";
+      seen.is_primary = is_primary;
+      const auto mark = view != 0 ? std::optional(cluster::DataMark{view}) : std::nullopt;
+      CHECK(!refusal_to_stop_writes(loss, seen, mark) ==
+            (!has_restarted && is_primary && view < 5));
+    });
+  }
+}
+
+TEST_CASE("a release overwrites a replica only if its primary has all of its data") {
+  const ReleasedShard shard{.primary_run_id = "primary", .view = 5};
+  for (const uint32_t view : {0, 4, 5, 6}) {
+    for_all<4>(
+        [&](bool has_keys, bool is_replica, bool has_same_stream, bool has_primary_restarted) {
+          const failover::ServerState primary{.run_id = has_primary_restarted ? "new" : "primary",
+                                              .replid = "stream"};
+          failover::ServerState replica{.keys = has_keys ? 1U : 0U,
+                                        .is_replica = is_replica,
+                                        .replid = has_same_stream ? "stream" : "other"};
+          if (view != 0) replica.mark = {.view = view, .origin = kForeign};
+          const bool may_have_more = has_primary_restarted || view == 0 || view == 6;
+          const bool loses_keys = has_keys && may_have_more && !(is_replica && has_same_stream);
+          CHECK(may_overwrite(shard, replica, primary) == !loses_keys);
+        });
+  }
+}
+
+TEST_CASE("a release leaves a server alone that is foreign, loads, or has lost its role") {
+  const cluster::Origin own{{7, 7}, cluster::PoolSerial{1}, "cache", "a"};
+  for (const cluster::Origin& origin : {cluster::Origin(), own, kForeign}) {
+    for_all<5>(
+        [&](bool has_shards, bool is_primary, bool is_loading, bool is_replica, bool switches) {
+          const failover::ServerState seen{.is_loading = is_loading,
+                                           .mark = {.origin = origin},
+                                           .is_replica = is_replica,
+                                           .is_switching_over = switches};
+          const bool has_lost_role = has_shards && (switches || (is_primary && is_replica));
+          CHECK(refusal_to_release({.has_shards = has_shards}, {.origins = {own}}, is_primary, seen)
+                    .has_value() == (origin == kForeign || is_loading || has_lost_role));
+        });
+  }
+}
+
+TEST_CASE("a sweep deletes nothing on a server that may also be in use under another address") {
+  for_all<5>(
+      [](bool is_same_server, bool answers, bool other_answers, bool is_served, bool is_redis) {
+        relay::BackendPlan server;
+        server.host = "one";
+        const auto other = std::make_shared<relay::BackendPlan>();
+        other->host = "two";
+        const std::string its = is_same_server ? "first" : "second";
+        const auto identify = [&](const relay::BackendPlan& one) -> std::string {
+          if (&one == &server) return answers ? "first" : "";
+          return other_answers ? its : "";
+        };
+        // The map has no identity of a memcached.
+        const ServerInUse use = is_served ? ServerInUse{.server = other, .has_keys = true}
+                                          : ServerInUse{.run_id = is_redis ? its : ""};
+        const auto protocol = is_redis ? cluster::Protocol::kRedis : cluster::Protocol::kMemcached;
+        const bool are_both_known = answers && (is_served ? other_answers : is_redis);
+        CHECK(!refusal_by_alias(server, {use}, protocol, identify) ==
+              (are_both_known && !is_same_server));
+      });
+}
+
+TEST_CASE("a sweep deletes nothing on a server that has the mark or only the keys of another") {
+  const cluster::ClusterMap map = cache_map();
+  const cluster::MarkCheck check = mark_check_of(map, map.backends.begin()->second);
+  for_all<2>([&](bool is_checked, bool is_marked) {
+    const auto mark =
+        is_marked ? std::optional(cluster::DataMark{.origin = kForeign}) : std::nullopt;
+    CHECK(refusal_by_mark(is_checked ? check : cluster::MarkCheck(), mark).has_value() ==
+          is_marked);
+  });
+  for_all<3>([](bool has_many_keys, bool has_own_key, bool is_on_ring) {
+    const uint64_t keys = has_many_keys ? 20 : 19;
+    CHECK(refusal_by_sample({keys, keys - (has_own_key ? 1 : 0)}, is_on_ring).has_value() ==
+          (has_many_keys && !has_own_key && is_on_ring));
+  });
+}
+
+TEST_CASE("the removal of a guard keeps the last library that a client has loaded") {
+  const auto plain = [](int version) {
+    return "#!lua name=l\nredis.call('GET','k" + std::to_string(version) + "')";
+  };
+  const auto guarded = [&](int version) { return redis::guarded_library("{}", plain(version)); };
+  REQUIRE(guarded(0) != plain(0));
+  // Before each of the first three exchanges, a client may load or delete the library.
+  for_all<4>([&](bool first, bool second, bool third, bool deletes) {
+    const std::vector<bool> acts = {first, second, third};
+    std::string stored = guarded(0);
+    std::string wanted = plain(0);
+    int exchanges = 0;
+    remove_guard(stored, [&](const std::string& code) {
+      if (++exchanges <= 3 && acts[exchanges - 1]) {
+        const bool is_deleted = deletes && exchanges == 1;
+        stored = is_deleted ? "" : guarded(exchanges);
+        wanted = is_deleted ? "" : plain(exchanges);
+      }
+      return std::exchange(stored, code);
+    });
+    CHECK(stored == wanted);
+  });
+}
+
+}  // namespace
+}  // namespace quorate::control::server_safety
