@@ -73,14 +73,15 @@ struct BackendReply {
   StatsReply stats{};
 
   JSON_FIELDS(address, name, state, only_if(since_ms, in_use), only_if(since_ms, connected),
-              only_if(since_ms, reason), omit_empty(since_ms), omit_empty(weight), omit_empty(zone),
-              omit_empty(spare), omit_empty(drained), omit_empty(off_ring), omit_empty(by_operator),
-              omit_empty(admitted), omit_empty(slots), omit_empty(evidence), omit_empty(damage),
-              omit_empty(copy_failure), omit_empty(client_data), omit_empty(client_data_hidden),
-              omit_empty(shard), omit_empty(role), omit_empty(lag_bytes), omit_empty(lag_ms),
-              omit_empty(refusal), omit_empty(warning), omit_empty(failed_joins),
-              omit_empty(next_attempt_seconds), omit_empty(run_id), omit_empty(stands_in_for),
-              omit_empty(version), omit_empty(last_refusal), connections, requests, stats)
+              only_if(since_ms || !reason.empty(), reason), omit_empty(since_ms),
+              omit_empty(weight), omit_empty(zone), omit_empty(spare), omit_empty(drained),
+              omit_empty(off_ring), omit_empty(by_operator), omit_empty(admitted),
+              omit_empty(slots), omit_empty(evidence), omit_empty(damage), omit_empty(copy_failure),
+              omit_empty(client_data), omit_empty(client_data_hidden), omit_empty(shard),
+              omit_empty(role), omit_empty(lag_bytes), omit_empty(lag_ms), omit_empty(refusal),
+              omit_empty(warning), omit_empty(failed_joins), omit_empty(next_attempt_seconds),
+              omit_empty(run_id), omit_empty(stands_in_for), omit_empty(version),
+              omit_empty(last_refusal), connections, requests, stats)
 };
 
 struct ReplicaReply {

@@ -49,7 +49,7 @@ storage::Status save_stored_indexes(storage::Directory& directory, const std::st
 
 /// Returns why the disk takes no writes, or nullopt. Writes, syncs and removes a file.
 std::optional<storage::Error> try_disk(storage::Directory& directory);
-/// Returns the text for MemberStatus::stopped.
+/// Returns why the member stops: kDiskIsFull or kDiskFailed.
 base::Error disk_failure(const storage::Error& error);
 
 /// Returns the founders in the order of their member numbers, which begin with 1.

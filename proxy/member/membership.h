@@ -65,7 +65,7 @@ struct Upcalls {
   /// Called when a line for drill messages to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_link{};
   std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats{};
-  /// Returns why this proxy would send the server no password, or an empty text.
+  /// Returns why this proxy would send the server no password, or nullopt.
   std::function<std::optional<std::string>(const NewServer&)> refusal_for_login =
       [](const NewServer&) { return std::nullopt; };
   /// Asks the servers for their marks, and calls back once.

@@ -92,8 +92,11 @@ std::optional<base::Error> Survey::add(const std::string& address) {
   client::BlockingClient lines(server.address, config::Protocol::kMemcached, kSurveyTimeout);
   if (!lines.ok())
     return base::Error{base::ErrorKind::kCannotConnect, address + ": " + lines.problem()};
-  if (const std::string why = look_at(server, lines); !why.empty())
-    return base::Error{.text = address + ": " + why};
+  if (const std::string why = look_at(server, lines); !why.empty()) {
+    using enum base::ErrorKind;
+    return base::Error{base::tells_of(why, kCannotConnect) ? kCannotConnect : kOther,
+                       address + ": " + why};
+  }
   if (server.run_id.empty() ||
       std::ranges::count(servers_, server.run_id, &SurveyedServer::run_id) == 0) {
     servers_.push_back(std::move(server));

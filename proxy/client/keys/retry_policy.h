@@ -15,7 +15,7 @@ class RetryPolicy {
   struct Callbacks {
     /// Tells the operator that a step is repeated.
     std::function<void(const std::string& line)> note;
-    /// Returns why the work must end now, or an empty string.
+    /// Returns why the work must end now, or nullopt.
     std::function<std::optional<std::string>()> interruption;
   };
 

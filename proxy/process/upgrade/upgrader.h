@@ -28,7 +28,7 @@ class Upgrader final : public control::Component {
  public:
   using Answer = std::function<void(int status, std::string json)>;
   struct Upcalls {
-    /// Returns the running work that an upgrade must wait for, as a refusal; or "".
+    /// Returns the running work that an upgrade must wait for, as a refusal; or nullopt.
     std::function<std::optional<std::string>()> refusal;
     /// Returns group::Readiness::since_ms. Tells the other proxies of the upgrade.
     std::function<uint64_t()> announce_upgrade;

@@ -24,7 +24,7 @@ struct SweepOptions {
   /// 0 for no limit. Only for Redis: a memcached holds locks while its listing waits.
   uint64_t keys_per_second = 0;
   base::Duration timeout{};  ///< time limit of each reply
-  /// Returns why the sweep must end now, or an empty text. Called before each deletion, too.
+  /// Returns why the sweep must end now, or nullopt. Called before each deletion, too.
   std::function<std::optional<std::string>()> interruption;
   /// Redis: a later migration ends a connection of this name, so a frozen sweep cannot delete the
   /// keys that it brings. May be empty.
