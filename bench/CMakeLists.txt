@@ -1,11 +1,11 @@
 # Benchmark programs. Only the bench targets of the Makefile build and run them.
 #   placement_bench   measures the time to place a key
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
-#   quorum_load       SET, for `make bench-quorum` (bench/quorum)
-#   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench-shards`
-#   migration_load    checked GET and SET, for `make bench-migration` (bench/migration)
-#   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
-#   zipf_load         GET and SET of Zipf-distributed keys, for `make bench-near-cache`
+#   quorum_load       SET, for `make bench NAME=quorum` (bench/quorum)
+#   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench NAME=shards`
+#   migration_load    checked GET and SET, for `make bench NAME=migration` (bench/migration)
+#   tls_load          requests, handshakes and crowds for `make bench NAME=tls` (bench/tls)
+#   zipf_load         GET and SET of Zipf-distributed keys, for `make bench NAME=near_cache`
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
 if(QUORATE_LTO)

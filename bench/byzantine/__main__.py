@@ -1,4 +1,4 @@
-"""`make bench-byzantine`: the cost of a byzantine pool of four servers, beside a quorum pool of three.
+"""`make bench NAME=byzantine`: the cost of a byzantine pool of four servers, beside a quorum pool of three.
 
     byzantine --build build                 writes bench/results/byzantine.md (2 minutes)
     byzantine --build build --mode quick    a short round into BUILD/bench-results

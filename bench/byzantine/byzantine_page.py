@@ -38,7 +38,7 @@ def memory(_, it):
 
 def write(folder, kept):
     lines = ['# A pool with consistency = "byzantine", beside a quorum pool', "",
-             "`make bench-byzantine` wrote this page. Each pair of numbers is: a quorum pool of three servers → a "
+             "`make bench NAME=byzantine` wrote this page. Each pair of numbers is: a quorum pool of three servers → a "
              "byzantine pool of four. The pools were measured in turn, and each number is the median of its rounds. "
              "The load is `redis-benchmark` without pipelining, on 10,000 keys; values have 100 bytes, and each proxy "
              "has one worker. The CPU time is that of one command, and includes the pool's background work.", "",

@@ -1,4 +1,4 @@
-"""`make bench-cluster`: measures a cluster's commit rate, its failover time against Redis Sentinel,
+"""`make bench NAME=cluster`: measures a cluster's commit rate, its failover time against Redis Sentinel,
 the time to detect dead leaders and proxies, the cost of many backends, and that of TCP for a sidecar.
 
     cluster --build build                 everything; writes bench/results/ (20 minutes)

@@ -1,4 +1,4 @@
-"""`make bench-codec`: the servers' memory and the proxy's CPU time for JSON of 1, 4 and 16 KiB that is
+"""`make bench NAME=codec`: the servers' memory and the proxy's CPU time for JSON of 1, 4 and 16 KiB that is
 stored unchanged, compressed and encrypted, in Redis and in memcached.
 
     codec --build build                 writes bench/results/codec.md (4 minutes)

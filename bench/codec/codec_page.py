@@ -55,7 +55,7 @@ def write(results, kept):
     effort = next(iter(saved.values()))["values"]
     text = "\n".join([
         "# Compression and encryption", "",
-        f"`make bench-codec` wrote this page on {os.cpu_count()} cores, at a load average of up to "
+        f"`make bench NAME=codec` wrote this page on {os.cpu_count()} cores, at a load average of up to "
         f"{max(one['load'] for one in saved.values()):.1f}. All processes ran on loopback.", "",
         "The values are JSON: [lists of orders](../codec/documents.py) with random UUIDs, times, names and prices. "
         "Your values may compress better or worse.", "",

@@ -1,4 +1,4 @@
-"""`make bench-drills`: runs `quorate drill run` with the same real faults against Redis Sentinel,
+"""`make bench NAME=drills`: runs `quorate drill run` with the same real faults against Redis Sentinel,
 Redis Cluster and quorate.
 
     drills --build build                 everything; writes bench/results/drills.md (6 minutes)

@@ -7,7 +7,7 @@ from drilling import FAULTS, RATE, SECONDS
 
 INTRODUCTION = f"""# The same drills against Redis Sentinel, Redis Cluster and quorate
 
-`make bench-drills` runs `quorate drill run` once for each row, with `--endpoint` for Sentinel and Redis Cluster. The
+`make bench NAME=drills` runs `quorate drill run` once for each row, with `--endpoint` for Sentinel and Redis Cluster. The
 faults are real, and last {SECONDS} s. The canaries send at most {RATE} commands per second, and look for every acknowledged
 write when the service has healed. A pause is the longest time in which a key had no successful command.
 

@@ -1,4 +1,4 @@
-"""`make bench-failovers`: kills, freezes and cuts off the primary of Redis Sentinel, Redis Cluster and
+"""`make bench NAME=failovers`: kills, freezes and cuts off the primary of Redis Sentinel, Redis Cluster and
 quorate, and counts what real clients and job queues see. Needs root, for a network namespace with nftables.
 
     failovers --build build                 one part after another; writes bench/results/failovers.md (2 hours)

@@ -8,7 +8,7 @@ from faults import ABSENCE, BURST, HANG, KINDS, LAST_WAIT, PERIOD
 
 INTRODUCTION = """# What applications see of a failover
 
-`make bench-failovers` kills, freezes and cuts off a primary with one replica, while five client libraries and four job queues run.
+`make bench NAME=failovers` kills, freezes and cuts off a primary with one replica, while five client libraries and four job queues run.
 quorate and all clients have their default settings.
 """
 

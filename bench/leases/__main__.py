@@ -1,4 +1,4 @@
-"""`make bench-leases`: a real cache-aside application without leases, with a second DEL, with leases,
+"""`make bench NAME=leases`: a real cache-aside application without leases, with a second DEL, with leases,
 and with locks. It counts stale reads, keys that end stale, and database queries.
 
     leases --build build                 writes bench/results/leases.md (3 minutes)

@@ -82,7 +82,7 @@ def write(results, kept):
         return
     text = "\n".join([
         "# Leases", "",
-        f"`make bench-leases` wrote this page on {os.cpu_count()} cores, at a load average of up to {max(loads):.1f}. "
+        f"`make bench NAME=leases` wrote this page on {os.cpu_count()} cores, at a load average of up to {max(loads):.1f}. "
         "All processes ran on loopback.", "", *lines])
     with open(os.path.join(results, "leases.md"), "w", encoding="utf-8") as file:
         file.write(text)

@@ -1,4 +1,4 @@
-"""`make bench-migration`: moves half of 2,000,000 keys to a new server while 50 checked clients go on,
+"""`make bench NAME=migration`: moves half of 2,000,000 keys to a new server while 50 checked clients go on,
 and does the same with `redis-cli --cluster reshard`.
 
     migration --build build                 writes bench/results/migration.md (5 minutes)

@@ -32,7 +32,7 @@ def write(folder, kept):
     runs = {part: getattr(it, part) for part in COLUMNS if getattr(it, part)}
     text = "\n".join([
         "# Migrating keys under load", "",
-        f"`make bench-migration` wrote this page on {os.cpu_count()} cores, at a load average of up to "
+        f"`make bench NAME=migration` wrote this page on {os.cpu_count()} cores, at a load average of up to "
         f"{max(it.loads.values(), default=0):.1f}. All processes ran on loopback, with default settings.", "",
         "One node has all keys, with values of 100 bytes. `quorate backend add` gives about half of them to a second node. "
         "In `all`, each node has a replica. Redis Cluster moves half of its slots, between two primaries without replicas.",

@@ -1,4 +1,4 @@
-"""`make bench-near-cache`, also a part of `make bench`: a Zipf load through nutcracker, and through
+"""`make bench NAME=near_cache`: a Zipf load through nutcracker, and through
 quorate without and with the near cache; and the instructions of a hit.
 
     near_cache --build build                 writes bench/results/near_cache.md (5 minutes)

@@ -44,6 +44,6 @@ def write(results, kept):
             load = max(load, part["load"])
     path = os.path.join(results, "near_cache.md")
     with open(path, "w", encoding="utf-8") as file:
-        file.write(f"# The near cache\n\n`make bench-near-cache` wrote this page on {machine_line()}, "
+        file.write(f"# The near cache\n\n`make bench NAME=near_cache` wrote this page on {machine_line()}, "
                    f"at a load average of up to {load:.1f}.\n\n" + "\n".join(lines))
     print(path)

@@ -1,4 +1,4 @@
-"""`make bench-partitions`: drops packets between single pairs of processes, and measures the pauses of
+"""`make bench NAME=partitions`: drops packets between single pairs of processes, and measures the pauses of
 Redis Sentinel, Redis Cluster and quorate. Needs root, for a network namespace with nftables.
 
     partitions --build build                 everything; writes bench/results/partitions.md (5 minutes)

@@ -14,7 +14,7 @@ KEYS = 10
 
 INTRODUCTION = f"""# Pauses in partial partitions
 
-`make bench-partitions` drops the packets between single pairs of processes with nftables, for {SECONDS} s. The processes a, b and c decide
+`make bench NAME=partitions` drops the packets between single pairs of processes with nftables, for {SECONDS} s. The processes a, b and c decide
 on failovers: sentinels, other primaries of the Redis Cluster, or proxies, of which a is the leader. Sentinel and Redis Cluster give up a silent
 server after 1 s; quorate has its defaults. A `quorum` pool has three equal servers, and two of them stand for the primary and the replica.
 

@@ -1,4 +1,4 @@
-"""`make bench-quorum`: measures the cost and the failover times of a pool with consistency =
+"""`make bench NAME=quorum`: measures the cost and the failover times of a pool with consistency =
 "quorum".
 
     quorum --build build                 everything; writes bench/results/ (150 minutes; "garbage" takes 100)

@@ -1,4 +1,4 @@
-"""`make bench-shards`: measures pools with replicas (consistency = "async" and "all").
+"""`make bench NAME=shards`: measures pools with replicas (consistency = "async" and "all").
 
     shards --build build                 everything; writes bench/results/shards.md (15 minutes)
     shards --build build --mode quick    a short round into BUILD/bench-results

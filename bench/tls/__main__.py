@@ -1,4 +1,4 @@
-"""`make bench-tls`: measures the price of TLS, beside HAProxy, stunnel and a pool without TLS.
+"""`make bench NAME=tls`: measures the price of TLS, beside HAProxy, stunnel and a pool without TLS.
 
     tls --build build                    everything; writes bench/results/tls.md (8 minutes)
     tls --build build --mode quick       three short rounds into BUILD/bench-results

@@ -143,7 +143,7 @@ def version(*command):
 
 def write(folder, kept, stage):
     lines = ["# The price of TLS", "",
-             f"`make bench-tls` wrote this page on {os.cpu_count()} cores, with {stage.placement.describe()}. The clients "
+             f"`make bench NAME=tls` wrote this page on {os.cpu_count()} cores, with {stage.placement.describe()}. The clients "
              f"use TLS 1.3 with AES-128-GCM, X25519 and an ECDSA P-256 certificate. HAProxy {version('haproxy', '-v')} "
              f"runs in TCP mode with one thread. It, stunnel {version('stunnel4', '-version')} and quorate use OpenSSL "
              f"{version('openssl', 'version')}, and one Redis server without TLS.", "",

@@ -1,4 +1,4 @@
-"""`make bench-upgrade`: compares the latency of 16 clients in a quiet minute with a minute that has
+"""`make bench NAME=upgrade`: compares the latency of 16 clients in a quiet minute with a minute that has
 ten upgrades and ten reloads.
 
     upgrade --build build                 writes bench/results/upgrade.md (2 minutes)
@@ -71,7 +71,7 @@ def write(results, kept):
             for kind, ratio in ratios.items() for part, name in (("quiet", "quiet"), ("busy", "with changes"))]
     text = "\n".join([
         "# Upgrades and reloads under load", "",
-        f"`make bench-upgrade` wrote this page on {os.cpu_count()} cores, at a load average of up to {saved['load']:.1f}.", "",
+        f"`make bench NAME=upgrade` wrote this page on {os.cpu_count()} cores, at a load average of up to {saved['load']:.1f}.", "",
         f"Sixteen clients use a proxy with two workers and two Redis servers: {values['seconds']} s without a change, and then "
         f"{values['seconds']} s with {CHANGES} upgrades and {CHANGES} reloads.",
         "No connection was refused or reset, and every reply was right.",

@@ -1,4 +1,4 @@
-"""`make bench-users`: what it costs that different users do not share a server connection.
+"""`make bench NAME=users`: what it costs that different users do not share a server connection.
 
     users --build build                 writes bench/results/users.md (2 minutes)
     users --build build --mode quick    a short round into BUILD/bench-results

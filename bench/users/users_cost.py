@@ -84,7 +84,7 @@ def table(rows):
 
 def write(folder, kept):
     lines = ["# A pool of several users, beside a pool of one", "",
-             f"`make bench-users` wrote this page. Each pair of numbers is: one user → {USERS} users, among which the same "
+             f"`make bench NAME=users` wrote this page. Each pair of numbers is: one user → {USERS} users, among which the same "
              "clients are divided. The pools were measured in turn, and each number is the median of its rounds. The load "
              "is `redis-benchmark` with values of 100 bytes. The proxy has one worker, and the CPU time is that of one command.", "",
              "Several users cost more in two ways. Their commands no longer leave in one write. Under `all`, the ack round "

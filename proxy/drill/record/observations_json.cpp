@@ -43,8 +43,8 @@ struct TrafficMessage {
   std::vector<AffectedClient> worst{};
   std::vector<std::vector<uint64_t>> samples{};
 
-  JSON_FIELDS(flatten(totals), at_most_bytes(kNameBytes / 4, errors_by_kind), omit_empty(at_most_items(Traffic::kMaxClients, worst)),
-              omit_empty(samples))
+  JSON_FIELDS(flatten(totals), at_most_bytes(kNameBytes / 4, errors_by_kind),
+              omit_empty(at_most_items(Traffic::kMaxClients, worst)), omit_empty(samples))
 };
 
 struct ReporterMessage {

@@ -1,4 +1,4 @@
-"""A real cache-aside application, for cache_aside_test.py and `make bench-leases`: an unmodified redis-py
+"""A real cache-aside application, for cache_aside_test.py and `make bench NAME=leases`: an unmodified redis-py
 with connection pools, two proxies of one cluster, a shard with a replica, and SQLite.
 
 The same seeded load runs in several variants at the same time, each in its own processes, with its

@@ -1,4 +1,4 @@
-"""Leases keep their promise to a real application. `make bench-leases` runs it longer, in more scenarios."""
+"""Leases keep their promise to a real application. `make bench NAME=leases` runs it longer, in more scenarios."""
 
 import harness
 from caching.cache_aside import LEASES, LOCKS, PLAIN, CacheAsideTest, Scenario

@@ -1,4 +1,4 @@
-"""Many backends, and backends that come and go. `make bench-cluster` measures their cost."""
+"""Many backends, and backends that come and go. `make bench NAME=cluster` measures their cost."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""Watches the members of a cluster, for cluster_soak.py and `make bench-cluster`."""
+"""Watches the members of a cluster, for cluster_soak.py and `make bench NAME=cluster`."""
 
 import time
 

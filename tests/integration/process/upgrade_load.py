@@ -1,5 +1,5 @@
 """Sixteen clients that connect, pipeline, block and subscribe, and check every reply. They run in
-upgrade_test.py and in `make bench-upgrade`."""
+upgrade_test.py and in `make bench NAME=upgrade`."""
 
 import threading
 import time

@@ -89,7 +89,7 @@ int main(int argc, char** argv) {
   const kit::Simulation simulation{
       .run = [&](uint64_t seed, bool verbose) { return towns.run(seed, verbose); },
       .names = group_simulation::kCountNames,
-      .repeat = "make group-sim",
+      .repeat = "make sim NAME=group",
       .options = " [--crowd N]",
       .take =
           [&](std::string_view option, const char* value, bool& took_value) {

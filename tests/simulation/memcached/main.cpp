@@ -18,6 +18,6 @@ int main(int argc, char** argv) {
     return outcome;
   };
   const kit::Simulation simulation{
-      .run = run, .names = memcached_simulation::kCountNames, .repeat = "make memcached-sim"};
+      .run = run, .names = memcached_simulation::kCountNames, .repeat = "make sim NAME=memcached"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -7,6 +7,6 @@ int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
   const kit::Simulation simulation{.run = messages_simulation::run_world,
                                    .names = messages_simulation::kCountNames,
-                                   .repeat = "make messages-sim"};
+                                   .repeat = "make sim NAME=messages"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

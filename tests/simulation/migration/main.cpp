@@ -21,6 +21,6 @@ int main(int argc, char** argv) {
     return outcome;
   };
   const kit::Simulation simulation{
-      .run = run, .names = migration_simulation::kCountNames, .repeat = "make migration-sim"};
+      .run = run, .names = migration_simulation::kCountNames, .repeat = "make sim NAME=migration"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -7,6 +7,6 @@ int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
   const kit::Simulation simulation{.run = near_cache_simulation::run_world,
                                    .names = near_cache_simulation::kCountNames,
-                                   .repeat = "make near-cache-sim"};
+                                   .repeat = "make sim NAME=near_cache"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -209,7 +209,7 @@ int main(int argc, char** argv) {
   using namespace quorate;                        // NOLINT
   using namespace quorate::partition_simulation;  // NOLINT
   const std::vector<Scenario> scenarios = all_scenarios();
-  kit::Simulation simulation{.names = kCountNames, .repeat = "make partitions-sim"};
+  kit::Simulation simulation{.names = kCountNames, .repeat = "make sim NAME=partitions"};
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     const Scenario& scenario = scenarios[seed % scenarios.size()];
     Scheduler scheduler(seed, is_verbose);

@@ -65,7 +65,7 @@ int main(int argc, char** argv) {
                                                                  undecided);
                                  },
                              .names = names,
-                             .repeat = "make quorum-sim",
+                             .repeat = "make sim NAME=quorum",
                              .options = " [--mix NAME] [--scripts]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option == "--scripts") return runs_scripts = true;
@@ -73,7 +73,7 @@ int main(int argc, char** argv) {
     if (option != "--mix" || !named) return false;
     mix = *named;
     simulation.names = names = quorum_simulation::names_of_counts(mix);
-    simulation.repeat = "make quorum-sim MIX=" + std::string(value);
+    simulation.repeat = "make sim NAME=quorum MIX=" + std::string(value);
     return took_value = true;
   };
   simulation.report = [&] {

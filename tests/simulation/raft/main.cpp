@@ -29,6 +29,6 @@ kit::Outcome run(uint64_t seed, bool verbose) {
 int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
   const kit::Simulation simulation{
-      .run = simulation::run, .names = simulation::kCountNames, .repeat = "make sim"};
+      .run = simulation::run, .names = simulation::kCountNames, .repeat = "make sim NAME=raft"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

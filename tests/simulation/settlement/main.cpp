@@ -7,6 +7,6 @@ int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
   const kit::Simulation simulation{.run = settlement_simulation::run_world,
                                    .names = settlement_simulation::kCountNames,
-                                   .repeat = "make settlement-sim"};
+                                   .repeat = "make sim NAME=settlement"};
   return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -16,7 +16,7 @@ int main(int argc, char** argv) {
   using namespace quorate::shard_simulation;  // NOLINT
   const Mix* chosen = nullptr;
   cluster::ClusterVersion version = cluster::kNewestClusterVersion;
-  kit::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
+  kit::Simulation simulation{.names = kCountNames, .repeat = "make sim NAME=shards"};
   simulation.options = " [--mix NAME] [--version N]";
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     Scheduler scheduler(seed, is_verbose);
