@@ -17,14 +17,20 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("byzantine", __doc__, uses=("quorum",))
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     import beside_quorum
     import byzantine_page
 
     size = {"rounds": 7, "seconds": 0.4, "keys": 10_000} if run.full else {"rounds": 1, "seconds": 0.1, "keys": 500}
-    run.measure({"three_proxies": lambda: beside_quorum.commands(3, **size),
-                 "one_proxy": lambda: beside_quorum.commands(1, **size),
-                 "memory": lambda: beside_quorum.memory(100_000 if run.full else 2000)}, byzantine_page.write)
+    run.measure(
+        {
+            "three_proxies": lambda: beside_quorum.commands(3, **size),
+            "one_proxy": lambda: beside_quorum.commands(1, **size),
+            "memory": lambda: beside_quorum.memory(100_000 if run.full else 2000),
+        },
+        byzantine_page.write,
+    )
 
 
 main()

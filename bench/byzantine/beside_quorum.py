@@ -19,8 +19,12 @@ class OnePool(Calm):
         self.quorum_servers = [self.redis() for _ in range(SERVERS[consistency])]
         key = {"mac_key": base64.b64encode(os.urandom(32)).decode()} if consistency == "byzantine" else {}
         self.serve(proxies, [one.address for one in self.quorum_servers], consistency=consistency, **key)
-        wait_until(lambda: sum(one.proxy.status()["pools"][0]["replication"]["sweep"]["in_sync"]
-                               for one in self.members) == 4096, "all slots to have their owners", 60)
+        wait_until(
+            lambda: sum(one.proxy.status()["pools"][0]["replication"]["sweep"]["in_sync"] for one in self.members)
+            == 4096,
+            "all slots to have their owners",
+            60,
+        )
         self.address = self.members[0].proxy.address()
         return self
 
@@ -42,9 +46,16 @@ def commands(proxies, rounds, seconds, keys):
                 for number in range(rounds):
                     for name in sorted(pools, reverse=number % 2 == 1):
                         runs[name].append(measure_one(pools[name], "p", command, requests, 1, connections, keys))
-                rows.append({"command": command, "connections": connections,
-                             **{name: {figure: statistics.median(run[figure] for run in every) for figure in every[0]}
-                                for name, every in runs.items()}})
+                rows.append(
+                    {
+                        "command": command,
+                        "connections": connections,
+                        **{
+                            name: {figure: statistics.median(run[figure] for run in every) for figure in every[0]}
+                            for name, every in runs.items()
+                        },
+                    }
+                )
     return rows
 
 

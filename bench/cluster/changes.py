@@ -62,8 +62,11 @@ def measure(seconds):
                 took = time.monotonic() - began
                 latencies = [value for one in threads for value in one.latencies]
                 rows.append((count, clients, len(latencies) / took, latencies))
-                print(f"{count} members, {clients} clients: {len(latencies) / took:.0f} changes/s, "
-                      f"p50 {percentile(latencies, 0.5) * 1000:.2f} ms, "
-                      f"p99 {percentile(latencies, 0.99) * 1000:.2f} ms, "
-                      f"{sum(one.failures for one in threads)} refused", flush=True)
+                print(
+                    f"{count} members, {clients} clients: {len(latencies) / took:.0f} changes/s, "
+                    f"p50 {percentile(latencies, 0.5) * 1000:.2f} ms, "
+                    f"p99 {percentile(latencies, 0.99) * 1000:.2f} ms, "
+                    f"{sum(one.failures for one in threads)} refused",
+                    flush=True,
+                )
     return rows

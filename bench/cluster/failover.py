@@ -41,6 +41,7 @@ def waits_of(clients, key, kill):
         while not client.writes(key):
             time.sleep(0.005)
         waits[at] = time.monotonic() - began[0]
+
     threads = [threading.Thread(target=wait, args=pair) for pair in enumerate(clients)]
     for one in threads:
         one.start()
@@ -58,8 +59,9 @@ class Quorate:
         self.servers = [on.redis() for _ in range(3)]
         pool = {"backends": [one.address for one in self.servers], "on_eject": "rehash"}
         self.members = on.found("abc", pool)
-        self.members += [on.join(f"o{i}", self.members, pool, role="observer")
-                         for i in range(CLIENTS - len(self.members))]
+        self.members += [
+            on.join(f"o{i}", self.members, pool, role="observer") for i in range(CLIENTS - len(self.members))
+        ]
         for one in self.members:
             one.proxy.wait_until_ready()
         on.leader(self.members[:3])
@@ -101,15 +103,19 @@ def measure(runs, default_runs):
     with stage() as on:
         quorate = Quorate(on)
         for number in range(runs):
-            turns = {"quorate, default times": quorate.run,
-                     "Sentinel, down-after 100 ms": lambda: run_sentinel(100, 2000),
-                     "Sentinel, down-after 400 ms": lambda: run_sentinel(400, 2000)}
+            turns = {
+                "quorate, default times": quorate.run,
+                "Sentinel, down-after 100 ms": lambda: run_sentinel(100, 2000),
+                "Sentinel, down-after 400 ms": lambda: run_sentinel(400, 2000),
+            }
             if number < default_runs:
                 turns["Sentinel, default (down-after 30 s)"] = lambda: run_sentinel(30000, 180000)
             for who, turn in turns.items():
                 waits = turn()
                 found.setdefault(who, []).append(waits)
-                print(f"run {number + 1}, {who}: first of {CLIENTS} clients after "
-                      f"{min(waits) * 1000:.0f} ms, last after {max(waits) * 1000:.0f} ms",
-                      flush=True)
+                print(
+                    f"run {number + 1}, {who}: first of {CLIENTS} clients after "
+                    f"{min(waits) * 1000:.0f} ms, last after {max(waits) * 1000:.0f} ms",
+                    flush=True,
+                )
     return found

@@ -9,8 +9,14 @@ from harness.shards import ShardsTest
 from stage import Stage, stage
 
 # (backends, pools, consistency, voters). No voters means one proxy that is alone.
-FLEETS = [(1000, 1, "none", 3), (1000, 250, "none", 3), (1000, 250, "none", 0), (100, 1, "none", 3),
-          (200, 1, "all", 3), (200, 1, "quorum", 3)]
+FLEETS = [
+    (1000, 1, "none", 3),
+    (1000, 250, "none", 3),
+    (1000, 250, "none", 0),
+    (100, 1, "none", 3),
+    (200, 1, "all", 3),
+    (200, 1, "quorum", 3),
+]
 ADDRESSES = 16  # a Redis listens on at most this many
 
 
@@ -32,8 +38,7 @@ def start_proxies(on, pools, voters):
         on.other_pools = pools
         listen = {name: f"{HOST}:{free_port()}" for name in "abcde"[:voters]}
         founders = [f"{name}={address}" for name, address in listen.items()]
-        members = [on.member(name, pools["p"], listen=address, bootstrap=founders)
-                   for name, address in listen.items()]
+        members = [on.member(name, pools["p"], listen=address, bootstrap=founders) for name, address in listen.items()]
         began = time.monotonic()
         proxies = [one.start().proxy for one in members]
     else:
@@ -74,16 +79,25 @@ def measure_one(backends, pools, consistency, voters, seconds):
         if consistency in ("async", "all"):
             servers = [{"address": one, "shard": f"s{at // (2 * pools)}"} for at, one in enumerate(servers)]
         proxies, ready = start_proxies(
-            on, {f"p{at or ''}": {"backends": servers[at::pools], "consistency": consistency}
-                 for at in range(pools)}, voters)
+            on,
+            {f"p{at or ''}": {"backends": servers[at::pools], "consistency": consistency} for at in range(pools)},
+            voters,
+        )
         wait_until(lambda: is_complete(proxies[0]) or time.sleep(1), "all servers to be in use", 120)
         time.sleep(3)  # the run_ids of the servers reach the map
         before, began = [cpu_seconds(one) for one in proxies], time.monotonic()
         time.sleep(seconds)
         idle = [(cpu_seconds(one) - then) / (time.monotonic() - began) for one, then in zip(proxies, before)]
-        return {"backends": backends, "pools": pools, "consistency": consistency, "voters": voters,
-                "ready": ready, "idle": max(idle),
-                "metrics": page(proxies[0], "/metrics"), "status": page(proxies[0], "/api/v1/status")}
+        return {
+            "backends": backends,
+            "pools": pools,
+            "consistency": consistency,
+            "voters": voters,
+            "ready": ready,
+            "idle": max(idle),
+            "metrics": page(proxies[0], "/metrics"),
+            "status": page(proxies[0], "/api/v1/status"),
+        }
 
 
 def measure(fleets, seconds):

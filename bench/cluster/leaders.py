@@ -14,8 +14,9 @@ def changes_again(rest, began):
     while True:
         number += 1
         member = rest[number % len(rest)]
-        status, _ = member.change(timeout=5, **{"do": "backend eject" if number % 2 else
-                                                "backend ready", "name": "b0", "force": True})
+        status, _ = member.change(
+            timeout=5, **{"do": "backend eject" if number % 2 else "backend ready", "name": "b0", "force": True}
+        )
         if status == 200:
             return time.monotonic() - began
 
@@ -45,7 +46,10 @@ def measure(kills):
                 load.end()
             load.check(on, on.leader(members).members())
             found[count] = (leads, changes)
-            print(f"{count} members, {times} leaders killed: another leads after "
-                  f"{min(leads) * 1000:.0f} to {max(leads) * 1000:.0f} ms; {load.acknowledged} changes "
-                  f"acknowledged, none lost", flush=True)
+            print(
+                f"{count} members, {times} leaders killed: another leads after "
+                f"{min(leads) * 1000:.0f} to {max(leads) * 1000:.0f} ms; {load.acknowledged} changes "
+                f"acknowledged, none lost",
+                flush=True,
+            )
     return found

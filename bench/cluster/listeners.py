@@ -12,8 +12,9 @@ def measure(rounds):
     """Returns {clients: {listener: CPU seconds for one GET}}. The server is always on TCP."""
     with stage() as on:
         port, path = free_port(), on.path("pool.sock")
-        proxy = on.quorate({"p": {"backends": [on.redis().address],
-                                  "listen": [f"{HOST}:{port}", f"unix:{path}"]}}, workers=1)
+        proxy = on.quorate(
+            {"p": {"backends": [on.redis().address], "listen": [f"{HOST}:{port}", f"unix:{path}"]}}, workers=1
+        )
         listeners = {"tcp": ["-h", HOST, "-p", port], "unix": ["-s", path]}
 
         def cost(clients, listener):

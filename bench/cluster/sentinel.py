@@ -12,25 +12,34 @@ class Sentinel:
     def __init__(self, on, down_after_ms, failover_timeout_ms, replicas=2):
         self.on = on
         self.master = self._server()
-        self.servers = [self.master] + [
-            self._server("--replicaof", HOST, self.master.port) for _ in range(replicas)]
+        self.servers = [self.master] + [self._server("--replicaof", HOST, self.master.port) for _ in range(replicas)]
         self.sentinels = [self._sentinel(down_after_ms, failover_timeout_ms) for _ in range(3)]
         # A sentinel polls the primary for its replicas every ten seconds.
         wait_until(self.is_complete, "the sentinels to know each other and the replicas", 60)
 
     def _server(self, *options):
-        return self.on.redis("--replica-announce-ip", HOST, "--repl-diskless-sync-delay", "0",
-                             *(str(one) for one in options))
+        return self.on.redis(
+            "--replica-announce-ip", HOST, "--repl-diskless-sync-delay", "0", *(str(one) for one in options)
+        )
 
     def _sentinel(self, down_after_ms, failover_timeout_ms):
         port = free_port()
-        config = self.on.write(f"sentinel-{port}.conf", "\n".join([
-            f"bind {HOST}", f"port {port}", f"dir {self.on.folder}", f"sentinel announce-ip {HOST}",
-            f"sentinel monitor {NAME} {HOST} {self.master.port} 2",
-            f"sentinel down-after-milliseconds {NAME} {down_after_ms}",
-            f"sentinel failover-timeout {NAME} {failover_timeout_ms}", ""]))
-        child = self.on.spawn(["redis-server", config, "--sentinel"],
-                              self.on.path(f"sentinel-{port}.log"))
+        config = self.on.write(
+            f"sentinel-{port}.conf",
+            "\n".join(
+                [
+                    f"bind {HOST}",
+                    f"port {port}",
+                    f"dir {self.on.folder}",
+                    f"sentinel announce-ip {HOST}",
+                    f"sentinel monitor {NAME} {HOST} {self.master.port} 2",
+                    f"sentinel down-after-milliseconds {NAME} {down_after_ms}",
+                    f"sentinel failover-timeout {NAME} {failover_timeout_ms}",
+                    "",
+                ]
+            ),
+        )
+        child = self.on.spawn(["redis-server", config, "--sentinel"], self.on.path(f"sentinel-{port}.log"))
         child.address = f"{HOST}:{port}"
         return child
 
@@ -40,14 +49,15 @@ class Sentinel:
                 with Resp(one.address) as asked:
                     fields = asked.ask("SENTINEL", "MASTER", NAME)
                     master = dict(zip(fields[::2], fields[1::2]))
-                    replicas = [dict(zip(row[::2], row[1::2]))
-                                for row in asked.ask("SENTINEL", "REPLICAS", NAME)]
+                    replicas = [dict(zip(row[::2], row[1::2])) for row in asked.ask("SENTINEL", "REPLICAS", NAME)]
             except (OSError, EOFError):
                 return False
-            whole = (master[b"flags"] == b"master" and master[b"num-other-sentinels"] == b"2"
-                     and len(replicas) == len(self.servers) - 1
-                     and all(row[b"master-link-status"] == b"ok" and row[b"flags"] == b"slave"
-                             for row in replicas))
+            whole = (
+                master[b"flags"] == b"master"
+                and master[b"num-other-sentinels"] == b"2"
+                and len(replicas) == len(self.servers) - 1
+                and all(row[b"master-link-status"] == b"ok" and row[b"flags"] == b"slave" for row in replicas)
+            )
             if not whole:
                 return False
         return True

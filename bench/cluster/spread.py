@@ -40,12 +40,12 @@ def cost(members, leader, address, changes):
 
 def measure_one(observers, changes):
     from cluster.leader_watch import Watch
+
     with stage() as on:
         servers = [on.redis() for _ in range(3)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}
         voters = on.found("abc", pool)
-        members = voters + [on.join(f"o{i}", voters, pool, role="observer")
-                            for i in range(observers)]
+        members = voters + [on.join(f"o{i}", voters, pool, role="observer") for i in range(observers)]
         for one in members:
             one.proxy.wait_until_ready()
         leader = on.leader(voters)
@@ -55,8 +55,7 @@ def measure_one(observers, changes):
             began = time.monotonic()
             epoch = change(leader, servers[2].address, number)
             reached += watch.reach(epoch, began)
-        return {"proxies": len(members), "reached": reached,
-                "cpu": cost(members, leader, servers[2].address, changes)}
+        return {"proxies": len(members), "reached": reached, "cpu": cost(members, leader, servers[2].address, changes)}
 
 
 def measure(counts):

@@ -21,8 +21,13 @@ def main():
     import codec_page
 
     effort = {"keys": 2048, "rounds": 31, "mebibytes": 16} if run.full else {"keys": 64, "rounds": 3, "mebibytes": 1}
-    run.measure({"redis": lambda: codec_cost.measure(codec_cost.Redis, **effort),
-                 "memcached": lambda: codec_cost.measure(codec_cost.Memcached, **effort)}, codec_page.write)
+    run.measure(
+        {
+            "redis": lambda: codec_cost.measure(codec_cost.Redis, **effort),
+            "memcached": lambda: codec_cost.measure(codec_cost.Memcached, **effort),
+        },
+        codec_page.write,
+    )
 
 
 main()

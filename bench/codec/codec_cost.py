@@ -11,7 +11,12 @@ from setting import cpu_ns
 
 SIZES = (1024, 4096, 16384)
 # The pool, and the prefix of the keys.
-VARIANTS = {"plain": ("plain", "p:"), "unlisted": ("lists", "u:"), "compressed": ("lists", "c:"), "encrypted": ("lists", "e:")}
+VARIANTS = {
+    "plain": ("plain", "p:"),
+    "unlisted": ("lists", "u:"),
+    "compressed": ("lists", "c:"),
+    "encrypted": ("lists", "e:"),
+}
 PIPELINE = 32
 CPU_KEYS = 256
 
@@ -26,8 +31,10 @@ class Redis:
     @staticmethod
     def exchanges(key, value):
         """Returns the request and the reply of each command."""
-        return {"SET": (encode("SET", key, value), b"+OK\r\n"),
-                "GET": (encode("GET", key), b"$%d\r\n%s\r\n" % (len(value), value))}
+        return {
+            "SET": (encode("SET", key, value), b"+OK\r\n"),
+            "GET": (encode("GET", key), b"$%d\r\n%s\r\n" % (len(value), value)),
+        }
 
     @staticmethod
     def memory(server):
@@ -44,8 +51,10 @@ class Memcached:
 
     @staticmethod
     def exchanges(key, value):
-        return {"SET": (b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value), b"STORED\r\n"),
-                "GET": (b"get %s\r\n" % key, b"VALUE %s 0 %d\r\n%s\r\nEND\r\n" % (key, len(value), value))}
+        return {
+            "SET": (b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value), b"STORED\r\n"),
+            "GET": (b"get %s\r\n" % key, b"VALUE %s 0 %d\r\n%s\r\nEND\r\n" % (key, len(value), value)),
+        }
 
     @staticmethod
     def memory(server):
@@ -58,8 +67,10 @@ class Memcached:
 
 def pipelines(protocol, command, prefix, values):
     """Returns pairs of the requests and the replies of one pipeline."""
-    pairs = [protocol.exchanges(b"%s%06d" % (prefix.encode(), number), value)[command] for number, value in enumerate(values)]
-    return [tuple(map(b"".join, zip(*pairs[first:first + PIPELINE]))) for first in range(0, len(pairs), PIPELINE)]
+    pairs = [
+        protocol.exchanges(b"%s%06d" % (prefix.encode(), number), value)[command] for number, value in enumerate(values)
+    ]
+    return [tuple(map(b"".join, zip(*pairs[first : first + PIPELINE]))) for first in range(0, len(pairs), PIPELINE)]
 
 
 class Client:
@@ -82,9 +93,15 @@ class Stage(Test):
     def __enter__(self):
         self.setUp()
         self.servers = {pool: self.protocol.start(self) for pool in ("plain", "lists")}
-        pools = {pool: {"protocol": self.protocol.name, "backends": [server.address]} for pool, server in self.servers.items()}
-        pools["lists"].update(compress_prefixes=["c:"], encrypt_prefixes=["e:"], encrypt_keys=[
-            "${file:%s}" % self.write("pool.key", base64.b64encode(os.urandom(32)).decode())])
+        pools = {
+            pool: {"protocol": self.protocol.name, "backends": [server.address]}
+            for pool, server in self.servers.items()
+        }
+        pools["lists"].update(
+            compress_prefixes=["c:"],
+            encrypt_prefixes=["e:"],
+            encrypt_keys=["${file:%s}" % self.write("pool.key", base64.b64encode(os.urandom(32)).decode())],
+        )
         self.proxy = self.quorate(pools, workers=1)
         self.clients = {pool: Client(self.proxy.address(pool)) for pool in pools}
         return self
@@ -116,7 +133,9 @@ def cpu_of(stage, size, rounds, mebibytes):
     repeats = (mebibytes << 20) // (size * len(values))
     result = {}
     for command in ("SET", "GET"):
-        loads = {variant: pipelines(stage.protocol, command, prefix, values) for variant, (_, prefix) in VARIANTS.items()}
+        loads = {
+            variant: pipelines(stage.protocol, command, prefix, values) for variant, (_, prefix) in VARIANTS.items()
+        }
         result[command] = {variant: [] for variant in VARIANTS}
         for _ in range(rounds):
             for variant in random.sample(list(VARIANTS), len(VARIANTS)):

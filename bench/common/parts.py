@@ -23,7 +23,8 @@ class Run:
     def __init__(self, name, description, uses=()):
         """`name` is the benchmark's folder. It may import from the benchmarks in `uses`."""
         self.arguments = argparse.ArgumentParser(
-            description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+            description=description, formatter_class=argparse.RawDescriptionHelpFormatter
+        )
         self.arguments.add_argument("--build", default="build")
         self.arguments.add_argument("--mode", choices=("full", "quick"), default="full")
         self.arguments.add_argument("parts", nargs="*")
@@ -32,11 +33,12 @@ class Run:
         self.full = given.mode == "full"
         self.build = os.path.abspath(given.build)
         self.kept = os.path.join(self.build, f"bench-{name}" + ("" if self.full else "-quick"))
-        self.results = (os.path.join(BENCH, "results") if self.full
-                        else os.path.join(self.build, "bench-results"))
+        self.results = os.path.join(BENCH, "results") if self.full else os.path.join(self.build, "bench-results")
         os.environ["QUORATE"] = os.path.join(self.build, "quorate")
-        sys.path[:0] = [*(os.path.join(BENCH, one) for one in (name, *uses)),
-                        os.path.join(BENCH, "..", "tests", "integration")]
+        sys.path[:0] = [
+            *(os.path.join(BENCH, one) for one in (name, *uses)),
+            os.path.join(BENCH, "..", "tests", "integration"),
+        ]
 
     def measure(self, parts, write):
         """Runs the chosen `parts`, {name: function}, and calls write(results, kept). A part that
@@ -56,8 +58,15 @@ class Run:
                 continue
             load = max(before, os.getloadavg()[0])  # includes this benchmark
             with open(os.path.join(self.kept, name + ".json"), "w", encoding="utf-8") as file:
-                json.dump({"load": load, "values": values, "program": version_of(os.environ["QUORATE"]),
-                           "reference": version_of(os.environ.get("QUORATE_REFERENCE"))}, file)
+                json.dump(
+                    {
+                        "load": load,
+                        "values": values,
+                        "program": version_of(os.environ["QUORATE"]),
+                        "reference": version_of(os.environ.get("QUORATE_REFERENCE")),
+                    },
+                    file,
+                )
             print(f"the part {name} took {time.monotonic() - began:.0f} s", flush=True)
         written = {page: page.stat().st_mtime_ns for page in Path(self.results).glob("*.md")}
         write(self.results, self.kept)

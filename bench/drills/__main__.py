@@ -20,6 +20,7 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("drills", __doc__, uses=("shards", "quorum", "cluster"))
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     sys.setswitchinterval(0.0002)  # a busy thread of this program must not delay the relay
     import contenders
@@ -27,8 +28,13 @@ def main():
     import page
 
     faults = list(drilling.FAULTS) if run.full else ["kill"]
-    run.measure({name: functools.partial(drilling.measure, kind, faults, os.path.join(run.kept, name))
-                 for name, kind in contenders.ALL.items()}, page.write)
+    run.measure(
+        {
+            name: functools.partial(drilling.measure, kind, faults, os.path.join(run.kept, name))
+            for name, kind in contenders.ALL.items()
+        },
+        page.write,
+    )
 
 
 main()

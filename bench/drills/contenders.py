@@ -42,13 +42,13 @@ class WithSentinel(Stage):
         self.links.cut_both(victim.name, OTHERS)
 
     def wait_until_healed(self):
-        wait_until(lambda: self.group.is_healthy() and self.group.is_complete(),
-                   "the primary to have its replica", 60)
+        wait_until(lambda: self.group.is_healthy() and self.group.is_complete(), "the primary to have its replica", 60)
 
 
 class GuardedSentinel(WithSentinel):
     """Sentinel's own remedy against lost writes. It needs a second replica, because the new primary
     takes no write without one."""
+
     title = "Redis Sentinel, `min-replicas-to-write`"
     replicas = 2
 
@@ -88,8 +88,12 @@ class Proxies(NetworkTest):
         time.sleep(0.2)  # status pages cost CPU that the proxies and the relay need
         self.readmit(self.members[0], self.servers)
         pages = [one.proxy.status() for one in self.members]
-        return all(page["cluster"]["has_leader"] and page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
-                   and page["pools"][0]["healthy"] for page in pages)
+        return all(
+            page["cluster"]["has_leader"]
+            and page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
+            and page["pools"][0]["healthy"]
+            for page in pages
+        )
 
     def wait_until_healed(self):
         wait_until(self.is_healthy, "the pool to be healthy", 90)
@@ -119,13 +123,18 @@ class Quorum(Proxies):
         self.addCleanup(self.links.close)
         self.members, self.servers = [], []
         self.servers = [Fronted(self.shard_server(), self.links, self.name_of_dialer) for _ in range(3)]
-        pool = {"backends": [one.address for one in self.servers], "consistency": "quorum",
-                "busy_timeout": "1s"}
+        pool = {"backends": [one.address for one in self.servers], "consistency": "quorum", "busy_timeout": "1s"}
         self.members = self.found("abc", pool, self.links)
 
     def victim(self):
         return self.servers[0]
 
 
-ALL = {"sentinel": WithSentinel, "guarded": GuardedSentinel, "cluster": Cluster,
-       "async": Async, "all": All, "quorum": Quorum}
+ALL = {
+    "sentinel": WithSentinel,
+    "guarded": GuardedSentinel,
+    "cluster": Cluster,
+    "async": Async,
+    "all": All,
+    "quorum": Quorum,
+}

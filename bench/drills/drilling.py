@@ -42,16 +42,22 @@ def drill(service, fault, folder):
     """Returns the report."""
     service.wait_until_healed()
     victim = service.victim()
-    run, undo = {"kill": (victim.kill, victim.start),
-                 "freeze": (victim.freeze, victim.thaw),
-                 "cut": (lambda: service.cut(victim), service.links.heal)}[fault]
+    run, undo = {
+        "kill": (victim.kill, victim.start),
+        "freeze": (victim.freeze, victim.thaw),
+        "cut": (lambda: service.cut(victim), service.links.heal),
+    }[fault]
     file = service.write(f"{fault}.toml", DRILL.format(name=FAULTS[fault]))
-    with open(service.path("report.json"), "w+", encoding="utf-8") as report, \
-            open(service.path("asked"), "r+b", 0) as asked, \
-            open(service.path("answered"), "r+b", 0) as answered:
+    with open(service.path("report.json"), "w+", encoding="utf-8") as report, open(
+        service.path("asked"), "r+b", 0
+    ) as asked, open(service.path("answered"), "r+b", 0) as answered:
         service.drill = subprocess.Popen(
             [QUORATE, "drill", "run", file, *service.options(), "--yes", "--out", folder, "-o", "json"],
-            stdout=report, cwd=service.folder, env=service.env, preexec_fn=die_with_parent)
+            stdout=report,
+            cwd=service.folder,
+            env=service.env,
+            preexec_fn=die_with_parent,
+        )
         while service.drill.poll() is None:
             if not select.select([asked], [], [], 0.1)[0]:
                 continue
@@ -73,5 +79,9 @@ def drill(service, fault, folder):
 
 def row_of(title, fault, report):
     found = report["pools"][0]["canaries"]
-    return {"service": title, "fault": fault, "pause_ms": found["longest_pause_us"] / 1000,
-            **{key: found[key] for key in ("acknowledged", "lost", "unchecked", "errors", "unknown")}}
+    return {
+        "service": title,
+        "fault": fault,
+        "pause_ms": found["longest_pause_us"] / 1000,
+        **{key: found[key] for key in ("acknowledged", "lost", "unchecked", "errors", "unknown")},
+    }

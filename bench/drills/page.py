@@ -49,15 +49,25 @@ def write(folder, kept):
         return
     lines = [INTRODUCTION]
     for fault, title in FAULTS.items():
-        found = [f"| {row['service']} | {row['acknowledged']:,} | **{row['lost']:,}** | "
-                 f"{row['unchecked']:,} | {row['pause_ms']:,.0f} | {row['errors']:,} | {row['unknown']:,} |"
-                 for row in rows if row["fault"] == fault]
+        found = [
+            f"| {row['service']} | {row['acknowledged']:,} | **{row['lost']:,}** | "
+            f"{row['unchecked']:,} | {row['pause_ms']:,.0f} | {row['errors']:,} | {row['unknown']:,} |"
+            for row in rows
+            if row["fault"] == fault
+        ]
         if found:
-            lines += [f"## A server: {title}", "",
-                      "| service | writes acknowledged | lost | not checked | longest pause, ms | errors | unknown |",
-                      "|---|--:|--:|--:|--:|--:|--:|", *found, ""]
-    lines.append(f"All processes ran on loopback of a machine with {os.cpu_count()} cores, at a load average of up to "
-                 f"{max(loads):.1f}. Each row is a single run, so small differences mean nothing.\n")
+            lines += [
+                f"## A server: {title}",
+                "",
+                "| service | writes acknowledged | lost | not checked | longest pause, ms | errors | unknown |",
+                "|---|--:|--:|--:|--:|--:|--:|",
+                *found,
+                "",
+            ]
+    lines.append(
+        f"All processes ran on loopback of a machine with {os.cpu_count()} cores, at a load average of up to "
+        f"{max(loads):.1f}. Each row is a single run, so small differences mean nothing.\n"
+    )
     with open(os.path.join(folder, "drills.md"), "w", encoding="utf-8") as file:
         file.write("\n".join(lines))
     print("\n".join(lines))

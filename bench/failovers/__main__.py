@@ -23,8 +23,13 @@ def main():
     from failing_services import ALL
 
     counts = [int(one) for one in os.environ.get("FAULTS", "100,20,20" if run.full else "3,1,1").split(",")]
-    run.measure({name: functools.partial(faults.measure, kind, counts, os.path.join(run.kept, name))
-                 for name, kind in ALL.items()}, functools.partial(failovers_page.write, ALL))
+    run.measure(
+        {
+            name: functools.partial(faults.measure, kind, counts, os.path.join(run.kept, name))
+            for name, kind in ALL.items()
+        },
+        functools.partial(failovers_page.write, ALL),
+    )
 
 
 main()

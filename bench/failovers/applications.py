@@ -21,8 +21,13 @@ from harness import newest_redis_py
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
 NODE, PYTHON, RUBY = ("node", "clients.js"), (sys.executable, "clients.py"), ("ruby", "clients.rb")
-LIBRARIES = {"ioredis": NODE, "node-redis": NODE, "redis-py": PYTHON, "redis-rb": RUBY,
-             "phpredis": ("php", "clients.php")}
+LIBRARIES = {
+    "ioredis": NODE,
+    "node-redis": NODE,
+    "redis-py": PYTHON,
+    "redis-rb": RUBY,
+    "phpredis": ("php", "clients.php"),
+}
 QUEUES = {"Celery": PYTHON, "RQ": PYTHON, "Sidekiq": RUBY, "BullMQ": NODE}
 WITHOUT_CLUSTER = ("Celery", "RQ", "Sidekiq")
 
@@ -53,9 +58,20 @@ class Application:
         interpreter, program = (LIBRARIES | QUEUES)[self.name]
         variables = [f"PYTHONPATH={newest_redis_py()}"] if self.name == "redis-py" else []
         self.children[role] = self.service.spawn(
-            [self.launcher, *variables, interpreter, os.path.join(PROGRAMS, program), self.name, role,
-             self.service.discovery, self.key, *self.service.addresses(self.at)],
-            self.service.path(f"{self.name}-{self.load}-{role}.log"), stdin=subprocess.PIPE)
+            [
+                self.launcher,
+                *variables,
+                interpreter,
+                os.path.join(PROGRAMS, program),
+                self.name,
+                role,
+                self.service.discovery,
+                self.key,
+                *self.service.addresses(self.at),
+            ],
+            self.service.path(f"{self.name}-{self.load}-{role}.log"),
+            stdin=subprocess.PIPE,
+        )
         if role == "send":
             self.unanswered = 0
 
@@ -120,5 +136,11 @@ class Application:
                 events.append((fault, f"doubled {what}", f"{operation} {number}"))
             elif found[number] < expected and number in self.accepted:
                 events.append((fault, f"lost {what}", f"{operation} {number}"))
-        return {"name": self.name, "version": self.version, "load": self.load, "at": self.at,
-                "accepted": accepted, "events": [one for one in events if one[0] is not None]}
+        return {
+            "name": self.name,
+            "version": self.version,
+            "load": self.load,
+            "at": self.at,
+            "accepted": accepted,
+            "events": [one for one in events if one[0] is not None],
+        }

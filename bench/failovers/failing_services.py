@@ -12,9 +12,11 @@ from harness import HOST
 from harness.resp import Resp
 
 SILENCE_MS = 5000  # quorate's default busy_timeout
-METRICS = {"settled": "quorate_backend_settled_total",
-           "unknown": 'quorate_backend_errors_total.*kind="unknown"',
-           "failed": 'quorate_commands_failed_total.*kind="(?!client_)'}
+METRICS = {
+    "settled": "quorate_backend_settled_total",
+    "unknown": 'quorate_backend_errors_total.*kind="unknown"',
+    "failed": 'quorate_commands_failed_total.*kind="(?!client_)',
+}
 
 
 class Failing:
@@ -55,10 +57,13 @@ class Cluster(Failing, services.Cluster):
     discovery = "cluster"
 
     def is_healthy(self):
-        views = (self.ask(one, "CLUSTER", "NODES") + self.ask(one, "CLUSTER", "INFO")
-                 for one in (*self.deciders, *self.servers))
+        views = (
+            self.ask(one, "CLUSTER", "NODES") + self.ask(one, "CLUSTER", "INFO")
+            for one in (*self.deciders, *self.servers)
+        )
         return self.replicates() and all(
-            b"cluster_state:ok" in view and b"slave" in view and b",fail" not in view for view in views)
+            b"cluster_state:ok" in view and b"slave" in view and b",fail" not in view for view in views
+        )
 
 
 class All(Failing, services.All):
@@ -79,8 +84,11 @@ class All(Failing, services.All):
 
     def outcomes(self):
         def sums(metrics):
-            return {outcome: int(sum(value for sample, value in metrics.items() if re.match(pattern, sample)))
-                    for outcome, pattern in METRICS.items()}
+            return {
+                outcome: int(sum(value for sample, value in metrics.items() if re.match(pattern, sample)))
+                for outcome, pattern in METRICS.items()
+            }
+
         return [sums(one.proxy.metrics()) for one in self.members]
 
 

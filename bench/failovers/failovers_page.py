@@ -46,16 +46,22 @@ Neither cause explains a lost write, a lost message or the exception of a subscr
 """
 
 # The kinds of events, and their titles.
-HARMS = {"exception": "exceptions", "exit": "exits", "hang": "hangs",
-         **{f"{how} {what}": f"{what}s {how}" for what in ("write", "job", "message") for how in ("lost", "doubled")}}
+HARMS = {
+    "exception": "exceptions",
+    "exit": "exits",
+    "hang": "hangs",
+    **{f"{how} {what}": f"{what}s {how}" for what in ("write", "job", "message") for how in ("lost", "doubled")},
+}
 COLUMNS = {"logged": "logged errors", **HARMS}
 Event = collections.namedtuple("Event", "client load at fault kind text")
 
 
 def table(labels, figures, rows):
     """`labels` and `figures` are the titles of the left and of the right columns."""
-    lines = ["| " + " | ".join(f"{cell:,}" if isinstance(cell, int) else cell for cell in row) + " |"
-             for row in [[*labels, *figures], *rows]]
+    lines = [
+        "| " + " | ".join(f"{cell:,}" if isinstance(cell, int) else cell for cell in row) + " |"
+        for row in [[*labels, *figures], *rows]
+    ]
     return "\n".join([lines[0], "|---" * len(labels) + "|--:" * len(figures) + "|", *lines[1:], ""])
 
 
@@ -78,8 +84,9 @@ class Part:
             kept = json.load(file)
         self.title, self.load = title, kept["load"]
         self.faults, self.applications = kept["values"]["faults"], kept["values"]["applications"]
-        self.events = [Event(one["name"], one["load"], one["at"], *event)
-                       for one in self.applications for event in one["events"]]
+        self.events = [
+            Event(one["name"], one["load"], one["at"], *event) for one in self.applications for event in one["events"]
+        ]
 
     def kind_of_fault(self, event):
         return self.faults[event.fault]["kind"]
@@ -90,23 +97,36 @@ class Part:
 
         def faults_with_exception(load):
             return len({one.fault for one in self.events if (one.kind, one.load) == ("exception", load)})
-        return {"primary " + " / ".join(KINDS): " / ".join(str(sum(one["kind"] == kind for one in self.faults)) for kind in KINDS),
-                "libraries and job queues that support it": len({one["name"] for one in self.applications}),
-                "operations acknowledged": sum(one["accepted"] for one in self.applications),
-                "failovers with an exception in an idle client": faults_with_exception("idle"),
-                "failovers with an exception in a busy client": faults_with_exception("busy"),
-                "processes that exited / hung": counts("exit", "hang"),
-                **{f"{what}s lost / doubled": counts(f"lost {what}", f"doubled {what}") for what in ("write", "job", "message")}}
+
+        return {
+            "primary "
+            + " / ".join(KINDS): " / ".join(str(sum(one["kind"] == kind for one in self.faults)) for kind in KINDS),
+            "libraries and job queues that support it": len({one["name"] for one in self.applications}),
+            "operations acknowledged": sum(one["accepted"] for one in self.applications),
+            "failovers with an exception in an idle client": faults_with_exception("idle"),
+            "failovers with an exception in a busy client": faults_with_exception("busy"),
+            "processes that exited / hung": counts("exit", "hang"),
+            **{
+                f"{what}s lost / doubled": counts(f"lost {what}", f"doubled {what}")
+                for what in ("write", "job", "message")
+            },
+        }
 
     def clients(self):
         rows = count_rows(self.events, lambda one: (one.client, one.load, self.kind_of_fault(one)), COLUMNS)
-        return [f"## {self.title}\n", f"Rows without any event are left out. The load average was {self.load:.1f} at the start or the end.\n",
-                table(("client", "load", "primary"), COLUMNS.values(), rows)]
+        return [
+            f"## {self.title}\n",
+            f"Rows without any event are left out. The load average was {self.load:.1f} at the start or the end.\n",
+            table(("client", "load", "primary"), COLUMNS.values(), rows),
+        ]
 
     def settled_row(self, title, kinds):
         proxies = [one for fault in self.faults if fault["kind"] in kinds for one in fault["proxies"]]
-        sums = [sum(one["settled"] for one in proxies), sum(one["unknown"] for one in proxies),
-                sum(max(0, one["failed"] - one["unknown"]) for one in proxies)]
+        sums = [
+            sum(one["settled"] for one in proxies),
+            sum(one["unknown"] for one in proxies),
+            sum(max(0, one["failed"] - one["unknown"]) for one in proxies),
+        ]
         return [title, *sums, f"{100 * sums[0] / sum(sums):.1f} %" if any(sums) else ""]
 
     def cause_of(self, event):
@@ -116,9 +136,14 @@ class Part:
         timed_out = {(one.client, one.load) for one in at_proxy if one.kind == "timeout"}
         if (event.client, event.load) in timed_out:
             return "client's timeout"
-        harmed = sorted({(one.load, one.client) for one in at_proxy
-                         if one.kind in HARMS and (one.client, one.load) not in timed_out})
-        if (event.load, event.client) not in harmed[:self.faults[event.fault]["proxies"][event.at]["unknown"]]:
+        harmed = sorted(
+            {
+                (one.load, one.client)
+                for one in at_proxy
+                if one.kind in HARMS and (one.client, one.load) not in timed_out
+            }
+        )
+        if (event.load, event.client) not in harmed[: self.faults[event.fault]["proxies"][event.at]["unknown"]]:
             return "not traced"
         return "unknown command, blind retry" if event.kind.startswith("doubled") else "unknown command"
 
@@ -126,24 +151,40 @@ class Part:
         settled = [*(self.settled_row(kind, [kind]) for kind in KINDS), self.settled_row("all faults", KINDS)]
         causes = count_rows(self.events, lambda one: (self.cause_of(one), one.client, one.load), HARMS)
         untraced = sum(one.kind in HARMS and self.cause_of(one) == "not traced" for one in self.events)
-        return [TRACING, table(["primary"], ["settled", "unknown", "other", "share settled"], settled),
-                CAUSES, table(("cause", "client", "load"), HARMS.values(), causes), f"Events that are not traced: {untraced:,}.\n"]
+        return [
+            TRACING,
+            table(["primary"], ["settled", "unknown", "other", "share settled"], settled),
+            CAUSES,
+            table(("cause", "client", "load"), HARMS.values(), causes),
+            f"Events that are not traced: {untraced:,}.\n",
+        ]
 
 
 def write(services, folder, kept):
-    parts = {name: Part(kind.title, path) for name, kind in services.items()
-             if os.path.exists(path := os.path.join(kept, name + ".json"))}
+    parts = {
+        name: Part(kind.title, path)
+        for name, kind in services.items()
+        if os.path.exists(path := os.path.join(kept, name + ".json"))
+    }
     if not parts:
         return
     summaries = [one.summary() for one in parts.values()]
     versions = {one["name"]: one["version"] for part in parts.values() for one in part.applications}
-    page = "\n".join([
-        INTRODUCTION,
-        table([""], [one.title for one in parts.values()], [[row, *(one[row] for one in summaries)] for row in summaries[0]]),
-        f"The clients are {', '.join(map(' '.join, versions.items()))}.\n"
-        f"All processes ran on a machine with {os.cpu_count()} cores. Each column is a single run.\n",
-        METHOD, *(parts["all"].tracing() if "all" in parts else []),
-        *(text for one in parts.values() for text in one.clients())])
+    page = "\n".join(
+        [
+            INTRODUCTION,
+            table(
+                [""],
+                [one.title for one in parts.values()],
+                [[row, *(one[row] for one in summaries)] for row in summaries[0]],
+            ),
+            f"The clients are {', '.join(map(' '.join, versions.items()))}.\n"
+            f"All processes ran on a machine with {os.cpu_count()} cores. Each column is a single run.\n",
+            METHOD,
+            *(parts["all"].tracing() if "all" in parts else []),
+            *(text for one in parts.values() for text in one.clients()),
+        ]
+    )
     with open(os.path.join(folder, "failovers.md"), "w", encoding="utf-8") as file:
         file.write(page)
     print(page)

@@ -64,6 +64,7 @@ class Trial:
             for one, _ in found:
                 one.send_every(2 * PERIOD)
             return found
+
         for _ in range(5):
             if self.run(HANG, lambda: not behind()):
                 return
@@ -74,9 +75,11 @@ class Trial:
     def fail_over(self, kind):
         service, old = self.service, self.service.primary
         others = [(old.name, host) for host in service.firewall.groups if host != old.name]
-        begin, end = {"killed": (old.kill, lambda: service.restart(old)),
-                      "frozen": (old.freeze, old.thaw),
-                      "cut off": (lambda: service.firewall.cut(*others), service.firewall.heal)}[kind]
+        begin, end = {
+            "killed": (old.kill, lambda: service.restart(old)),
+            "frozen": (old.freeze, old.thaw),
+            "cut off": (lambda: service.firewall.cut(*others), service.firewall.heal),
+        }[kind]
         for one in self.busy:
             one.send(BURST)
         time.sleep(random.uniform(0.005, 0.03))
@@ -97,8 +100,12 @@ class Trial:
         self.wait_for(self.service.is_healthy, "the replica")
         self.fail_over(kind)
         self.wait_for_applications()
-        return {"kind": kind, "proxies": [{name: now[name] - then[name] for name in now}
-                                          for then, now in zip(before, self.service.outcomes())]}
+        return {
+            "kind": kind,
+            "proxies": [
+                {name: now[name] - then[name] for name in now} for then, now in zip(before, self.service.outcomes())
+            ],
+        }
 
     def results(self):
         ends = {one: len(one.sent) for one in self.applications}
@@ -120,8 +127,10 @@ def measure(service_class, counts, logs):
             service.begin()
             trial = Trial(service)
             trial.wait_for_applications()
-            return {"faults": [trial.suffer(number, kind) for number, kind in enumerate(kinds)],
-                    "applications": trial.results()}
+            return {
+                "faults": [trial.suffer(number, kind) for number, kind in enumerate(kinds)],
+                "applications": trial.results(),
+            }
         finally:
             for path in glob.glob(service.path("*.log")):
                 shutil.copy(path, logs)

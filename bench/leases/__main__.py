@@ -22,9 +22,14 @@ def main():
     import leases_page
 
     scenarios = None if run.full else 1
-    run.measure({"application": lambda: lease_loads.application(scenarios, rows=120 if run.full else 10),
-                 "hot": lambda: lease_loads.hot_key(scenarios, seconds=5 if run.full else 2),
-                 "cost": lambda: lease_cost.measure(rounds=21 if run.full else 3, keys=1024)}, leases_page.write)
+    run.measure(
+        {
+            "application": lambda: lease_loads.application(scenarios, rows=120 if run.full else 10),
+            "hot": lambda: lease_loads.hot_key(scenarios, seconds=5 if run.full else 2),
+            "cost": lambda: lease_cost.measure(rounds=21 if run.full else 3, keys=1024),
+        },
+        leases_page.write,
+    )
 
 
 main()

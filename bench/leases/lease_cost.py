@@ -9,15 +9,19 @@ from setting import cpu_ns
 PIPELINE = 32
 VALUE = b"x" * 100
 # In the order of a key's life: the command, the words behind the key, and the reply.
-STEPS = {"a GET that misses": ("GET", (), None), "its SET": ("SET", (VALUE, "EX", 3600), b"OK"),
-         "a GET that hits": ("GET", (), VALUE), "DEL": ("DEL", (), 1)}
+STEPS = {
+    "a GET that misses": ("GET", (), None),
+    "its SET": ("SET", (VALUE, "EX", 3600), b"OK"),
+    "a GET that hits": ("GET", (), VALUE),
+    "DEL": ("DEL", (), 1),
+}
 
 
 def microseconds(client, processes, names, command, words, reply):
     """Returns the CPU time of each process for one command."""
     before = [cpu_ns(process) for process in processes]
     for first in range(0, len(names), PIPELINE):
-        if set(client.ask_all([(command, name, *words) for name in names[first:first + PIPELINE]])) != {reply}:
+        if set(client.ask_all([(command, name, *words) for name in names[first : first + PIPELINE]])) != {reply}:
             raise SystemExit("a reply is wrong")
     return [(cpu_ns(process) - then) / 1000 / len(names) for process, then in zip(processes, before)]
 

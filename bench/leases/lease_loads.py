@@ -5,12 +5,12 @@ from caching.cache_aside import LEASES, PLAIN, VARIANTS, CacheAsideTest, Scenari
 
 SCENARIOS = {
     "quick fills": Scenario(),
-    "20 % of the fills are slow": Scenario(slow_fills=.2),
-    "20 % of the misses never fill": Scenario(lost_fills=.2),
-    "20 % of the writers are killed": Scenario(killed_writers=.2),
-    "slow fills, and a failover of `all`": Scenario(slow_fills=.2, has_failover=True),
-    "slow fills, and a failover of `async`": Scenario("async", slow_fills=.2, has_failover=True),
-    "slow fills, lost fills, and lost records": Scenario(slow_fills=.2, lost_fills=.2, loses_records=True),
+    "20 % of the fills are slow": Scenario(slow_fills=0.2),
+    "20 % of the misses never fill": Scenario(lost_fills=0.2),
+    "20 % of the writers are killed": Scenario(killed_writers=0.2),
+    "slow fills, and a failover of `all`": Scenario(slow_fills=0.2, has_failover=True),
+    "slow fills, and a failover of `async`": Scenario("async", slow_fills=0.2, has_failover=True),
+    "slow fills, lost fills, and lost records": Scenario(slow_fills=0.2, lost_fills=0.2, loses_records=True),
 }
 AFTER_LOST_FILL = "a DEL each second; one earlier miss never fills"
 # The key of a scenario without a short TTL gets a write each second.
@@ -34,8 +34,12 @@ def run(scenario, load, variants):
 
 def application(count, rows):
     """Runs the first `count` scenarios, or all for None."""
-    return {"rows": rows, "scenarios": {name: run(scenario, scenario.load(rows), VARIANTS)
-                                        for name, scenario in list(SCENARIOS.items())[:count]}}
+    return {
+        "rows": rows,
+        "scenarios": {
+            name: run(scenario, scenario.load(rows), VARIANTS) for name, scenario in list(SCENARIOS.items())[:count]
+        },
+    }
 
 
 def hot_load(name, seconds):
@@ -44,11 +48,16 @@ def hot_load(name, seconds):
     if scenario.ttl > seconds:
         load += [scenario.write(random, second, 0) for second in range(1, seconds)]
     if name == AFTER_LOST_FILL:
-        load.append(scenario.read(random, -.15, 0)._replace(fills=False))
+        load.append(scenario.read(random, -0.15, 0)._replace(fills=False))
     return sorted(load, key=lambda operation: operation.at)
 
 
 def hot_key(count, seconds):
-    return {"seconds": seconds, "rate": HOT_READS_PER_SECOND,
-            "scenarios": {name: run(scenario, hot_load(name, seconds), (PLAIN, LEASES))
-                          for name, scenario in list(HOT_SCENARIOS.items())[:count]}}
+    return {
+        "seconds": seconds,
+        "rate": HOT_READS_PER_SECOND,
+        "scenarios": {
+            name: run(scenario, hot_load(name, seconds), (PLAIN, LEASES))
+            for name, scenario in list(HOT_SCENARIOS.items())[:count]
+        },
+    }

@@ -21,10 +21,15 @@ def main():
     import moving
 
     load = [os.path.join(run.build, "migration_load"), 2_000_000 if run.full else 20_000]
-    run.measure({"none": lambda: moving.in_pool(*load, "none"),
-                 "all": lambda: moving.in_pool(*load, "all"),
-                 "frozen": lambda: moving.in_pool(*load, "none", freezes=True),
-                 "redis_cluster": lambda: moving.in_redis_cluster(*load)}, migration_page.write)
+    run.measure(
+        {
+            "none": lambda: moving.in_pool(*load, "none"),
+            "all": lambda: moving.in_pool(*load, "all"),
+            "frozen": lambda: moving.in_pool(*load, "none", freezes=True),
+            "redis_cluster": lambda: moving.in_redis_cluster(*load),
+        },
+        migration_page.write,
+    )
 
 
 main()

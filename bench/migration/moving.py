@@ -28,8 +28,13 @@ class Load:
     """Has written all keys, and has run for a quiet time, when the constructor returns."""
 
     def __init__(self, on, program, keys, addresses):
-        self.process = subprocess.Popen([program, str(keys), str(CLIENTS), *addresses], text=True, stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, preexec_fn=die_with_parent)
+        self.process = subprocess.Popen(
+            [program, str(keys), str(CLIENTS), *addresses],
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            preexec_fn=die_with_parent,
+        )
         on.addCleanup(self.process.kill)
         on.assertEqual(self.process.stdout.readline(), "filled\n")
         self.keys = keys
@@ -51,15 +56,17 @@ class Load:
         after = json.loads(self.process.stdout.readline())
         running = [one for number, one in enumerate(during) if number != frozen]
         loaded = self.warm_up + self.before + during
-        return {"keys": self.keys,
-                "p99_before": max(one["p99"] for one in self.before),
-                "p99_during": max(one["p99"] for one in running),
-                "longest": max(one["longest"] for one in running),
-                "replies": sum(one["replies"] for one in during),
-                "errors": sum(one["errors"] for one in loaded),
-                "errors_of_frozen": 0 if frozen is None else during[frozen]["errors"],
-                "wrong": sum(one["wrong"] for one in loaded),
-                "bad_keys": sum(one["wrong"] + one["errors"] for one in after)}
+        return {
+            "keys": self.keys,
+            "p99_before": max(one["p99"] for one in self.before),
+            "p99_during": max(one["p99"] for one in running),
+            "longest": max(one["longest"] for one in running),
+            "replies": sum(one["replies"] for one in during),
+            "errors": sum(one["errors"] for one in loaded),
+            "errors_of_frozen": 0 if frozen is None else during[frozen]["errors"],
+            "wrong": sum(one["wrong"] for one in loaded),
+            "bad_keys": sum(one["wrong"] + one["errors"] for one in after),
+        }
 
 
 def keys_of_load(server):
@@ -71,8 +78,10 @@ def in_pool(program, keys, consistency, freezes=False):
     """With `freezes`, a proxy that neither leads nor runs the migration stands still until the cutover."""
     with stage(Pool) as on:
         old, new = on.nodes(2, consistency)
-        backends = [{"address": old[0].address, "name": NAMES[0]},
-                    *({"address": one.address, "shard": NAMES[0]} for one in old[1:])]
+        backends = [
+            {"address": old[0].address, "name": NAMES[0]},
+            *({"address": one.address, "shard": NAMES[0]} for one in old[1:]),
+        ]
         members = on.found("abc", {"consistency": consistency, "backends": backends})
         for member in members if consistency != "none" else ():
             on.wait_for_copies(member, [old])
@@ -103,8 +112,13 @@ def in_pool(program, keys, consistency, freezes=False):
         figures = load.end(members.index(frozen) if frozen else None)
         moved, stayed = (keys_of_load(servers[0]) for servers in (new, old))
         on.assertEqual(moved + stayed, keys)
-        return {**figures, "moved": moved, "cutover": cutover, "seconds": seconds,
-                **{name: last[name] for name in ("pause_ms", "pauses", "attempts")}}
+        return {
+            **figures,
+            "moved": moved,
+            "cutover": cutover,
+            "seconds": seconds,
+            **{name: last[name] for name in ("pause_ms", "pauses", "attempts")},
+        }
 
 
 def in_redis_cluster(program, keys):
@@ -113,13 +127,33 @@ def in_redis_cluster(program, keys):
         with Resp(nodes[0].address) as old, Resp(nodes[1].address) as new:
             old.ask("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
             old.ask("CLUSTER", "MEET", HOST, nodes[1].port, new.ask("CONFIG", "GET", "cluster-port")[1])
-            wait_until(lambda: all(b"cluster_state:ok" in (info := one.ask("CLUSTER", "INFO")) and
-                                   b"cluster_known_nodes:2" in info for one in (old, new)), "the cluster to be ok")
+            wait_until(
+                lambda: all(
+                    b"cluster_state:ok" in (info := one.ask("CLUSTER", "INFO")) and b"cluster_known_nodes:2" in info
+                    for one in (old, new)
+                ),
+                "the cluster to be ok",
+            )
             source, target = (one.ask("CLUSTER", "MYID").decode() for one in (old, new))
             load = Load(on, program, keys, [one.address for one in nodes])
             began = time.monotonic()
-            subprocess.run(["redis-cli", "--cluster", "reshard", nodes[0].address, "--cluster-from", source,
-                            "--cluster-to", target, "--cluster-slots", str(SLOTS // 2), "--cluster-yes"],
-                           stdout=subprocess.DEVNULL, check=True, timeout=LONGEST_SECONDS)
+            subprocess.run(
+                [
+                    "redis-cli",
+                    "--cluster",
+                    "reshard",
+                    nodes[0].address,
+                    "--cluster-from",
+                    source,
+                    "--cluster-to",
+                    target,
+                    "--cluster-slots",
+                    str(SLOTS // 2),
+                    "--cluster-yes",
+                ],
+                stdout=subprocess.DEVNULL,
+                check=True,
+                timeout=LONGEST_SECONDS,
+            )
             seconds = time.monotonic() - began
             return {**load.end(), "moved": new.ask("DBSIZE"), "seconds": seconds}

@@ -21,10 +21,18 @@ def main():
     import near_page
 
     bench = near_cost.Bench(run.build)
-    effort = ({"keys": 1_000_000, "warm_up": 4_000_000, "requests": 150_000, "rounds": 5} if run.full
-              else {"keys": 10_000, "warm_up": 100_000, "requests": 10_000, "rounds": 1})
-    run.measure({"zipf": lambda: bench.zipf(**effort),
-                 "instructions": lambda: bench.instructions(16_000 if run.full else 1600)}, near_page.write)
+    effort = (
+        {"keys": 1_000_000, "warm_up": 4_000_000, "requests": 150_000, "rounds": 5}
+        if run.full
+        else {"keys": 10_000, "warm_up": 100_000, "requests": 10_000, "rounds": 1}
+    )
+    run.measure(
+        {
+            "zipf": lambda: bench.zipf(**effort),
+            "instructions": lambda: bench.instructions(16_000 if run.full else 1600),
+        },
+        near_page.write,
+    )
 
 
 main()

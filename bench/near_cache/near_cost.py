@@ -11,12 +11,19 @@ from placement import Placement
 CONNECTIONS = 50
 PIPELINE = 16
 NEAR_CACHE = 'near_cache_prefixes = ["key:"]\n'
-PROXIES = {"nutcracker": ("nutcracker", {}), "quorate": ("quorate", {}),
-           "quorate with the near cache": ("quorate", {"settings": NEAR_CACHE})}
+PROXIES = {
+    "nutcracker": ("nutcracker", {}),
+    "quorate": ("quorate", {}),
+    "quorate with the near cache": ("quorate", {"settings": NEAR_CACHE}),
+}
 # Under callgrind the program is so slow that it would send a PING after every few hits.
 COUNTED_CACHE = NEAR_CACHE + 'near_cache_max_staleness = "10s"\nnear_cache_admit_after = 1\n'
-COUNTED = {"PING, no lists": ("", "PING"), "GET, no lists": ("", "GET key:1"),
-           "a hit": (COUNTED_CACHE, "GET key:1"), "GET of a key outside the list": (COUNTED_CACHE, "GET other:1")}
+COUNTED = {
+    "PING, no lists": ("", "PING"),
+    "GET, no lists": ("", "GET key:1"),
+    "a hit": (COUNTED_CACHE, "GET key:1"),
+    "GET of a key outside the list": (COUNTED_CACHE, "GET other:1"),
+}
 
 
 class Bench:
@@ -43,8 +50,13 @@ class Bench:
             return int(found[1]) if found else 0
 
         def load(proxy, writes, pipeline, count):
-            return run_tool([self.load, f"127.0.0.1:{proxy.port}",
-                             *map(str, (keys, writes, CONNECTIONS, pipeline, count, next(seeds)))])
+            return run_tool(
+                [
+                    self.load,
+                    f"127.0.0.1:{proxy.port}",
+                    *map(str, (keys, writes, CONNECTIONS, pipeline, count, next(seeds))),
+                ]
+            )
 
         def measure(proxy, writes, pipeline):
             count = requests * (1 if pipeline == 1 else 4)
@@ -52,8 +64,14 @@ class Bench:
             before = levels()
             gets, p50, p99 = map(float, load(proxy, writes, pipeline, count).split())
             own, served, arrived, fills = (now - then for now, then in zip(levels(), before))
-            return {"proxy_us": own / count / 1000, "server_us": served / count / 1000, "p50_us": p50, "p99_us": p99,
-                    "hits": 1 - (arrived - fills) / gets, "arrived": arrived / gets}
+            return {
+                "proxy_us": own / count / 1000,
+                "server_us": served / count / 1000,
+                "p50_us": p50,
+                "p99_us": p99,
+                "hits": 1 - (arrived - fills) / gets,
+                "arrived": arrived / gets,
+            }
 
         rows = []
         for writes in (1, 50):
@@ -64,8 +82,14 @@ class Bench:
                 load(proxy, writes, 64, warm_up if more else requests)
                 for pipeline in (PIPELINE, 1):
                     runs = [measure(proxy, writes, pipeline) for _ in range(rounds)]
-                    rows.append({"writes": writes, "pipeline": pipeline, "proxy": name,
-                                 **{key: statistics.median(run[key] for run in runs) for key in runs[0]}})
+                    rows.append(
+                        {
+                            "writes": writes,
+                            "pipeline": pipeline,
+                            "proxy": name,
+                            **{key: statistics.median(run[key] for run in runs) for key in runs[0]},
+                        }
+                    )
                 proxy.child.stop()
         direct.close()
         server.child.stop()
@@ -77,8 +101,15 @@ class Bench:
 
         def count(settings, command, how_many):
             out = os.path.join(self.folder, "callgrind.out")
-            proxy = start_proxy("quorate", self.folder, "redis", [server], self.program,
-                                ["valgrind", "--tool=callgrind", f"--callgrind-out-file={out}"], settings=settings)
+            proxy = start_proxy(
+                "quorate",
+                self.folder,
+                "redis",
+                [server],
+                self.program,
+                ["valgrind", "--tool=callgrind", f"--callgrind-out-file={out}"],
+                settings=settings,
+            )
             with Resp(f"127.0.0.1:{proxy.port}") as client:
                 for _ in range(how_many // PIPELINE):
                     client.ask_all([command.split()] * PIPELINE)
@@ -86,8 +117,10 @@ class Bench:
             with open(out, encoding="ascii", errors="replace") as file:
                 return int(re.search(r"^totals: (\d+)", file.read(), re.M)[1])
 
-        counts = {name: (count(*case, 5 * requests) - count(*case, requests)) / (4 * requests)
-                  for name, case in COUNTED.items()}
+        counts = {
+            name: (count(*case, 5 * requests) - count(*case, requests)) / (4 * requests)
+            for name, case in COUNTED.items()
+        }
         direct.close()
         server.child.stop()
         return counts

@@ -11,14 +11,18 @@ def _verdict(is_reached):
 
 
 def _zipf(values):
-    yield (f"## A Zipf load\n\nGET and SET of {values['keys']:,} keys with the exponent 0.99 and values of 100 bytes, from {CONNECTIONS} connections, "
-           f"with {values['placement']}.\nThe cache has its default settings, and is warm. Each figure is the median of {values['rounds']} rounds. "
-           "CPU time is for one command, and latency for one pipeline.\nThe GETs at the server include the cache's own.\n")
+    yield (
+        f"## A Zipf load\n\nGET and SET of {values['keys']:,} keys with the exponent 0.99 and values of 100 bytes, from {CONNECTIONS} connections, "
+        f"with {values['placement']}.\nThe cache has its default settings, and is warm. Each figure is the median of {values['rounds']} rounds. "
+        "CPU time is for one command, and latency for one pipeline.\nThe GETs at the server include the cache's own.\n"
+    )
     yield "| writes | pipeline | proxy | proxy CPU, µs | server CPU, µs | hits | GETs at the server | p50, µs | p99, µs |"
     yield "|--:|--:|---|--:|--:|--:|--:|--:|--:|"
     for row in sorted(values["rows"], key=lambda row: (row["writes"], row["pipeline"])):
-        yield (f"| {row['writes'] / 10:g} % | {row['pipeline']} | {row['proxy']} | {row['proxy_us']:.2f} | {row['server_us']:.2f} | "
-               f"{100 * max(row['hits'], 0):.0f} % | {100 * row['arrived']:.0f} % | {row['p50_us']:,.0f} | {row['p99_us']:,.0f} |")
+        yield (
+            f"| {row['writes'] / 10:g} % | {row['pipeline']} | {row['proxy']} | {row['proxy_us']:.2f} | {row['server_us']:.2f} | "
+            f"{100 * max(row['hits'], 0):.0f} % | {100 * row['arrived']:.0f} % | {row['p50_us']:,.0f} | {row['p99_us']:,.0f} |"
+        )
     worst = max(row["arrived"] for row in values["rows"] if row["writes"] == 1 and "cache" in row["proxy"])
     yield f"\nWith 0.1 % writes, the server should get at most half of the GETs: {_verdict(worst <= 0.5)}.\n"
 
@@ -44,6 +48,8 @@ def write(results, kept):
             load = max(load, part["load"])
     path = os.path.join(results, "near_cache.md")
     with open(path, "w", encoding="utf-8") as file:
-        file.write(f"# The near cache\n\n`make bench NAME=near_cache` wrote this page on {machine_line()}, "
-                   f"at a load average of up to {load:.1f}.\n\n" + "\n".join(lines))
+        file.write(
+            f"# The near cache\n\n`make bench NAME=near_cache` wrote this page on {machine_line()}, "
+            f"at a load average of up to {load:.1f}.\n\n" + "\n".join(lines)
+        )
     print(path)

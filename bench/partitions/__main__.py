@@ -18,13 +18,16 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("partitions", __doc__, uses=("shards", "quorum", "cluster"))
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     import cuts
     import services
 
     chosen = cuts.CUTS if run.full else cuts.CUTS[:1]
-    run.measure({name: functools.partial(cuts.measure, kind, chosen) for name, kind in services.ALL.items()},
-                functools.partial(cuts.write, services.ALL))
+    run.measure(
+        {name: functools.partial(cuts.measure, kind, chosen) for name, kind in services.ALL.items()},
+        functools.partial(cuts.write, services.ALL),
+    )
 
 
 main()

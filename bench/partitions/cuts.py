@@ -45,10 +45,12 @@ def deciders_are_parted(service):
 
 
 # The title, the fault, and the deciders that have a client.
-CUTS = [("a cannot reach the primary; then the replica dies", primary_is_unreached, (1, 2)),
-        ("a cannot reach the replica; then the primary restarts empty", replica_is_unreached, (1, 2)),
-        ("b cannot reach the servers", servers_are_unreached, (0, 2)),
-        ("a and b cannot reach each other", deciders_are_parted, (0, 1, 2))]
+CUTS = [
+    ("a cannot reach the primary; then the replica dies", primary_is_unreached, (1, 2)),
+    ("a cannot reach the replica; then the primary restarts empty", replica_is_unreached, (1, 2)),
+    ("b cannot reach the servers", servers_are_unreached, (0, 2)),
+    ("a and b cannot reach each other", deciders_are_parted, (0, 1, 2)),
+]
 
 
 def write_until(end, service, decider):
@@ -95,8 +97,9 @@ def measure(kind, cuts):
             pauses, keys = zip(*[one.result() for one in clients])
             service.firewall.heal()
             keys = list(itertools.chain(*keys))
-            rows.append({"cut": title, "pause": max(pauses), "acknowledged": len(keys),
-                         "lost": count_lost(service, keys)})
+            rows.append(
+                {"cut": title, "pause": max(pauses), "acknowledged": len(keys), "lost": count_lost(service, keys)}
+            )
     return rows
 
 
@@ -110,14 +113,26 @@ def write(services, folder, kept):
         return
     lines = [INTRODUCTION]
     for title, _, _ in CUTS:
-        rows = [f"| {service} | {row['pause']:.2f} | {row['acknowledged']:,} | "
-                f"{'not readable' if row['lost'] is None else format(row['lost'], ',')} |"
-                for service, part in parts.items() for row in part["values"] if row["cut"] == title]
+        rows = [
+            f"| {service} | {row['pause']:.2f} | {row['acknowledged']:,} | "
+            f"{'not readable' if row['lost'] is None else format(row['lost'], ',')} |"
+            for service, part in parts.items()
+            for row in part["values"]
+            if row["cut"] == title
+        ]
         if rows:
-            lines += [f"## {title}", "", "| service | longest pause, s | writes acknowledged | lost |",
-                      "|---|--:|--:|--:|", *rows, ""]
-    lines.append(f"All processes ran on a machine with {os.cpu_count()} cores, at a load average of up to "
-                 f"{max(part['load'] for part in parts.values()):.1f}. Each row is a single run.\n")
+            lines += [
+                f"## {title}",
+                "",
+                "| service | longest pause, s | writes acknowledged | lost |",
+                "|---|--:|--:|--:|",
+                *rows,
+                "",
+            ]
+    lines.append(
+        f"All processes ran on a machine with {os.cpu_count()} cores, at a load average of up to "
+        f"{max(part['load'] for part in parts.values()):.1f}. Each row is a single run.\n"
+    )
     with open(os.path.join(folder, "partitions.md"), "w", encoding="utf-8") as file:
         file.write("\n".join(lines))
     print("\n".join(lines))

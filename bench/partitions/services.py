@@ -49,15 +49,25 @@ class WithSentinel(Service):
 
 class Cluster(Service):
     """The deciders are three more primaries, with one slot each."""
+
     title = "Redis Cluster"
     tag = "{t}"
 
     def node(self, name):
         bus = free_port()
-        node = self.shard_server("--cluster-enabled", "yes", "--cluster-node-timeout", str(self.silence_ms),
-                                 "--cluster-port", str(bus), "--cluster-announce-ip", HOST,
-                                 "--cluster-config-file", self.path(f"{name}.conf"),
-                                 program=self.firewall.program(name, "redis-server"))
+        node = self.shard_server(
+            "--cluster-enabled",
+            "yes",
+            "--cluster-node-timeout",
+            str(self.silence_ms),
+            "--cluster-port",
+            str(bus),
+            "--cluster-announce-ip",
+            HOST,
+            "--cluster-config-file",
+            self.path(f"{name}.conf"),
+            program=self.firewall.program(name, "redis-server"),
+        )
         node.name, node.bus = name, bus
         self.firewall.listens(name, node.address, f"{HOST}:{bus}")
         return node
@@ -78,9 +88,16 @@ class Cluster(Service):
             self.ask(node, "CLUSTER", "MEET", HOST, self.primary.port, self.primary.bus)
         primary_id = self.ask(self.primary, "CLUSTER", "MYID")
         wait_until(lambda: self.ask(self.replica, "CLUSTER", "REPLICATE", primary_id) == b"OK", "a replica")
-        wait_until(lambda: b"link_status:up" in self.ask(self.replica, "INFO", "replication") and all(
-            b"cluster_state:ok" in self.ask(one, "CLUSTER", "INFO") and b"slave" in self.ask(one, "CLUSTER", "NODES")
-            for one in nodes), "the cluster", 60)
+        wait_until(
+            lambda: b"link_status:up" in self.ask(self.replica, "INFO", "replication")
+            and all(
+                b"cluster_state:ok" in self.ask(one, "CLUSTER", "INFO")
+                and b"slave" in self.ask(one, "CLUSTER", "NODES")
+                for one in nodes
+            ),
+            "the cluster",
+            60,
+        )
 
     def address(self, decider):
         host, port, *_ = max(self.ask(decider, "CLUSTER", "SLOTS"))[2]

@@ -20,6 +20,7 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("quorum", __doc__)
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     import beside_cluster
     import commands

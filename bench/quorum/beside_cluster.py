@@ -23,14 +23,24 @@ from quorum.moves import MovesTest
 RATE = 1000
 CLIENTS = 10
 SETS = 60
-PERIOD = 5.0   # from one fault to the next
-BEFORE = 0.3   # a fault may lose the writes of this time before it
-LASTS = 3.5    # each fault
+PERIOD = 5.0  # from one fault to the next
+BEFORE = 0.3  # a fault may lose the writes of this time before it
+LASTS = 3.5  # each fault
 CLIENT_TIMEOUT = 2.0  # a client's timeout
 NODES = 6
 SLOTS = 16384
-REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONLY", b"MASTERDOWN",
-            b"MISCONF", b"NOREPLICAS", b"ERR backend")
+REFUSALS = (
+    b"CLUSTERDOWN",
+    b"TRYAGAIN",
+    b"MOVED",
+    b"ASK",
+    b"LOADING",
+    b"READONLY",
+    b"MASTERDOWN",
+    b"MISCONF",
+    b"NOREPLICAS",
+    b"ERR backend",
+)
 
 
 class Adder(Background):
@@ -93,8 +103,11 @@ class Quorum(MovesTest):
         self.links = Links()
         self.addCleanup(self.links.close)
         self.backends = [self.redis() for _ in range(5)]
-        self.members = self.found("abc", {"backends": [one.address for one in self.backends],
-                                          "consistency": "quorum", "replicas": 3}, self.links)
+        self.members = self.found(
+            "abc",
+            {"backends": [one.address for one in self.backends], "consistency": "quorum", "replicas": 3},
+            self.links,
+        )
         self.wait_until_healed()
 
     def client(self, number):
@@ -108,6 +121,7 @@ class Quorum(MovesTest):
                 if judged(reply) != "acknowledged":
                     self.turn += 1
                 return judged(reply)
+
         return Through()
 
     def kill(self, draw):
@@ -150,13 +164,41 @@ class RedisCluster(MovesTest):
             port, bus = free_port(host), free_port(host)
             fronts = [self.links.front(str(number), f"{host}:{one}", known) for one in (port, bus)]
             front, bus_front = (one.rsplit(":", 1)[1] for one in fronts)
-            command = ["redis-server", "--bind", host, "--bind-source-addr", host, "--port", port,
-                       "--protected-mode", "no", "--save", "", "--appendonly", "yes",
-                       "--dir", self.folder, "--appenddirname", f"log-{number}",
-                       "--cluster-enabled", "yes", "--cluster-config-file", f"nodes-{number}.conf",
-                       "--cluster-port", bus, "--cluster-node-timeout", 1000,
-                       "--cluster-require-full-coverage", "no", "--cluster-announce-ip", HOST,
-                       "--cluster-announce-port", front, "--cluster-announce-bus-port", bus_front]
+            command = [
+                "redis-server",
+                "--bind",
+                host,
+                "--bind-source-addr",
+                host,
+                "--port",
+                port,
+                "--protected-mode",
+                "no",
+                "--save",
+                "",
+                "--appendonly",
+                "yes",
+                "--dir",
+                self.folder,
+                "--appenddirname",
+                f"log-{number}",
+                "--cluster-enabled",
+                "yes",
+                "--cluster-config-file",
+                f"nodes-{number}.conf",
+                "--cluster-port",
+                bus,
+                "--cluster-node-timeout",
+                1000,
+                "--cluster-require-full-coverage",
+                "no",
+                "--cluster-announce-ip",
+                HOST,
+                "--cluster-announce-port",
+                front,
+                "--cluster-announce-bus-port",
+                bus_front,
+            ]
             self.nodes.append(Server(self, [str(word) for word in command], f"{host}:{port}").start())
             self.fronts.append((front, bus_front))
             # Clients do not go through the relay: they still reach a partitioned server.
@@ -164,28 +206,32 @@ class RedisCluster(MovesTest):
         for number, node in enumerate(self.nodes):
             with Resp(node.address) as client:
                 if number < 3:
-                    client.ask("CLUSTER", "ADDSLOTSRANGE", SLOTS * number // 3,
-                               SLOTS * (number + 1) // 3 - 1)
+                    client.ask("CLUSTER", "ADDSLOTSRANGE", SLOTS * number // 3, SLOTS * (number + 1) // 3 - 1)
                 for front, bus in self.fronts:
                     client.ask("CLUSTER", "MEET", HOST, front, bus)
-        wait_until(lambda: all(self.info(one, "CLUSTER").count(b"cluster_known_nodes:6")
-                               for one in self.nodes), "the nodes to meet", 60)
+        wait_until(
+            lambda: all(self.info(one, "CLUSTER").count(b"cluster_known_nodes:6") for one in self.nodes),
+            "the nodes to meet",
+            60,
+        )
         names = []
         for node in self.nodes[:3]:
             with Resp(node.address) as client:
                 names.append(client.ask("CLUSTER", "MYID"))
         for number, node in enumerate(self.nodes[3:]):
             with Resp(node.address) as client:
-                wait_until(lambda: client.ask("CLUSTER", "REPLICATE", names[number]) == b"OK",
-                           "a replica to know its primary", 30)
+                wait_until(
+                    lambda: client.ask("CLUSTER", "REPLICATE", names[number]) == b"OK",
+                    "a replica to know its primary",
+                    30,
+                )
         self.wait_until_healed()
 
     @staticmethod
     def info(node, which):
         try:
             with Resp(node.address, CLIENT_TIMEOUT) as client:
-                return client.ask("CLUSTER", "INFO") if which == "CLUSTER" else \
-                    client.ask("INFO", which)
+                return client.ask("CLUSTER", "INFO") if which == "CLUSTER" else client.ask("INFO", which)
         except (OSError, EOFError):
             return b""
 
@@ -198,8 +244,11 @@ class RedisCluster(MovesTest):
             except (OSError, EOFError):
                 continue
             if not isinstance(ranges, Error) and ranges:
-                return {slot: self.real[f"{HOST}:{primary[1]}"] for first, last, primary, *_ in ranges
-                        for slot in range(first, last + 1)}
+                return {
+                    slot: self.real[f"{HOST}:{primary[1]}"]
+                    for first, last, primary, *_ in ranges
+                    for slot in range(first, last + 1)
+                }
         return {}
 
     def client(self, number):
@@ -207,6 +256,7 @@ class RedisCluster(MovesTest):
 
         class Follows(Client):
             """A cluster client: follows MOVED, and reloads the slot map after an error."""
+
             slots = store.slots()
 
             def add(self, name, value):
@@ -222,6 +272,7 @@ class RedisCluster(MovesTest):
                 if judged(reply) != "acknowledged":
                     self.slots = store.slots() or self.slots
                 return judged(reply)
+
         return Follows()
 
     def kill(self, draw):
@@ -239,9 +290,12 @@ class RedisCluster(MovesTest):
     def wait_until_healed(self):
         def healed():
             roles = [self.info(node, "replication") for node in self.nodes]
-            return (all(b"cluster_state:ok" in self.info(node, "CLUSTER") for node in self.nodes) and
-                    sum(b"role:master" in one for one in roles) == 3 and
-                    sum(b"master_link_status:up" in one for one in roles) == 3)
+            return (
+                all(b"cluster_state:ok" in self.info(node, "CLUSTER") for node in self.nodes)
+                and sum(b"role:master" in one for one in roles) == 3
+                and sum(b"master_link_status:up" in one for one in roles) == 3
+            )
+
         wait_until(healed, "the cluster to be healthy", 120)
 
     def read(self, name):
@@ -269,8 +323,11 @@ def measure(seconds):
         with running(store):
             periods, there = torment(store, seconds, kills_and_cuts(store))
         names = [name for name, _ in periods]
-        found[who] = {"killed": names.count("killed"), "cut off": names.count("cut off"),
-                      **outcomes([end for _, ends in periods for end in ends], there)}
+        found[who] = {
+            "killed": names.count("killed"),
+            "cut off": names.count("cut off"),
+            **outcomes([end for _, ends in periods for end in ends], there),
+        }
         print(f"{who}: {found[who]}", flush=True)
     return found
 
@@ -310,9 +367,10 @@ def torment(store, seconds, faults):
         stop_all(adders)
     marks[-1] = [len(one.ends) for one in adders]
     store.wait_until_healed()
-    periods = [(name, [end for one, first, last in zip(adders, firsts, lasts)
-                       for end in one.ends[first:last]])
-               for name, firsts, lasts in zip(names, marks, marks[1:])]
+    periods = [
+        (name, [end for one, first, last in zip(adders, firsts, lasts) for end in one.ends[first:last]])
+        for name, firsts, lasts in zip(names, marks, marks[1:])
+    ]
     return periods, read_sets(store.read)
 
 
@@ -327,8 +385,9 @@ def read_sets(read):
 
 def outcomes(ends, there):
     told = {how: sum(end[2] == how for end in ends) for how in ("acknowledged", "refused", "unknown")}
-    return {"additions": len(ends), **told,
-            "lost": sum(how == "acknowledged" and value not in there[name]
-                        for name, value, how in ends),
-            "there though refused": sum(how == "refused" and value in there[name]
-                                        for name, value, how in ends)}
+    return {
+        "additions": len(ends),
+        **told,
+        "lost": sum(how == "acknowledged" and value not in there[name] for name, value, how in ends),
+        "there though refused": sum(how == "refused" and value in there[name] for name, value, how in ends),
+    }

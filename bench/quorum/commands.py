@@ -26,8 +26,24 @@ def measure_one(on, command, requests, pipeline=16, connections=20):
     groups = ([one.proxy for one in on.members], [one.child for one in on.servers("p")])
     host, port = on.members[0].proxy.address("p").rsplit(":", 1)
     before = [sum(map(cpu_ns, group)) for group in groups]
-    done = run("redis-benchmark", "-h", host, "-p", port, "-q", "-c", connections, "-n", requests,
-               "-P", pipeline, "-r", KEYS, *command.split(), timeout=300)
+    done = run(
+        "redis-benchmark",
+        "-h",
+        host,
+        "-p",
+        port,
+        "-q",
+        "-c",
+        connections,
+        "-n",
+        requests,
+        "-P",
+        pipeline,
+        "-r",
+        KEYS,
+        *command.split(),
+        timeout=300,
+    )
     if done.returncode != 0:
         raise SystemExit(f"redis-benchmark failed: {done.stdout}{done.stderr}")
     return [(sum(map(cpu_ns, group)) - ns) / requests / 1000 for group, ns in zip(groups, before)]
@@ -38,7 +54,9 @@ def warm(on, command):
     settle(on)
     with Resp(on.members[0].proxy.address("p")) as client:
         for first in range(0, KEYS, 500):
-            client.ask_all([COMMANDS[command].replace("__rand_int__", f"{n:012}").split() for n in range(first, first + 500)])
+            client.ask_all(
+                [COMMANDS[command].replace("__rand_int__", f"{n:012}").split() for n in range(first, first + 500)]
+            )
 
 
 def measure(rounds, requests):
@@ -52,8 +70,9 @@ def measure(rounds, requests):
         for command, on in pools.items():
             words, beside = COMMANDS[command], "GET" if command.endswith("GET") else "SET"
             warm(on, {"GET": "SET", "HGET": "HSET"}.get(command, command))
-            pairs = [(measure_one(on, words, requests), measure_one(base, COMMANDS[beside], requests))
-                     for _ in range(rounds)]
+            pairs = [
+                (measure_one(on, words, requests), measure_one(base, COMMANDS[beside], requests)) for _ in range(rounds)
+            ]
             figures = [(*own, sum(other), sum(own) / sum(other), own[1] / other[1]) for own, other in pairs]
             rows.append([command, beside, *map(statistics.median, zip(*figures))])
             print(rows[-1], flush=True)

@@ -11,8 +11,11 @@ from setting import VALUE, Setting, key_name, setting
 KEYS = 256
 LAPS = 8
 PIPELINE = 16
-COMMANDS = {"INCR": lambda key: ("INCR", key), "GET": lambda key: ("GET", key),
-            "SET": lambda key: ("SET", key, b"x" * VALUE)}
+COMMANDS = {
+    "INCR": lambda key: ("INCR", key),
+    "GET": lambda key: ("GET", key),
+    "SET": lambda key: ("SET", key, b"x" * VALUE),
+}
 
 
 class Counted(Setting):
@@ -21,14 +24,22 @@ class Counted(Setting):
     TIMES = {"election_timeout": "5s", "probe_timeout": "5s"}
 
     def build(self, proxies, program):
-        self.program = self.write("counted.sh", "#!/bin/sh\nexec valgrind -q --tool=callgrind "
-                                  f'--instr-atstart=no --callgrind-out-file={self.path("counts")} '
-                                  f'{program} "$@"\n')
+        self.program = self.write(
+            "counted.sh",
+            "#!/bin/sh\nexec valgrind -q --tool=callgrind "
+            f'--instr-atstart=no --callgrind-out-file={self.path("counts")} '
+            f'{program} "$@"\n',
+        )
         os.chmod(self.program, 0o700)
         self.quorum_servers = [self.redis() for _ in range(3)]
-        return self.serve(proxies, [one.address for one in self.quorum_servers],
-                          busy_timeout="60s", connect_timeout="10s", sweep_rate=1,
-                          slowlog_log_slower_than="10s")
+        return self.serve(
+            proxies,
+            [one.address for one in self.quorum_servers],
+            busy_timeout="60s",
+            connect_timeout="10s",
+            sweep_rate=1,
+            slowlog_log_slower_than="10s",
+        )
 
     def tell_callgrind(self, *order):
         done = run("vgdb", f"--pid={self.members[0].proxy.pid}", *order)
@@ -50,13 +61,18 @@ class Counted(Setting):
         for server in self.quorum_servers:
             with Resp(server.address) as client:
                 text += client.ask("INFO", "stats")
-        return [sum(map(int, re.findall(name + rb":(\d+)", text)))
-                for name in (b"total_net_input_bytes", b"total_commands_processed")]
+        return [
+            sum(map(int, re.findall(name + rb":(\d+)", text)))
+            for name in (b"total_net_input_bytes", b"total_commands_processed")
+        ]
 
 
 def succeeds(client, command):
-    return not any(isinstance(reply, Error) for first in range(0, KEYS, PIPELINE)
-                   for reply in client.ask_all([command(key_name(first + n)) for n in range(PIPELINE)]))
+    return not any(
+        isinstance(reply, Error)
+        for first in range(0, KEYS, PIPELINE)
+        for reply in client.ask_all([command(key_name(first + n)) for n in range(PIPELINE)])
+    )
 
 
 def count_once(on, client, command):
@@ -75,12 +91,14 @@ def count(program, rounds):
     rounds counts, because work in the background can only add."""
     found = {}
     with setting(1, Counted, program=program) as on, Resp(on.members[0].proxy.address()) as client:
-        wait_until(lambda: on.members[0].proxy.metric("quorate_replication_owned_slots") == 4096,
-                   "all slots to be owned")
+        wait_until(
+            lambda: on.members[0].proxy.metric("quorate_replication_owned_slots") == 4096, "all slots to be owned"
+        )
         on.tell_callgrind("instrumentation", "on")
         for name, command in COMMANDS.items():
-            every = [wait_until(lambda: count_once(on, client, command), f"a round of {name}", 60)
-                     for _ in range(rounds)]
+            every = [
+                wait_until(lambda: count_once(on, client, command), f"a round of {name}", 60) for _ in range(rounds)
+            ]
             found[name] = [min(column) for column in zip(*every)]
     return found
 

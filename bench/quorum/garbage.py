@@ -12,8 +12,11 @@ from setting import VALUE, cpu_ns, key_name, reference_set_us, setting
 from transactions import Calm
 
 TICK = 0.01  # seconds between two pipelines
-KINDS = {"expire": "every key expires", "delete": "every key is deleted by DEL",
-         "kill": "every key expires, and one of three proxies is killed every minute"}
+KINDS = {
+    "expire": "every key expires",
+    "delete": "every key is deleted by DEL",
+    "kill": "every key expires, and one of three proxies is killed every minute",
+}
 
 
 class Writer(Background):
@@ -82,19 +85,35 @@ def steady_state(kind, live, rate, seconds):
                     kills.rotate()
             ratios.append(max(map(entries, on.quorum_servers)) / (2 * live))  # a value and a meta
             if second % 60 == 0:
-                print(f"{kind}: {ratios[-1]:.3f} after {second} s and {writer.written - written:,} keys, lag {lag:.0f} s", flush=True)
+                print(
+                    f"{kind}: {ratios[-1]:.3f} after {second} s and {writer.written - written:,} keys, lag {lag:.0f} s",
+                    flush=True,
+                )
             if second % 5 == 0:
-                lag = max([lag] + [one.proxy.metric("quorate_replication_gc_lag_seconds", pool="p")
-                                   for one in on.members if one.runs()])
+                lag = max(
+                    [lag]
+                    + [
+                        one.proxy.metric("quorate_replication_gc_lag_seconds", pool="p")
+                        for one in on.members
+                        if one.runs()
+                    ]
+                )
         written = writer.written - written
         # The CPU time of the killed proxies is gone with them.
         used = None if kind == "kill" else (sum(map(cpu_ns, processes(on))) - used) / written / 1000
         writer.stop()
     third = seconds // 3
-    row = {"what": KINDS[kind], "live": live, "seconds": seconds, "rate": written / seconds,
-           "thirds": [statistics.mean(ratios[i * third:(i + 1) * third]) for i in range(3)],
-           "highest": max(ratios), "lag": lag, "us": used,
-           "set_us": set_us}
+    row = {
+        "what": KINDS[kind],
+        "live": live,
+        "seconds": seconds,
+        "rate": written / seconds,
+        "thirds": [statistics.mean(ratios[i * third : (i + 1) * third]) for i in range(3)],
+        "highest": max(ratios),
+        "lag": lag,
+        "us": used,
+        "set_us": set_us,
+    }
     print(row, flush=True)
     return row
 

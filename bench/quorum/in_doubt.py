@@ -23,8 +23,12 @@ class Counter(Background):
         self.start()
 
     def loop(self):
-        forms = (lambda key: ("INCR", key), lambda key: ("HINCRBY", key, "f", 1),
-                 lambda key: ("RPUSH", key, "x"), lambda key: ("EVAL", SCRIPT, 1, key))
+        forms = (
+            lambda key: ("INCR", key),
+            lambda key: ("HINCRBY", key, "f", 1),
+            lambda key: ("RPUSH", key, "x"),
+            lambda key: ("EVAL", SCRIPT, 1, key),
+        )
         commands = [forms[i % len(forms)](f"{self.name}-{i}") for i in range(KEYS)]
         least, most = [0] * KEYS, [0] * KEYS
         with Resp(self.address, 60) as client:
@@ -57,8 +61,7 @@ def frozen(_, victim):
 
 
 def ends_during(on, fault, victim):
-    counters = [Counter(one.proxy.address()) for one in on.members * CLIENTS
-                if one is not victim or fault is upgraded]
+    counters = [Counter(one.proxy.address()) for one in on.members * CLIENTS if one is not victim or fault is upgraded]
     wait_until(lambda: all(one.ends["succeeded"] > 5 * KEYS for one in counters), "clients to be served")
     fault(on, victim)
     wait_until(lambda: all(1000 < owned(one) < 1800 for one in on.members), "the slots to be spread", 60)
@@ -74,6 +77,7 @@ def measure(rounds, faults=(upgraded, killed, frozen)):
         for fault in faults if kind else ():
             with setting(3, kind) as on:
                 ends = [ends_during(on, fault, on.members[i % 3]) for i in range(rounds)]
-            rows.append({"program": program, "fault": fault.__name__, "rounds": rounds,
-                         **sum(ends, collections.Counter())})
+            rows.append(
+                {"program": program, "fault": fault.__name__, "rounds": rounds, **sum(ends, collections.Counter())}
+            )
     return rows

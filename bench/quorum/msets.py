@@ -24,8 +24,13 @@ def measure_one(on, requests, operation, pipeline, connections, keys):
         lines = server.ask("INFO", "commandstats").decode().splitlines()[1:]
     calls = {line.split(":")[0]: int(line.split("calls=")[1].split(",")[0]) for line in lines}
     inner = sum(int(line.split("usec=")[1].split(",")[0]) for line in lines if not line.startswith("cmdstat_evalsha"))
-    return {"inner_us": inner / requests, "proxy_us": (after[0] - before[0]) / requests / 1000, "servers_us": (after[1] - before[1]) / requests / 1000,
-            "scripts": calls["cmdstat_evalsha"] / requests, "commands": sum(calls.values()) / requests}
+    return {
+        "inner_us": inner / requests,
+        "proxy_us": (after[0] - before[0]) / requests / 1000,
+        "servers_us": (after[1] - before[1]) / requests / 1000,
+        "scripts": calls["cmdstat_evalsha"] / requests,
+        "commands": sum(calls.values()) / requests,
+    }
 
 
 def measure(rounds, requests):
@@ -34,7 +39,16 @@ def measure(rounds, requests):
         for one in base, on:
             settle(one)
             fill(one.members[0].proxy.address())
-        runs = [{name: measure_one(base if "reference" in name else on, requests * (20 if case[0] == "SET" else 1), *case)
-                 for name, case in CASES.items()} for _ in range(rounds)]
-    return {name: {figure: statistics.median(run[name][figure] for run in runs) for figure in runs[0][name]}
-            for name in CASES}
+        runs = [
+            {
+                name: measure_one(
+                    base if "reference" in name else on, requests * (20 if case[0] == "SET" else 1), *case
+                )
+                for name, case in CASES.items()
+            }
+            for _ in range(rounds)
+        ]
+    return {
+        name: {figure: statistics.median(run[name][figure] for run in runs) for figure in runs[0][name]}
+        for name in CASES
+    }

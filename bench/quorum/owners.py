@@ -18,8 +18,7 @@ class WithOwners(Setting):
 def ports_of_keys(on):
     """Returns the port of each key's owner, or None while a proxy has no slots."""
     with Resp(on.members[0].proxy.address()) as client:
-        ports = [node[1] for first, last, node in client.ask("CLUSTER", "SLOTS")
-                 for _ in range(first, last + 1)]
+        ports = [node[1] for first, last, node in client.ask("CLUSTER", "SLOTS") for _ in range(first, last + 1)]
     if len(set(ports)) < len(on.members):
         return None
     return [ports[binascii.crc_hqx(key_name(number), 0) % len(ports)] for number in range(KEYS)]
@@ -38,11 +37,13 @@ def measure(build, rounds, requests):
     with setting(1, reference() or Setting) as base, setting(1, WithOwners) as one, setting(3, WithOwners) as three:
         owners = wait_until(lambda: ports_of_keys(three), "three owners")
         in_turn = [three.members[number % 3].proxy.host_and_port()[1] for number in range(KEYS)]
-        cases = {"one proxy of the reference": (base, ()),
-                 "one proxy": (one, ()),
-                 "three proxies, cluster clients": (three, routed_by(three, "owners", owners)),
-                 "three proxies, ordinary clients at one of them": (three, ()),
-                 "three proxies, ordinary clients at all of them": (three, routed_by(three, "any", in_turn))}
+        cases = {
+            "one proxy of the reference": (base, ()),
+            "one proxy": (one, ()),
+            "three proxies, cluster clients": (three, routed_by(three, "owners", owners)),
+            "three proxies, ordinary clients at one of them": (three, ()),
+            "three proxies, ordinary clients at all of them": (three, routed_by(three, "any", in_turn)),
+        }
         for on in (base, one, three):
             settle(on)
             fill(on.members[0].proxy.address())

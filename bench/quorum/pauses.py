@@ -29,9 +29,13 @@ class Writer(Background):
             try:
                 connection = connection or Resp(self.addresses[self.number % len(self.addresses)], 8)
                 reply = connection.ask("SET", f"writer-{self.number}", written)
-                how = "acknowledged" if reply == b"OK" else \
-                    "unknown" if isinstance(reply, Error) and reply.startswith(b"INDETERMINATE") \
+                how = (
+                    "acknowledged"
+                    if reply == b"OK"
+                    else "unknown"
+                    if isinstance(reply, Error) and reply.startswith(b"INDETERMINATE")
                     else "refused"
+                )
             except (OSError, EOFError):
                 connection, how = None, "unknown"
             self.ends.append((asked, time.monotonic(), how))
@@ -39,18 +43,20 @@ class Writer(Background):
 
     def resumed_after(self, moment):
         """Returns the seconds from `moment` until a write sent after `moment` is acknowledged."""
-        return min((end - moment for asked, end, how in self.ends
-                    if asked >= moment and how == "acknowledged"), default=float("inf"))
+        return min(
+            (end - moment for asked, end, how in self.ends if asked >= moment and how == "acknowledged"),
+            default=float("inf"),
+        )
 
     def longest_pause(self, begin, end):
-        marks = [begin] + [at for _, at, how in self.ends
-                           if how == "acknowledged" and begin <= at <= end] + [end]
+        marks = [begin] + [at for _, at, how in self.ends if how == "acknowledged" and begin <= at <= end] + [end]
         return max(b - a for a, b in zip(marks, marks[1:]))
 
 
 def until_all_resume(writers, moment):
-    wait_until(lambda: all(one.resumed_after(moment) < float("inf") for one in writers),
-               "writes to be acknowledged again", 30)
+    wait_until(
+        lambda: all(one.resumed_after(moment) < float("inf") for one in writers), "writes to be acknowledged again", 30
+    )
     return [one.resumed_after(moment) for one in writers]
 
 
@@ -87,9 +93,12 @@ def coordinators(kills):
             wait_until(lambda: serves(victim), "the proxy to serve again", 30)
             wait_until(lambda: owned(victim) > 0, "it to own slots again", 30)
     worst = [max(resumed) for both in found.values() for resumed in both]
-    print(f"{kills} coordinators killed: writes of all clients go on after "
-          f"{sorted(worst)[len(worst) // 2] * 1000:.0f} ms (median), {max(worst) * 1000:.0f} ms "
-          f"(worst); {ended}", flush=True)
+    print(
+        f"{kills} coordinators killed: writes of all clients go on after "
+        f"{sorted(worst)[len(worst) // 2] * 1000:.0f} ms (median), {max(worst) * 1000:.0f} ms "
+        f"(worst); {ended}",
+        flush=True,
+    )
     return {"resumed": found, "ends": ended}
 
 
@@ -105,8 +114,7 @@ def backends(kills):
     pauses, ended = [], {}
     for number in range(kills):
         with setting(3) as on:
-            writers = [Writer(i, [one.proxy.address() for one in on.members])
-                       for i in range(CLIENTS)]
+            writers = [Writer(i, [one.proxy.address() for one in on.members]) for i in range(CLIENTS)]
             wait_until(lambda: all(len(one.ends) > 50 for one in writers), "clients to be served")
             moment = time.monotonic()
             on.quorum_servers[number % 3].kill()
@@ -116,6 +124,7 @@ def backends(kills):
             pauses.append([one.longest_pause(moment, end) for one in writers])
             for how, more in count(writers, moment).items():
                 ended[how] = ended.get(how, 0) + more
-    print(f"{kills} backends killed: longest pause of a client "
-          f"{max(map(max, pauses)) * 1000:.0f} ms; {ended}", flush=True)
+    print(
+        f"{kills} backends killed: longest pause of a client {max(map(max, pauses)) * 1000:.0f} ms; {ended}", flush=True
+    )
     return {"pauses": pauses, "ends": ended}

@@ -12,13 +12,12 @@ BATCH = 500
 
 def batches(numbers):
     for begin in range(0, len(numbers), BATCH):
-        yield [key_name(number) for number in numbers[begin:begin + BATCH]]
+        yield [key_name(number) for number in numbers[begin : begin + BATCH]]
 
 
 def metas(server, numbers):
     with Resp(server.address, 60) as client:
-        return [one for keys in batches(numbers)
-                for one in client.ask("MGET", *(META + key for key in keys))]
+        return [one for keys in batches(numbers) for one in client.ask("MGET", *(META + key for key in keys))]
 
 
 def make_stale(on, numbers):
@@ -28,13 +27,18 @@ def make_stale(on, numbers):
     with Resp(on.members[0].proxy.address(), 60) as client:
         for keys in batches(numbers):
             client.ask_all([("SET", key, b"y" * 100) for key in keys])
-    wait_until(lambda: metas(victim, numbers[-50:]) == metas(on.quorum_servers[1], numbers[-50:]),
-               "the last write to be everywhere")
+    wait_until(
+        lambda: metas(victim, numbers[-50:]) == metas(on.quorum_servers[1], numbers[-50:]),
+        "the last write to be everywhere",
+    )
     with Resp(victim.address, 60) as client:
         at = 0
         for keys in batches(numbers):
-            pairs = [word for key, meta in zip(keys, old[at:at + len(keys)])
-                     for word in (key, b"x" * 100, META + key, meta)]
+            pairs = [
+                word
+                for key, meta in zip(keys, old[at : at + len(keys)])
+                for word in (key, b"x" * 100, META + key, meta)
+            ]
             client.ask("MSET", *pairs)
             at += len(keys)
 
@@ -45,8 +49,7 @@ def are_the_same(on, numbers):
 
 
 def fill_all(on, keys, parts=4):
-    threads = [threading.Thread(target=fill_part, args=(on, keys, part, parts))
-               for part in range(parts)]
+    threads = [threading.Thread(target=fill_part, args=(on, keys, part, parts)) for part in range(parts)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -78,8 +81,10 @@ def measure(stale_of):
 
     def note(what, keys, stale, seconds, sweep):
         rows.append({"what": what, "keys": keys, "stale": stale, "seconds": seconds, "sweep": sweep})
-        print(f"{what}: {keys} keys, {stale} of them stale: {seconds:.1f} s, {sweep:.1f} s of them "
-              "while it was swept", flush=True)
+        print(
+            f"{what}: {keys} keys, {stale} of them stale: {seconds:.1f} s, {sweep:.1f} s of them while it was swept",
+            flush=True,
+        )
 
     with setting(1) as on:
         # The first sweep runs in bursts. Under load they would go on while the keys are made stale.
@@ -89,8 +94,7 @@ def measure(stale_of):
         wait_until(lambda: not is_sweeping(on), "no sweep", 400)
         make_stale(on, stale)
         assert not is_sweeping(on), "a sweep began too early: again"
-        note("every tenth key older on one of three", stale_of, len(stale),
-             *wait_for_sweep(on, stale))
+        note("every tenth key older on one of three", stale_of, len(stale), *wait_for_sweep(on, stale))
         assert are_the_same(on, list(range(stale_of)))
     return rows
 

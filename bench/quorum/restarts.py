@@ -49,7 +49,7 @@ class Rover(Background):
 def restart(members, victim, number, pause):
     """Returns the longest pause of any client, and the number of error replies."""
     addresses = [one.proxy.address() for one in members]
-    rovers = [Rover(addresses[i % 3:] + addresses[:i % 3]) for i in range(CLIENTS)]
+    rovers = [Rover(addresses[i % 3 :] + addresses[: i % 3]) for i in range(CLIENTS)]
     wait_until(lambda: all(len(one.acknowledged) > 20 for one in rovers), "clients to be served")
     begin = time.monotonic()
     victim.proxy.expects_end = True
@@ -73,6 +73,5 @@ def measure(rounds):
                     leader = on.leader(on.members)
                     others = [one for one in on.members if one is not leader]
                     victim = leader if number % 2 == 0 else others[number // 2 % 2]
-                    found.setdefault(f"{name}, {when}", []).append(
-                        restart(on.members, victim, how, pause))
+                    found.setdefault(f"{name}, {when}", []).append(restart(on.members, victim, how, pause))
     return found

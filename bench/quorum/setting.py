@@ -25,8 +25,7 @@ class Setting(ClusterTest):
         self.quorum_servers = [self.redis() for _ in range(backends)]
         self.none_servers = [self.redis() for _ in range(backends)]
         self.other_pools = {"n": {"backends": [one.address for one in self.none_servers]}}
-        return self.serve(proxies, [front(one.address) for one in self.quorum_servers],
-                          replicas=replicas)
+        return self.serve(proxies, [front(one.address) for one in self.quorum_servers], replicas=replicas)
 
     def serve(self, proxies, addresses, **settings):
         pool = {"backends": addresses, "consistency": "quorum", **settings}
@@ -72,7 +71,10 @@ def reference(kind=Setting):
 def reference_set_us():
     """Returns the CPU µs of a pipelined SET in the reference, or else in this program."""
     with setting(1, reference() or Setting) as on:
-        address, children = on.members[0].proxy.address(), [on.members[0].proxy, *(one.child for one in on.quorum_servers)]
+        address, children = on.members[0].proxy.address(), [
+            on.members[0].proxy,
+            *(one.child for one in on.quorum_servers),
+        ]
         fill(address)
         settle(on)
         before = sum(map(cpu_ns, children))
@@ -97,9 +99,9 @@ def fill(address, keys=KEYS, size=VALUE, begin=0):
         replies = connection.makefile("rb")
         for first in range(begin, keys, 256):
             numbers = range(first, min(first + 256, keys))
-            connection.sendall(b"".join(
-                b"*3\r\n$3\r\nSET\r\n$16\r\n%b\r\n$%d\r\n%b\r\n" % (key_name(n), size, value)
-                for n in numbers))
+            connection.sendall(
+                b"".join(b"*3\r\n$3\r\nSET\r\n$16\r\n%b\r\n$%d\r\n%b\r\n" % (key_name(n), size, value) for n in numbers)
+            )
             for _ in numbers:
                 reply = replies.readline()
                 if reply != b"+OK\r\n":
@@ -109,9 +111,29 @@ def fill(address, keys=KEYS, size=VALUE, begin=0):
 def benchmark(address, operation, requests, connections=50, pipeline=1, keys=KEYS):
     """Returns (per second, p50 ms, p99 ms) of redis-benchmark."""
     host, port = address.rsplit(":", 1)
-    done = run("redis-benchmark", "-h", host, "-p", port, "--csv", "--precision", "3", "-c",
-               connections, "-n", requests, "-P", pipeline, "-r", keys, "-d", VALUE, "-t",
-               operation.lower(), timeout=300)
+    done = run(
+        "redis-benchmark",
+        "-h",
+        host,
+        "-p",
+        port,
+        "--csv",
+        "--precision",
+        "3",
+        "-c",
+        connections,
+        "-n",
+        requests,
+        "-P",
+        pipeline,
+        "-r",
+        keys,
+        "-d",
+        VALUE,
+        "-t",
+        operation.lower(),
+        timeout=300,
+    )
     row = [word.strip('"') for word in done.stdout.strip().splitlines()[-1].split(",")]
     if done.returncode != 0 or len(row) < 8:
         raise SystemExit(f"redis-benchmark failed: {done.stdout}{done.stderr}")

@@ -53,8 +53,9 @@ def connect(on):
     with Resp(on.members[0].proxy.address()) as client:
         wait_until(lambda: client.ask("MSET", "a", 1, "b", 2) == b"OK", "the cluster version for MSET")
         coordinator = route(client, "~q:t:0")[b"owner"]
-        tag = next(tag for tag in map("{{{}}}".format, itertools.count())
-                   if route(client, tag)[b"owner"] == coordinator)
+        tag = next(
+            tag for tag in map("{{{}}}".format, itertools.count()) if route(client, tag)[b"owner"] == coordinator
+        )
     member = next((one for one in on.members if one.name.encode() != coordinator), on.members[0])
     with Resp(member.proxy.address()) as client:
         client.address = member.proxy.address()
@@ -82,6 +83,7 @@ def prepare(client, tag, hashes):
     def there_and_back(prefix, turns):
         lap, pair = divmod(next(turns), PAIRS)
         return f"{prefix}:{pair}:{lap % 2}", f"{prefix}:{pair}:{1 - lap % 2}"
+
     return {
         "SET": lambda: [("SET", *some(1), TEXT)],
         "10 SETs in one pipeline": lambda: [("SET", key, TEXT) for key in some(10)],
@@ -91,23 +93,24 @@ def prepare(client, tag, hashes):
         "MULTI with MGET of 10 keys": lambda: [("MULTI",), ("MGET", *some(10)), ("EXEC",)],
         "RENAME": lambda: [("RENAME", *there_and_back("name", renames))],
         "LMOVE": lambda: [("LMOVE", *there_and_back("list", moves), "LEFT", "RIGHT")],
-        **{f"EVAL on a hash of {size}": lambda key=tag + size: [("EVAL", SCRIPT, 1, key, draw.random())]
-           for size in hashes},
+        **{
+            f"EVAL on a hash of {size}": lambda key=tag + size: [("EVAL", SCRIPT, 1, key, draw.random())]
+            for size in hashes
+        },
     }
 
 
 def round_trips(hashes, samples):
     """Returns {name: round trips} for one proxy whose servers answer DELAY late."""
-    with Distance() as distance, setting(1, Calm, front=distance.front) as on, \
-            connect(on) as (client, tag):
+    with Distance() as distance, setting(1, Calm, front=distance.front) as on, connect(on) as (client, tag):
         cases = prepare(client, tag, hashes)
         distance.delay = DELAY
 
         def alone(commands):
             time.sleep(4 * DELAY)  # the work behind the last answer ends meanwhile
             return exchange(client, commands)
-        return {name: statistics.median(alone(case()) for _ in range(samples)) / DELAY
-                for name, case in cases.items()}
+
+        return {name: statistics.median(alone(case()) for _ in range(samples)) / DELAY for name, case in cases.items()}
 
 
 def latencies(client, cases, rounds, seconds, pause=0):

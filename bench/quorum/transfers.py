@@ -31,6 +31,7 @@ def backup(on, pool, keys):
     def cpu():
         own = resource.getrusage(resource.RUSAGE_CHILDREN)
         return own.ru_utime + own.ru_stime + sum(map(cpu_ns, [proxy, *(one.child for one in on.servers(pool))])) / 1e9
+
     proxy = on.members[0].proxy
     used, began = cpu(), time.monotonic()
     done = run(on.program, "backup", "-p", pool, on.path("backup.zst"), "--admin", proxy.admin, env=on.env, timeout=600)
@@ -49,11 +50,16 @@ def import_stop(on, source, keys):
             while not ends.wait(10 / WRITES_A_SECOND):
                 turn += 10
                 client.ask_all([("SET", key_name((turn + n) * 7919 % (keys // 8) * 8), turn) for n in range(10)])
+
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        child = on.spawn([QUORATE, "import", "redis", source.address, "-p", "p", "--replace", "--admin",
-                          on.members[0].proxy.admin], on.path("import.log"), stdin=subprocess.PIPE, env=on.env)
+        child = on.spawn(
+            [QUORATE, "import", "redis", source.address, "-p", "p", "--replace", "--admin", on.members[0].proxy.admin],
+            on.path("import.log"),
+            stdin=subprocess.PIPE,
+            env=on.env,
+        )
         wait_until(lambda: not child.runs() or "following: 0." in child.log(), "the import to catch up", 900)
     finally:
         ends.set()
@@ -67,8 +73,11 @@ def import_stop(on, source, keys):
 
 def measure(keys, rounds):
     with setting(1, reference(Calm) or Calm) as base, setting(1, Calm) as on:
-        pools = {"a pool without replicas, in the reference": (base, "n"),
-                 "a pool without replicas": (on, "n"), "a quorum pool": (on, "p")}
+        pools = {
+            "a pool without replicas, in the reference": (base, "n"),
+            "a pool without replicas": (on, "n"),
+            "a quorum pool": (on, "p"),
+        }
         for where, pool in pools.values():
             with Resp(where.members[0].proxy.address(pool)) as client:
                 client.ask("DEL", "~", *client.ask("KEYS", "*"))  # the setup's own keys

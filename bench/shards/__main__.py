@@ -18,6 +18,7 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("shards", __doc__, uses=("quorum", "cluster", "side_by_side"))
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     import commands
     import counted

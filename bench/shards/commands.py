@@ -21,6 +21,7 @@ LATE_WORK_SECONDS = 0.1  # replicas work after the last reply, and etcd commits 
 
 class Row(Modes):
     """start() of a subclass sets the `measured` servers, and the `addresses` for the clients."""
+
     protocol = "redis"
     members = ()
 
@@ -52,12 +53,15 @@ class Waited(Row):
 
 class RedisCluster(Row):
     """Unlike the cluster that loses writes, it has no relays and no appendonly: both cost CPU."""
+
     protocol = "cluster"
 
     def start(self):
         buses = [str(free_port()) for _ in range(6)]
-        nodes = [self.shard_server("--cluster-enabled", "yes", "--cluster-port", bus,
-                                   "--cluster-announce-ip", HOST) for bus in buses]
+        nodes = [
+            self.shard_server("--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-announce-ip", HOST)
+            for bus in buses
+        ]
         for number, primary in enumerate(nodes[:3]):
             ask(primary, "CLUSTER", "ADDSLOTS", *(one for one in range(SLOTS) if one * 3 // SLOTS == number))
         for node in nodes:
@@ -80,18 +84,43 @@ class Etcd(Row):
         self.measured = []
         for name, peer in peers.items():
             address = f"{HOST}:{free_port()}"
-            self.measured.append(Server(self, [
-                "etcd", "--name", name, "--data-dir", self.path(name), "--logger", "zap", "--log-level", "error",
-                "--listen-client-urls", f"http://{address}", "--advertise-client-urls", f"http://{address}",
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                "--initial-cluster", ",".join(f"{one}={url}" for one, url in peers.items()),
-                "--election-timeout", "3000", *options], address).start())
+            self.measured.append(
+                Server(
+                    self,
+                    [
+                        "etcd",
+                        "--name",
+                        name,
+                        "--data-dir",
+                        self.path(name),
+                        "--logger",
+                        "zap",
+                        "--log-level",
+                        "error",
+                        "--listen-client-urls",
+                        f"http://{address}",
+                        "--advertise-client-urls",
+                        f"http://{address}",
+                        "--listen-peer-urls",
+                        peer,
+                        "--initial-advertise-peer-urls",
+                        peer,
+                        "--initial-cluster",
+                        ",".join(f"{one}={url}" for one, url in peers.items()),
+                        "--election-timeout",
+                        "3000",
+                        *options,
+                    ],
+                    address,
+                ).start()
+            )
         self.addresses = wait_until(self.leaders, "a leader of etcd")
 
     def leaders(self):
         def leads(member):
             with urllib.request.urlopen(f"http://{member.address}/metrics", timeout=30) as page:
                 return b"\netcd_server_is_leader 1" in page.read()
+
         return [one.address for one in self.measured if leads(one)]
 
     def undisturbed(self, measure):
@@ -130,10 +159,14 @@ def sample(program, row, *shape):
 def measure(build, rounds, seconds, keys):
     """Returns the versions, and `cells`: {pipeline: {row: {command: {us, proxies_us, rate}}}}."""
     program = os.path.join(build, "commands_load")
-    kinds = {**{f"`{mode}`": (Pool, build, mode, "a") for mode in REDIS},
-             "`quorum`, three proxies": (Pool, build, "quorum", "abc"),
-             "Redis with WAIT": (Waited,), "Redis Cluster": (RedisCluster,),
-             "etcd": (Etcd,), "etcd without fsync": (Etcd, "--unsafe-no-fsync")}
+    kinds = {
+        **{f"`{mode}`": (Pool, build, mode, "a") for mode in REDIS},
+        "`quorum`, three proxies": (Pool, build, "quorum", "abc"),
+        "Redis with WAIT": (Waited,),
+        "Redis Cluster": (RedisCluster,),
+        "etcd": (Etcd,),
+        "etcd without fsync": (Etcd, "--unsafe-no-fsync"),
+    }
     # A median would leave out periodic work, such as Go's garbage collection.
     sums = collections.defaultdict(collections.Counter)
     with contextlib.ExitStack() as stack:
@@ -148,13 +181,21 @@ def measure(build, rounds, seconds, keys):
                 for command in COMMANDS:
                     for name, row in rows.items():
                         sums[pipeline, name, command].update(
-                            row.undisturbed(lambda: sample(program, row, command, pipeline, keys, seconds)))
+                            row.undisturbed(lambda: sample(program, row, command, pipeline, keys, seconds))
+                        )
             print(f"round {number + 1} of {rounds} is measured", flush=True)
     cells = {}
     for (pipeline, name, command), total in sums.items():
         cells.setdefault(pipeline, {}).setdefault(name, {})[command] = {
-            "us": total["all"] / total["commands"] / 1000, "rate": total["commands"] / total["seconds"],
-            "proxies_us": total["proxies"] / total["commands"] / 1000}
-    return {"cells": cells, "keys": keys, "rounds": rounds, "seconds": seconds,
-            "redis": run("redis-server", "--version").stdout.split()[2].removeprefix("v="),
-            "etcd": run("etcd", "--version").stdout.split()[2]}
+            "us": total["all"] / total["commands"] / 1000,
+            "rate": total["commands"] / total["seconds"],
+            "proxies_us": total["proxies"] / total["commands"] / 1000,
+        }
+    return {
+        "cells": cells,
+        "keys": keys,
+        "rounds": rounds,
+        "seconds": seconds,
+        "redis": run("redis-server", "--version").stdout.split()[2].removeprefix("v="),
+        "etcd": run("etcd", "--version").stdout.split()[2],
+    }

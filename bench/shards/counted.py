@@ -17,12 +17,17 @@ from stage import stage
 from workloads import Workload
 
 MODES = ("none", "async", "all", *MEMCACHED)
-LOADS = [Workload("", "redis", "GET", 1), Workload("", "redis", "SET", 1),
-         Workload("", "redis", "MGET", 1), Workload("", "redis", "GET", 1, 16),
-         Workload("", "redis", "GET", 50), Workload("", "redis", "SET", 50, 16),
-         Workload("", "memcached", "GET", 1), Workload("", "memcached", "SET", 1)]
-LONG_TIMEOUTS = {"election_timeout": "2s", "heartbeat_interval": "200ms", "probe_timeout": "2s",
-           "probe_interval": "2s"}
+LOADS = [
+    Workload("", "redis", "GET", 1),
+    Workload("", "redis", "SET", 1),
+    Workload("", "redis", "MGET", 1),
+    Workload("", "redis", "GET", 1, 16),
+    Workload("", "redis", "GET", 50),
+    Workload("", "redis", "SET", 50, 16),
+    Workload("", "memcached", "GET", 1),
+    Workload("", "memcached", "SET", 1),
+]
+LONG_TIMEOUTS = {"election_timeout": "2s", "heartbeat_interval": "200ms", "probe_timeout": "2s", "probe_interval": "2s"}
 
 
 def count(on, mode, workload, requests):
@@ -34,6 +39,7 @@ def count(on, mode, workload, requests):
         done = run("vgdb", f"--vgdb-prefix={on.path('vgdb')}", f"--pid={pid}", word)
         if done.returncode != 0:
             raise AssertionError(f"callgrind does not obey: {done.stdout}{done.stderr}")
+
     tell("zero")
     on.load(mode, workload, requests)
     tell("dump")
@@ -53,14 +59,16 @@ def measure(build, rounds, share):
     rows = []
     with mock.patch.object(harness, "TIME_FACTOR", 10), stage(Modes) as on:
         on.TIMES = LONG_TIMEOUTS
-        on.program = on.write("under-callgrind", "#!/bin/sh\nexec valgrind --tool=callgrind "
-                              "--fair-sched=yes --separate-threads=yes --collect-systime=yes "
-                              f"--vgdb-prefix='{on.path('vgdb')}' "
-                              f"--callgrind-out-file='{on.path('callgrind.out')}' '{QUORATE}' \"$@\"\n")
+        on.program = on.write(
+            "under-callgrind",
+            "#!/bin/sh\nexec valgrind --tool=callgrind "
+            "--fair-sched=yes --separate-threads=yes --collect-systime=yes "
+            f"--vgdb-prefix='{on.path('vgdb')}' "
+            f"--callgrind-out-file='{on.path('callgrind.out')}' '{QUORATE}' \"$@\"\n",
+        )
         os.chmod(on.program, 0o700)
         # Under callgrind, ordinary commands would enter the slow log.
-        on.begin(build, modes=MODES, count=1, connect_timeout="10s", busy_timeout="60s",
-                 slowlog_log_slower_than="10s")
+        on.begin(build, modes=MODES, count=1, connect_timeout="10s", busy_timeout="60s", slowlog_log_slower_than="10s")
         for mode in MODES:
             on.fill(mode)
         for workload in LOADS:
@@ -70,11 +78,20 @@ def measure(build, rounds, share):
             modes = tuple(mode for mode in modes_of(workload) if mode in MODES)
             for mode in modes:
                 on.load(mode, workload, 4 * batch)  # buffers and tables grow
-            found = medians(on, modes, rounds if workload.connections == 1 else 1,
-                            lambda mode: count(on, mode, workload, requests))
-            rows.append({"operation": workload.operation, "connections": workload.connections,
-                         "pipeline": workload.pipeline, "modes": found})
-            print(f"{workload.operation}, {workload.connections} clients, pipeline {workload.pipeline}: "
-                  + ", ".join(f"{mode} {one['instructions']:.0f}" for mode, one in found.items()),
-                  flush=True)
+            found = medians(
+                on, modes, rounds if workload.connections == 1 else 1, lambda mode: count(on, mode, workload, requests)
+            )
+            rows.append(
+                {
+                    "operation": workload.operation,
+                    "connections": workload.connections,
+                    "pipeline": workload.pipeline,
+                    "modes": found,
+                }
+            )
+            print(
+                f"{workload.operation}, {workload.connections} clients, pipeline {workload.pipeline}: "
+                + ", ".join(f"{mode} {one['instructions']:.0f}" for mode, one in found.items()),
+                flush=True,
+            )
     return rows

@@ -43,8 +43,7 @@ def in_shards(consistency, kills):
             waits.append(max(waits_of(clients, keys[number % SHARDS], victim.kill)))
             victim.start()
             on.readmit(members[0], servers)
-    print(f"{consistency}: {kills} primaries killed, longest wait {max(waits) * 1000:.0f} ms",
-          flush=True)
+    print(f"{consistency}: {kills} primaries killed, longest wait {max(waits) * 1000:.0f} ms", flush=True)
     return waits
 
 

@@ -31,12 +31,14 @@ class Shards(Quorum, NetworkTest):
         self.found_behind_links(3, consistency=self.consistency, busy_timeout="1s")
 
     def faults(self):
-        return [("a primary is killed", self.kill_primary),
-                ("a primary is cut off, with a proxy", self.cut_primary),
-                ("a primary is killed, 200 ms ahead of its replica", self.kill_primary_ahead),
-                ("a primary is frozen, 200 ms ahead of its replica", self.freeze_primary_ahead),
-                ("a replica or a proxy is killed", self.kill_other),
-                ("a replica or a proxy is cut off", self.cut_other)]
+        return [
+            ("a primary is killed", self.kill_primary),
+            ("a primary is cut off, with a proxy", self.cut_primary),
+            ("a primary is killed, 200 ms ahead of its replica", self.kill_primary_ahead),
+            ("a primary is frozen, 200 ms ahead of its replica", self.freeze_primary_ahead),
+            ("a replica or a proxy is killed", self.kill_other),
+            ("a replica or a proxy is cut off", self.cut_other),
+        ]
 
     def pair(self, draw):
         """Returns the primary and the replica of any shard."""
@@ -73,8 +75,7 @@ class Shards(Quorum, NetworkTest):
         away, and then the primary would get no writes to lose."""
         primary, proxy = self.pair(draw)[0], draw.choice(self.members)
         self.links.isolate(proxy.name, [one.name for one in self.members])
-        self.links.isolate(primary.name, [one.name for one in (*self.members, *self.servers)
-                                          if one is not proxy])
+        self.links.isolate(primary.name, [one.name for one in (*self.members, *self.servers) if one is not proxy])
         time.sleep(LASTS)
         self.links.heal()
 
@@ -97,21 +98,29 @@ class Shards(Quorum, NetworkTest):
         """Also notes what quorate has reported since the last call."""
         self.wait_until_healthy()
         wait_until(lambda: all(self.serves(one) for one in self.members), "the pool to serve", 60)
-        wait_until(lambda: all(one["stage"] not in ("new", "unread") for one in self.losses()),
-                   "the losses to be known", 60)
+        wait_until(
+            lambda: all(one["stage"] not in ("new", "unread") for one in self.losses()), "the losses to be known", 60
+        )
         known = {one["number"] for records, _ in self.reports for one in records}
-        files = {file for member in self.members
-                 for file in glob.glob(os.path.join(member.data_dir, "lost", "*"))}
-        self.reports.append(([one for one in self.losses() if one["number"] not in known],
-                             files.difference(*(seen for _, seen in self.reports))))
+        files = {file for member in self.members for file in glob.glob(os.path.join(member.data_dir, "lost", "*"))}
+        self.reports.append(
+            (
+                [one for one in self.losses() if one["number"] not in known],
+                files.difference(*(seen for _, seen in self.reports)),
+            )
+        )
 
     def replay(self, files):
         """Returns the additions in `files`, as {(set, value)}."""
         server = self.redis()
         for path in files:
             with open(path, "rb") as file:
-                subprocess.run(["redis-cli", "-h", HOST, "-p", str(server.port), "--pipe"],
-                               stdin=file, capture_output=True, check=True)
+                subprocess.run(
+                    ["redis-cli", "-h", HOST, "-p", str(server.port), "--pipe"],
+                    stdin=file,
+                    capture_output=True,
+                    check=True,
+                )
         with Resp(server.address) as client:
             sets = read_sets(lambda name: client.ask("SMEMBERS", name))
         server.kill()
@@ -124,15 +133,19 @@ def rows_of(periods, there):
 
 def compare(ends, there, records, kept):
     """Returns the figures that compare quorate's report of one fault with the truth."""
-    absent = {how: {(name, value) for name, value, told in ends
-                    if told == how and value not in there[name]}
-              for how in ("acknowledged", "unknown")}
-    return {"failovers": len(records),
-            "counted": sum(one["writes"] for one in records if one["stage"] == "counted"),
-            "estimates": [one.get("writes") for one in records if one["stage"] == "estimated"],
-            "kept": len(kept), "lost and not kept": len(absent["acknowledged"] - kept),
-            "kept and unknown": len(kept & absent["unknown"]),
-            "kept without reason": len(kept - absent["acknowledged"] - absent["unknown"])}
+    absent = {
+        how: {(name, value) for name, value, told in ends if told == how and value not in there[name]}
+        for how in ("acknowledged", "unknown")
+    }
+    return {
+        "failovers": len(records),
+        "counted": sum(one["writes"] for one in records if one["stage"] == "counted"),
+        "estimates": [one.get("writes") for one in records if one["stage"] == "estimated"],
+        "kept": len(kept),
+        "lost and not kept": len(absent["acknowledged"] - kept),
+        "kept and unknown": len(kept & absent["unknown"]),
+        "kept without reason": len(kept - absent["acknowledged"] - absent["unknown"]),
+    }
 
 
 def in_shards(consistency, seconds):
@@ -148,11 +161,13 @@ def in_shards(consistency, seconds):
 
 def with_sentinel(seconds):
     with running(WithSentinel()) as store:
-        return rows_of(*torment(store, seconds, [("a primary is cut off", store.cut),
-                                                 ("a primary is killed", store.kill)]))
+        return rows_of(
+            *torment(store, seconds, [("a primary is cut off", store.cut), ("a primary is killed", store.kill)])
+        )
 
 
 def in_redis_cluster(seconds):
     with running(RedisCluster()) as store:
-        return rows_of(*torment(store, seconds, [(f"any server is {name}", fault)
-                                                 for name, fault in kills_and_cuts(store)]))
+        return rows_of(
+            *torment(store, seconds, [(f"any server is {name}", fault) for name, fault in kills_and_cuts(store)])
+        )

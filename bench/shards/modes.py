@@ -38,10 +38,12 @@ class Modes(Stage, ShardsTest):
             start = self.memcached if mode in MEMCACHED else self.shard_server
             groups = self.groups[mode] = [[start() for _ in range(copies)] for _ in range(count)]
             pools[pool_of(mode)] = {
-                "protocol": "memcached" if mode in MEMCACHED else "redis", "consistency": consistency,
-                "backends": [[one.address for one in group] if copies == 2 else group[0].address
-                             for group in groups],
-                **({"replicas": 3} if mode == "quorum" else {}), **settings}
+                "protocol": "memcached" if mode in MEMCACHED else "redis",
+                "consistency": consistency,
+                "backends": [[one.address for one in group] if copies == 2 else group[0].address for group in groups],
+                **({"replicas": 3} if mode == "quorum" else {}),
+                **settings,
+            }
         self.other_pools = {name: pool for name, pool in pools.items() if name != "p"}
         self.members = self.found(names, pools["p"])
         for mode in modes:
@@ -66,8 +68,9 @@ class Modes(Stage, ShardsTest):
 
     def wait_until_serves(self, mode):
         if mode == "quorum":
-            wait_until(lambda: all(setting.serves(one, "quorum") for one in self.members),
-                       "the quorum pool to serve", 60)
+            wait_until(
+                lambda: all(setting.serves(one, "quorum") for one in self.members), "the quorum pool to serve", 60
+            )
         elif len(self.groups[mode][0]) > 1:
             self.wait_for_copies(self.members[0], self.groups[mode], pool_of(mode))
 
@@ -83,9 +86,13 @@ class Modes(Stage, ShardsTest):
 
     def with_all_copies(self, mode, measure):
         """Returns measure(), from a try in which no replica was dropped: such a try is cheaper."""
+
         def state():
-            return (self.counting(self.members[0], pool_of(mode)),
-                    [shard["view"] for shard in self.shards(self.members[0], pool_of(mode))])
+            return (
+                self.counting(self.members[0], pool_of(mode)),
+                [shard["view"] for shard in self.shards(self.members[0], pool_of(mode))],
+            )
+
         for _ in range(TRIES):
             self.wait_until_serves(mode)
             before = state()
@@ -93,5 +100,6 @@ class Modes(Stage, ShardsTest):
             if state() == before:
                 return figures
             print(f"{mode}: a shard changed during the measurement, which is repeated", flush=True)
-        raise AssertionError(f"the shards of {mode} do not stay as they are under load:\n"
-                             + self.members[0].proxy.log()[-3000:])
+        raise AssertionError(
+            f"the shards of {mode} do not stay as they are under load:\n" + self.members[0].proxy.log()[-3000:]
+        )

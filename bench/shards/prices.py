@@ -11,9 +11,11 @@ from stage import stage
 from workloads import Workload
 
 OPERATIONS = ("GET", "SET")
-LOADS = [Workload("", protocol, operation, connections, pipeline)
-         for protocol, connections, pipeline in (("redis", 10, 64), ("memcached", 50, 1))
-         for operation in OPERATIONS]
+LOADS = [
+    Workload("", protocol, operation, connections, pipeline)
+    for protocol, connections, pipeline in (("redis", 10, 64), ("memcached", 50, 1))
+    for operation in OPERATIONS
+]
 
 
 def medians(on, modes, rounds, measure):
@@ -23,18 +25,23 @@ def medians(on, modes, rounds, measure):
         first = number % len(modes)
         for mode in modes[first:] + modes[:first]:
             samples[mode].append(on.with_all_copies(mode, lambda: measure(mode)))
-    return {mode: {name: statistics.median(one[name] for one in rows) for name in rows[0]}
-            for mode, rows in samples.items()}
+    return {
+        mode: {name: statistics.median(one[name] for one in rows) for name in rows[0]} for mode, rows in samples.items()
+    }
 
 
 def cpu_of_load(on, mode, workload, requests):
     groups = ([one.proxy for one in on.members], [one.child for one in on.servers(mode)])
     before = [sum(map(cpu_ns, group)) for group in groups]
     load = on.load(mode, workload, requests)
-    proxy_us, servers_us = ((sum(map(cpu_ns, group)) - used) / requests / 1000
-                            for group, used in zip(groups, before))
-    return {"proxy_us": proxy_us, "servers_us": servers_us, "sum_us": proxy_us + servers_us,
-            "rate": load.per_second, "p50": load.p50_ms}
+    proxy_us, servers_us = ((sum(map(cpu_ns, group)) - used) / requests / 1000 for group, used in zip(groups, before))
+    return {
+        "proxy_us": proxy_us,
+        "servers_us": servers_us,
+        "sum_us": proxy_us + servers_us,
+        "rate": load.per_second,
+        "p50": load.p50_ms,
+    }
 
 
 def cost(build, rounds, seconds):
@@ -50,12 +57,22 @@ def cost(build, rounds, seconds):
             for mode in modes_of(workload):
                 rate = cpu_of_load(on, mode, workload, 40 * batch)["rate"]
                 requests[mode] = max(int(rate * seconds / batch), 10) * batch
-            found = medians(on, modes_of(workload), rounds,
-                            lambda mode: cpu_of_load(on, mode, workload, requests[mode]))
-            rows.append({"operation": workload.operation, "connections": workload.connections,
-                         "pipeline": workload.pipeline, "modes": found})
-            print(f"{workload.operation}, pipeline {workload.pipeline}: " + ", ".join(
-                f"{mode} {one['sum_us']:.1f} us" for mode, one in found.items()), flush=True)
+            found = medians(
+                on, modes_of(workload), rounds, lambda mode: cpu_of_load(on, mode, workload, requests[mode])
+            )
+            rows.append(
+                {
+                    "operation": workload.operation,
+                    "connections": workload.connections,
+                    "pipeline": workload.pipeline,
+                    "modes": found,
+                }
+            )
+            print(
+                f"{workload.operation}, pipeline {workload.pipeline}: "
+                + ", ".join(f"{mode} {one['sum_us']:.1f} us" for mode, one in found.items()),
+                flush=True,
+            )
     return rows
 
 
@@ -77,8 +94,9 @@ def latency(build, rounds, requests):
             for mode in modes:
                 on.fill(mode)
             for operation in OPERATIONS:
-                found = medians(on, modes, rounds, lambda mode: latency_of_one_client(
-                    on, build, mode, operation, requests))
+                found = medians(
+                    on, modes, rounds, lambda mode: latency_of_one_client(on, build, mode, operation, requests)
+                )
                 rows.append({"proxies": len(names), "operation": operation, "modes": found})
     return rows
 
@@ -116,8 +134,8 @@ def memory(build, keys):
             copies = 3 if mode == "quorum" else len(on.groups[mode][0])
             before = sum(used(mode, one) for one in servers)
             on.fill(mode, keys)
-            wait_until(lambda: sum(items(mode, one) for one in servers) >= 0.999 * copies * keys,
-                       f"the copies of {mode}")
-            found[mode] = {"copies": copies,
-                           "bytes": (sum(used(mode, one) for one in servers) - before) / keys}
+            wait_until(
+                lambda: sum(items(mode, one) for one in servers) >= 0.999 * copies * keys, f"the copies of {mode}"
+            )
+            found[mode] = {"copies": copies, "bytes": (sum(used(mode, one) for one in servers) - before) / keys}
     return found

@@ -23,12 +23,14 @@ class Group(Sentinel):
         super().__init__(*arguments, **options)
 
     def _server(self, *options):
-        server = self.on.redis("--appendonly", "yes", "--dir", tempfile.mkdtemp(dir=self.on.folder),
-                               "--repl-diskless-sync-delay", "0")
+        server = self.on.redis(
+            "--appendonly", "yes", "--dir", tempfile.mkdtemp(dir=self.on.folder), "--repl-diskless-sync-delay", "0"
+        )
         server.kill()  # it must announce its relay, which needs its address first
         fronted = Fronted(server, self.on.links, self.dialers)
-        server.command += [str(word) for word in ("--replica-announce-ip", HOST,
-                                                  "--replica-announce-port", fronted.port)]
+        server.command += [
+            str(word) for word in ("--replica-announce-ip", HOST, "--replica-announce-port", fronted.port)
+        ]
         server.start()
         if options:  # not on the command line, where it would outlive a failover
             with Resp(server.address) as client:
@@ -46,8 +48,10 @@ class Group(Sentinel):
         for server in self.servers:
             with Resp(server.direct) as client:
                 roles.append(client.ask("INFO", "replication"))
-        return sum(b"master_link_status:up" in one for one in roles) == len(roles) - 1 and \
-            b"role:master" in roles[self.servers.index(self.primary())]
+        return (
+            sum(b"master_link_status:up" in one for one in roles) == len(roles) - 1
+            and b"role:master" in roles[self.servers.index(self.primary())]
+        )
 
 
 class WithSentinel(Stage):
@@ -65,6 +69,7 @@ class WithSentinel(Stage):
 
         class Asks(Client):
             """Asks a sentinel for the primary at first, and after any error."""
+
             primaries = {}
 
             def add(self, name, value):
@@ -75,6 +80,7 @@ class WithSentinel(Stage):
                 if how != "acknowledged":
                     del self.primaries[group]
                 return how
+
         return Asks()
 
     def next_primary(self):
@@ -96,6 +102,7 @@ class WithSentinel(Stage):
         def healed():
             time.sleep(0.05)
             return all(group.is_healthy() and group.is_complete() for group in self.groups)
+
         wait_until(healed, "every primary to have its replica", 120)
 
     def read(self, name):

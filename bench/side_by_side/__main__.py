@@ -23,9 +23,15 @@ from placement import Placement
 from rounds import SideBySide
 
 RESULTS = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "results")
-NEEDED = {"redis-server": "redis-server", "redis-benchmark": "redis-tools",
-          "memcached": "memcached", "nutcracker": "nutcracker", "haproxy": "haproxy",
-          "valgrind": "valgrind", "gnuplot": "gnuplot-nox"}
+NEEDED = {
+    "redis-server": "redis-server",
+    "redis-benchmark": "redis-tools",
+    "memcached": "memcached",
+    "nutcracker": "nutcracker",
+    "haproxy": "haproxy",
+    "valgrind": "valgrind",
+    "gnuplot": "gnuplot-nox",
+}
 
 
 def _require_programs():
@@ -43,8 +49,10 @@ def _count_all(counter, cases):
         if case.name in SYSCALL_CASES:
             count["syscalls"] = {peer: counter.syscalls(peer, case) for peer in PEERS}
         counts[case.name] = count
-        print(f"{case.name}: quorate {count['quorate']:,.0f} instructions, nutcracker "
-              f"{count['nutcracker']:,.0f}", flush=True)
+        print(
+            f"{case.name}: quorate {count['quorate']:,.0f} instructions, nutcracker {count['nutcracker']:,.0f}",
+            flush=True,
+        )
     return counts
 
 
@@ -89,12 +97,12 @@ def main():
     placement.other_cores = comparison.other_cores
 
     measured = f"{rounds} round{'s' if rounds > 1 else ''} of {seconds:g} s for each figure"
-    short = report.write_page(os.path.join(results, "side_by_side.md"), rows, counts,
-                              memory_figures, program, placement, measured)
+    short = report.write_page(
+        os.path.join(results, "side_by_side.md"), rows, counts, memory_figures, program, placement, measured
+    )
     report.write_rows(os.path.join(results, "side_by_side.tsv"), rows)
     recorded.write(os.path.join(results, "instructions.tsv"), counts)
-    plot.draw(os.path.join(results, "side_by_side.png"), rows,
-              f"{report.machine_line()}; {placement.describe()}")
+    plot.draw(os.path.join(results, "side_by_side.png"), rows, f"{report.machine_line()}; {placement.describe()}")
     print(f"{results}/side_by_side.md, after {(time.monotonic() - started) / 60:.0f} minutes")
     print("not reached:" if short else "everything is reached")
     for line in short:

@@ -59,8 +59,13 @@ class Child:
         parent = os.getpid()
         with open(self.log_path, "wb") as log:
             self.process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=folder,
-                preexec_fn=lambda: _prepare_child(parent))
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                cwd=folder,
+                preexec_fn=lambda: _prepare_child(parent),
+            )
 
     @property
     def pid(self):
@@ -104,9 +109,16 @@ class Child:
 def run_tool(command, **options):
     """Runs a program and returns its standard output. The program dies with the benchmark."""
     parent = os.getpid()
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, text=True, check=False,
-                          preexec_fn=lambda: _prepare_child(parent), **options)
+    done = subprocess.run(
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        check=False,
+        preexec_fn=lambda: _prepare_child(parent),
+        **options,
+    )
     if done.returncode != 0:
         raise SystemExit(f"{command[0]} failed ({done.returncode}):\n{done.stdout}{done.stderr}")
     return done.stdout

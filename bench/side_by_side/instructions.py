@@ -61,7 +61,7 @@ class Counter:
             for server in servers:
                 fill(server, protocol, case.workload.keys, case.workload.value_size)
             self._servers[protocol] = servers
-        return self._servers[protocol][:case.backends]
+        return self._servers[protocol][: case.backends]
 
     def stop(self):
         for servers in self._servers.values():
@@ -79,8 +79,9 @@ class Counter:
         wrapper = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={out}"]
         # Under callgrind, ordinary commands would enter the slow log.
         more = {"settings": 'slowlog_log_slower_than = "1s"'} if peer == "quorate" else {}
-        proxy = start_proxy(peer, self._folder, case.workload.protocol, self.servers(case),
-                            self._program, wrapper, **more)
+        proxy = start_proxy(
+            peer, self._folder, case.workload.protocol, self.servers(case), self._program, wrapper, **more
+        )
         run_load(case.workload, requests, self._memcached_load, proxy.port)
         # quorate collects its samples once a second, and a start has many. Both runs must count them.
         time.sleep(1.5)
@@ -96,14 +97,15 @@ class Counter:
         """System calls per request, or None where they cannot be counted."""
         if shutil.which("perf") is None:
             return None
-        proxy = start_proxy(peer, self._folder, case.workload.protocol, self.servers(case),
-                            self._program)
+        proxy = start_proxy(peer, self._folder, case.workload.protocol, self.servers(case), self._program)
         self._placement.pin_proxy(proxy.child)
         requests = 100000
         run_load(case.workload, requests // 4, self._memcached_load, proxy.port)
         with subprocess.Popen(
-                ["perf", "stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p",
-                 str(proxy.child.pid)], stderr=subprocess.PIPE, text=True) as perf:
+            ["perf", "stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p", str(proxy.child.pid)],
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as perf:
             time.sleep(0.5)  # perf does not tell when it has begun
             run_load(case.workload, requests, self._memcached_load, proxy.port)
             perf.send_signal(signal.SIGINT)

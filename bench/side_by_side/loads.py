@@ -28,9 +28,23 @@ def run_load(workload, requests, memcached_load, port=None, socket_path=None):
 
 def _redis(workload, requests, port, socket_path):
     where = ["-s", socket_path] if socket_path else ["-h", "127.0.0.1", "-p", str(port)]
-    command = ["redis-benchmark", *where, "--csv", "--precision", "3",
-               "-c", str(workload.connections), "-n", str(requests), "-P", str(workload.pipeline),
-               "-r", str(workload.keys), "-d", str(workload.value_size)]
+    command = [
+        "redis-benchmark",
+        *where,
+        "--csv",
+        "--precision",
+        "3",
+        "-c",
+        str(workload.connections),
+        "-n",
+        str(requests),
+        "-P",
+        str(workload.pipeline),
+        "-r",
+        str(workload.keys),
+        "-d",
+        str(workload.value_size),
+    ]
     if workload.operation == "MGET":
         command += ["MGET"] + ["key:__rand_int__"] * MGET_KEYS
     else:
@@ -39,15 +53,27 @@ def _redis(workload, requests, port, socket_path):
     if not rows:
         raise SystemExit(f"redis-benchmark measured nothing: {' '.join(command[:14])}")
     row = rows[-1]
-    return Load(requests, float(row["rps"]), float(row["p50_latency_ms"]),
-                float(row["p99_latency_ms"]))
+    return Load(requests, float(row["rps"]), float(row["p50_latency_ms"]), float(row["p99_latency_ms"]))
 
 
 def _memcached(workload, requests, program, port, socket_path):
     where = ["--unix", socket_path] if socket_path else ["--port", str(port)]
-    output = run_tool([program, *where, "--operation", workload.operation.lower(),
-                       "--connections", str(workload.connections), "--requests", str(requests),
-                       "--keys", str(workload.keys), "--value-size", str(workload.value_size)])
+    output = run_tool(
+        [
+            program,
+            *where,
+            "--operation",
+            workload.operation.lower(),
+            "--connections",
+            str(workload.connections),
+            "--requests",
+            str(requests),
+            "--keys",
+            str(workload.keys),
+            "--value-size",
+            str(workload.value_size),
+        ]
+    )
     per_second, p50_us, p99_us = (float(word) for word in output.split())
     return Load(requests, per_second, p50_us / 1000, p99_us / 1000)
 
@@ -66,11 +92,11 @@ def fill(server, protocol, keys, value_size):
         for number in range(keys):
             if protocol == "redis":
                 key = key_name(number)
-                connection.sendall(b"*3\r\n$3\r\nSET\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
-                                   % (len(key), key, len(value), value))
+                connection.sendall(
+                    b"*3\r\n$3\r\nSET\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n" % (len(key), key, len(value), value)
+                )
             else:
-                connection.sendall(b"set %b 0 0 %d\r\n%b\r\n"
-                                   % (key_name(number), len(value), value))
+                connection.sendall(b"set %b 0 0 %d\r\n%b\r\n" % (key_name(number), len(value), value))
             if number % 64 == 63 or number == keys - 1:
                 for _ in range(number % 64 + 1):
                     reply = replies.readline()

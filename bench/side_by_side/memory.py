@@ -54,12 +54,11 @@ def measure(folder, placement, program, connections=CONNECTIONS):
         with socket.create_connection(("127.0.0.1", proxy.port)) as first:
             _ask_all([first])
             empty = settled_private_bytes(proxy.child)
-            clients = [socket.create_connection(("127.0.0.1", proxy.port))
-                       for _ in range(connections)]
+            clients = [socket.create_connection(("127.0.0.1", proxy.port)) for _ in range(connections)]
             figures = {"unused": settled_private_bytes(proxy.child)}
             _ask_all(clients[-1:])  # proves that the last connection was accepted
             for begin in range(0, connections, AT_A_TIME):
-                _ask_all(clients[begin:begin + AT_A_TIME])
+                _ask_all(clients[begin : begin + AT_A_TIME])
             figures["after one GET"] = settled_private_bytes(proxy.child)
             _ask_all(clients)
             figures["after a burst"] = settled_private_bytes(proxy.child)

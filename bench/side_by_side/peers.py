@@ -17,12 +17,37 @@ class Server:
         self.port = free_port()
         name = f"{protocol}-{number}"
         if protocol == "redis":
-            command = ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1",
-                       "--save", "", "--appendonly", "no", "--maxclients", str(MAX_CLIENTS)]
+            command = [
+                "redis-server",
+                "--port",
+                str(self.port),
+                "--bind",
+                "127.0.0.1",
+                "--save",
+                "",
+                "--appendonly",
+                "no",
+                "--maxclients",
+                str(MAX_CLIENTS),
+            ]
         else:
-            command = ["memcached", "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", "-t", "1",
-                       "-u", "root" if os.geteuid() == 0 else str(os.geteuid()), "-m", "512",
-                       "-c", str(MAX_CLIENTS)]
+            command = [
+                "memcached",
+                "-l",
+                "127.0.0.1",
+                "-p",
+                str(self.port),
+                "-U",
+                "0",
+                "-t",
+                "1",
+                "-u",
+                "root" if os.geteuid() == 0 else str(os.geteuid()),
+                "-m",
+                "512",
+                "-c",
+                str(MAX_CLIENTS),
+            ]
         self.child = Child(folder, name, [*command, *options])
         self.child.wait_until_listening(self.port)
 
@@ -40,7 +65,9 @@ class Proxy:
 def _quorate(folder, name, protocol, servers, port, socket_path, program, settings=""):
     path = os.path.join(folder, name + ".toml")
     backends = ", ".join(f'"127.0.0.1:{server.port}"' for server in servers)
-    _write(path, f"""workers = 1
+    _write(
+        path,
+        f"""workers = 1
 [admin]
 listen = ""
 [pool.bench]
@@ -48,7 +75,8 @@ protocol = "{protocol}"
 listen = ["127.0.0.1:{port}", "unix:{socket_path}"]
 backends = [{backends}]
 max_clients = {MAX_CLIENTS}
-{settings}""")
+{settings}""",
+    )
     return [program, "run", "--config", path]
 
 
@@ -75,9 +103,10 @@ def _nutcracker(folder, name, protocol, servers, port, socket_path, _program):
 
 def _haproxy(folder, name, _protocol, servers, port, socket_path, _program):
     path = os.path.join(folder, name + ".cfg")
-    lines = "".join(f"  server s{number} 127.0.0.1:{server.port}\n"
-                    for number, server in enumerate(servers))
-    _write(path, f"""global
+    lines = "".join(f"  server s{number} 127.0.0.1:{server.port}\n" for number, server in enumerate(servers))
+    _write(
+        path,
+        f"""global
   nbthread 1
   maxconn {2 * MAX_CLIENTS // 3}
 defaults
@@ -88,7 +117,8 @@ defaults
 listen bench
   bind 127.0.0.1:{port} backlog 4096
   bind unix@{socket_path}
-{lines}""")
+{lines}""",
+    )
     return ["haproxy", "-db", "-f", path]
 
 

@@ -14,8 +14,10 @@ def write(path, counts):
         for name, count in counts.items():
             for peer in ("nutcracker", "quorate"):
                 syscalls = count["syscalls"].get(peer)
-                file.write(f"{name}\t{peer}\t{count[peer]:.0f}\t"
-                           f"{f'{syscalls:.3f}' if syscalls else ''}\t{count['target'] or ''}\n")
+                file.write(
+                    f"{name}\t{peer}\t{count[peer]:.0f}\t"
+                    f"{f'{syscalls:.3f}' if syscalls else ''}\t{count['target'] or ''}\n"
+                )
 
 
 def read_quorate(path):
@@ -35,6 +37,9 @@ def check(path, count_now):
         now = count_now(name)
         grown = now > before * ALLOWED_GROWTH
         good = good and not grown
-        print(f"{name}: {now:,.0f} instructions, baseline {before:,.0f}, {now / before - 1:+.1%}"
-              f"{'  GROWN' if grown else ''}", flush=True)
+        print(
+            f"{name}: {now:,.0f} instructions, baseline {before:,.0f}, {now / before - 1:+.1%}"
+            f"{'  GROWN' if grown else ''}",
+            flush=True,
+        )
     return good

@@ -22,6 +22,7 @@ FIGURES = ("proxy_us", "backend_us", "per_second", "p50_ms", "p99_ms")
 @dataclass
 class Row:
     """One workload in front of one or three backends: peer -> figure -> one value per round."""
+
     workload: workloads.Workload
     backends: int
     samples: dict = field(default_factory=dict)
@@ -58,8 +59,9 @@ class SideBySide:
         self._seconds = seconds
         self._rounds = rounds
         self._raw = raw  # an open file: one line per measurement, as it is made
-        self._servers = {protocol: [Server(folder, protocol, number) for number in range(3)]
-                         for protocol in ("redis", "memcached")}
+        self._servers = {
+            protocol: [Server(folder, protocol, number) for number in range(3)] for protocol in ("redis", "memcached")
+        }
         self._proxies = {}
         self._filled = {}
         self.other_cores = 0.0  # after run(): how many cores something else kept busy meanwhile
@@ -78,7 +80,8 @@ class SideBySide:
 
     def _children(self):
         return [proxy.child for proxy in self._proxies.values()] + [
-            server.child for servers in self._servers.values() for server in servers]
+            server.child for servers in self._servers.values() for server in servers
+        ]
 
     def _own_ns(self):
         ended = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -89,8 +92,7 @@ class SideBySide:
     def _proxy(self, kind, protocol, backends):
         key = (kind, protocol, backends)
         if key not in self._proxies:
-            proxy = start_proxy(kind, self._folder, protocol, self._servers[protocol][:backends],
-                                self._program)
+            proxy = start_proxy(kind, self._folder, protocol, self._servers[protocol][:backends], self._program)
             self._placement.pin_proxy(proxy.child)
             self._proxies[key] = proxy
         return self._proxies[key]
@@ -106,8 +108,7 @@ class SideBySide:
     def _measure_row(self, workload, backends):
         self._prepare(workload)
         row = Row(workload, backends)
-        peers = [peer for peer in PEERS
-                 if peer != "direct" or (backends == 1 and workload.is_direct_too)]
+        peers = [peer for peer in PEERS if peer != "direct" or (backends == 1 and workload.is_direct_too)]
         requests = {}
         for peer in peers:  # not counted: warms up, and tells how many requests fill the time
             few = max(20 * workload.connections, 200 * workload.pipeline)
@@ -116,16 +117,18 @@ class SideBySide:
             rough = self._ask(workload, backends, peer, requests[peer])[1]
             requests[peer] = self._requests_for(workload, rough.per_second * self._seconds)
         for number in range(self._rounds):
-            for peer in peers[number % len(peers):] + peers[:number % len(peers)]:
+            for peer in peers[number % len(peers) :] + peers[: number % len(peers)]:
                 figures, _ = self._ask(workload, backends, peer, requests[peer])
                 row.add(peer, figures)
                 values = "\t".join(f"{figures[name]:.4f}" for name in FIGURES)
                 self._raw.write(f"{workload.name}\t{backends}\t{number}\t{peer}\t{values}\n")
                 self._raw.flush()
-        print(f"{workload.name}, {backends} backend(s): quorate "
-              f"{row.median('quorate', 'proxy_us'):.2f} us, nutcracker "
-              f"{row.median('nutcracker', 'proxy_us'):.2f} us, ratio {row.ratio('proxy_us'):.2f}",
-              flush=True)
+        print(
+            f"{workload.name}, {backends} backend(s): quorate "
+            f"{row.median('quorate', 'proxy_us'):.2f} us, nutcracker "
+            f"{row.median('nutcracker', 'proxy_us'):.2f} us, ratio {row.ratio('proxy_us'):.2f}",
+            flush=True,
+        )
         return row
 
     @staticmethod
@@ -143,5 +146,10 @@ class SideBySide:
         load = run_load(workload, requests, self._memcached_load, port, socket_path)
         proxy_used = proxy.child.cpu_ns() - proxy_used if proxy else 0
         used = sum(server.child.cpu_ns() - before for server, before in zip(servers, used))
-        return {"proxy_us": proxy_used / requests / 1000, "backend_us": used / requests / 1000,
-                "per_second": load.per_second, "p50_ms": load.p50_ms, "p99_ms": load.p99_ms}, load
+        return {
+            "proxy_us": proxy_used / requests / 1000,
+            "backend_us": used / requests / 1000,
+            "per_second": load.per_second,
+            "p50_ms": load.p50_ms,
+            "p99_ms": load.p99_ms,
+        }, load

@@ -37,8 +37,17 @@ class Workload:
 
 
 def _both(name, protocol, target_one, target_three, **shape):
-    return [Workload(f"{operation} {name}".strip(), protocol, operation, target_one=target_one,
-                     target_three=target_three, **shape) for operation in ("GET", "SET")]
+    return [
+        Workload(
+            f"{operation} {name}".strip(),
+            protocol,
+            operation,
+            target_one=target_one,
+            target_three=target_three,
+            **shape,
+        )
+        for operation in ("GET", "SET")
+    ]
 
 
 # The large values come last: they take the place of the small ones.

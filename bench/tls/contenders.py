@@ -30,8 +30,9 @@ class Stage:
         raise_descriptor_limit()
         self.certificate = Authority(self.folder).issue(names=["127.0.0.1"])
         self.server_tls_port = free_port()
-        self.server = Server(self.folder, "redis", 0, "--tls-port", str(self.server_tls_port),
-                             *self.certificate.redis_options())
+        self.server = Server(
+            self.folder, "redis", 0, "--tls-port", str(self.server_tls_port), *self.certificate.redis_options()
+        )
         self.size = None
 
     def fill(self, size):
@@ -57,9 +58,17 @@ class Stage:
 
     def command(self, proxy, mode, **shape):
         """Returns a command line of bench/tls_load.cpp."""
-        options = {"port": proxy.port, "pid": proxy.child.pid, "tls": int(proxy.name != PLAIN),
-                   "keys": KEYS[self.size], "size": self.size, "connections": 50, "pipeline": 1,
-                   "ms": self.milliseconds, **shape}
+        options = {
+            "port": proxy.port,
+            "pid": proxy.child.pid,
+            "tls": int(proxy.name != PLAIN),
+            "keys": KEYS[self.size],
+            "size": self.size,
+            "connections": 50,
+            "pipeline": 1,
+            "ms": self.milliseconds,
+            **shape,
+        }
         return [os.path.join(self.build, "tls_load"), mode, *(f"{k}={v}" for k, v in options.items())]
 
     def load(self, proxy, mode, **shape):
@@ -108,7 +117,9 @@ backends = ["127.0.0.1:{self.server_tls_port if name == BOTH else self.server.po
                 with open(path, encoding="ascii") as part:
                     file.write(part.read())
         # HAProxy wants two descriptors per client, but a crowd needs only one.
-        return ["haproxy", "-db", "-f"], f"""global
+        return (
+            ["haproxy", "-db", "-f"],
+            f"""global
   nbthread 1
   maxconn {MAX_CLIENTS}
   no strict-limits
@@ -120,10 +131,13 @@ defaults
 listen bench
   bind 127.0.0.1:{port} backlog 4096 ssl crt {both}
   server s 127.0.0.1:{self.server.port}
-"""
+""",
+        )
 
     def _stunnel(self, _name, port):
-        return ["stunnel4"], f"""foreground = quiet
+        return (
+            ["stunnel4"],
+            f"""foreground = quiet
 syslog = no
 debug = err
 pid =
@@ -132,4 +146,5 @@ accept = 127.0.0.1:{port}
 connect = 127.0.0.1:{self.server.port}
 cert = {self.certificate.certificate}
 key = {self.certificate.key}
-"""
+""",
+        )

@@ -23,17 +23,20 @@ def get(stage):
 
 def cipher_us(size):
     """Returns the CPU time for one record of `size` bytes, with its nonce and its tag."""
-    output = run_tool(["openssl", "speed", "-mr", "-seconds", "1", "-aead", "-bytes", str(size),
-                       "-evp", "aes-128-gcm"])
+    output = run_tool(["openssl", "speed", "-mr", "-seconds", "1", "-aead", "-bytes", str(size), "-evp", "aes-128-gcm"])
     return size / float(re.search(r"^\+F:.*:([\d.]+)$", output, re.M)[1]) * 1e6
 
 
 def pipelines(stage):
     stage.fill(100)
-    return {depth: {"rounds": stage.compare([TLS, HAPROXY, PLAIN], "get", pipeline=depth),
-                    "waves": stage.compare([TLS, PLAIN], "waves", pipeline=depth),
-                    "cipher_us": (cipher_us(depth * REQUEST_BYTES) + cipher_us(depth * REPLY_BYTES)) / depth}
-            for depth in (16, 64)}
+    return {
+        depth: {
+            "rounds": stage.compare([TLS, HAPROXY, PLAIN], "get", pipeline=depth),
+            "waves": stage.compare([TLS, PLAIN], "waves", pipeline=depth),
+            "cipher_us": (cipher_us(depth * REQUEST_BYTES) + cipher_us(depth * REPLY_BYTES)) / depth,
+        }
+        for depth in (16, 64)
+    }
 
 
 def large(stage):
@@ -54,9 +57,14 @@ def memory(stage, count):
         sizes = {}
 
         def add(name):
-            holder = stack.enter_context(subprocess.Popen(
-                stage.command(proxies[name], "hold", connections=count), stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE, preexec_fn=die_with_parent))
+            holder = stack.enter_context(
+                subprocess.Popen(
+                    stage.command(proxies[name], "hold", connections=count),
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    preexec_fn=die_with_parent,
+                )
+            )
             if not holder.stdout.readline():
                 raise SystemExit(f"{name} did not take {count} more connections")
             before, sizes[name] = sizes.get(name, 0), settled_private_bytes(proxies[name].child)
@@ -73,9 +81,12 @@ def crowds(stage, count):
             return stage.load(proxy, mode, connections=1, crowd=count)
 
     stage.fill(100)
-    return {"count": count,
-            "rounds": {mode: stage.in_turn(names, lambda name, mode=mode: once(name, mode))
-                       for mode, names in CROWDS.items()}}
+    return {
+        "count": count,
+        "rounds": {
+            mode: stage.in_turn(names, lambda name, mode=mode: once(name, mode)) for mode, names in CROWDS.items()
+        },
+    }
 
 
 def plain(stage, cases):
@@ -84,8 +95,9 @@ def plain(stage, cases):
     for when, program in (("now", QUORATE), ("before", os.environ.get("QUORATE_BEFORE"))):
         if not program:
             continue
-        counter = Counter(stage.folder, stage.placement, os.path.abspath(program),
-                          os.path.join(stage.build, "memcached_load"))
+        counter = Counter(
+            stage.folder, stage.placement, os.path.abspath(program), os.path.join(stage.build, "memcached_load")
+        )
         for case in CASES:
             if case.name in COUNTED[:cases]:
                 found.setdefault(case.name, {})[when] = counter.instructions("quorate", case)

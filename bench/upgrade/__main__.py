@@ -66,21 +66,35 @@ def write(results, kept):
         saved = json.load(file)
     values = saved["values"]
     ratios = {kind: values["busy"][kind][2] / quiet[2] for kind, quiet in values["quiet"].items()}
-    rows = [f"| {kind} | {name} | {values[part][kind][0]:,} | " + " | ".join(f"{ms:.2f}" for ms in values[part][kind][1:]) +
-            (f" | {ratio:.2f} |" if part == "busy" else " | |")
-            for kind, ratio in ratios.items() for part, name in (("quiet", "quiet"), ("busy", "with changes"))]
-    text = "\n".join([
-        "# Upgrades and reloads under load", "",
-        f"`make bench NAME=upgrade` wrote this page on {os.cpu_count()} cores, at a load average of up to {saved['load']:.1f}.", "",
-        f"Sixteen clients use a proxy with two workers and two Redis servers: {values['seconds']} s without a change, and then "
-        f"{values['seconds']} s with {CHANGES} upgrades and {CHANGES} reloads.",
-        "No connection was refused or reset, and every reply was right.",
-        f"The p99 grew by a factor of at most {max(ratios.values()):.2f}; the target is {TARGET}. "
-        f"`quorate upgrade` took {min(values['durations']):.2f} to {max(values['durations']):.2f} s.", "",
-        "| clients | time | rounds | p50 ms | p99 ms | p99.9 ms | max ms | p99 ÷ quiet p99 |", "|---|---|--:|--:|--:|--:|--:|--:|", *rows, "",
-        "A round is a new connection with one command; a pipeline of 20; `BLPOP` with the push that ends it; or `SUBSCRIBE`, one message and `UNSUBSCRIBE`.",
-        f"A client rests for {PAUSE * 1000:.0f} ms after each round, so a pause of the proxy delays only one round of each client: read the maximum too.",
-        "The clients are threads of one Python program, whose own time is part of each figure.", ""])
+    rows = [
+        f"| {kind} | {name} | {values[part][kind][0]:,} | "
+        + " | ".join(f"{ms:.2f}" for ms in values[part][kind][1:])
+        + (f" | {ratio:.2f} |" if part == "busy" else " | |")
+        for kind, ratio in ratios.items()
+        for part, name in (("quiet", "quiet"), ("busy", "with changes"))
+    ]
+    text = "\n".join(
+        [
+            "# Upgrades and reloads under load",
+            "",
+            f"`make bench NAME=upgrade` wrote this page on {os.cpu_count()} cores, at a load average of up to {saved['load']:.1f}.",
+            "",
+            f"Sixteen clients use a proxy with two workers and two Redis servers: {values['seconds']} s without a change, and then "
+            f"{values['seconds']} s with {CHANGES} upgrades and {CHANGES} reloads.",
+            "No connection was refused or reset, and every reply was right.",
+            f"The p99 grew by a factor of at most {max(ratios.values()):.2f}; the target is {TARGET}. "
+            f"`quorate upgrade` took {min(values['durations']):.2f} to {max(values['durations']):.2f} s.",
+            "",
+            "| clients | time | rounds | p50 ms | p99 ms | p99.9 ms | max ms | p99 ÷ quiet p99 |",
+            "|---|---|--:|--:|--:|--:|--:|--:|",
+            *rows,
+            "",
+            "A round is a new connection with one command; a pipeline of 20; `BLPOP` with the push that ends it; or `SUBSCRIBE`, one message and `UNSUBSCRIBE`.",
+            f"A client rests for {PAUSE * 1000:.0f} ms after each round, so a pause of the proxy delays only one round of each client: read the maximum too.",
+            "The clients are threads of one Python program, whose own time is part of each figure.",
+            "",
+        ]
+    )
     with open(os.path.join(results, "upgrade.md"), "w", encoding="utf-8") as file:
         file.write(text)
     print(text)

@@ -16,12 +16,14 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("users", __doc__, uses=("quorum",))
     from harness.cluster import ClusterTest
+
     ClusterTest.TIMES = {}  # the defaults
     import users_cost
 
     size = {"rounds": 7, "requests": 8000} if run.full else {"rounds": 1, "requests": 400}
-    run.measure({"commands": lambda: users_cost.commands(**size), "fills": lambda: users_cost.fills(**size)},
-                users_cost.write)
+    run.measure(
+        {"commands": lambda: users_cost.commands(**size), "fills": lambda: users_cost.fills(**size)}, users_cost.write
+    )
 
 
 main()

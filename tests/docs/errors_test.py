@@ -7,9 +7,12 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TABLE = "consensus/base/error.cpp"
-SOURCES = {str(path.relative_to(ROOT)): re.sub(r"(?m)(^| )//.*", "", path.read_text())
-           for top in ("consensus", "backends", "proxy")
-           for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp")}
+SOURCES = {
+    str(path.relative_to(ROOT)): re.sub(r"(?m)(^| )//.*", "", path.read_text())
+    for top in ("consensus", "backends", "proxy")
+    for path in (ROOT / top).glob("*/**/*")
+    if path.suffix in (".h", ".cpp")
+}
 
 # These files read sentences that other programs have written.
 PARSERS = {
@@ -55,28 +58,55 @@ class Errors(unittest.TestCase):
     maxDiff = None
 
     def test_only_parsers_search_a_message(self):
-        self.assertEqual([f"{name}: {search}" for name, code in SOURCES.items() if name not in PARSERS
-                          for search in searches_in(code)], [],
-                         "give the error a kind, or a row in " + TABLE)
+        self.assertEqual(
+            [
+                f"{name}: {search}"
+                for name, code in SOURCES.items()
+                if name not in PARSERS
+                for search in searches_in(code)
+            ],
+            [],
+            "give the error a kind, or a row in " + TABLE,
+        )
 
     def test_each_parser_still_needs_its_exception(self):
         self.assertEqual([name for name in PARSERS if not list(searches_in(SOURCES[name]))], [])
 
     def test_the_check_sees_a_search(self):
-        for code in ('why.starts_with("closed")', 'line.find("has skipped")', "status.problem.find(kWords)",
-                     'error.text.ends_with(words)', 'failure == "no answer"'):
+        for code in (
+            'why.starts_with("closed")',
+            'line.find("has skipped")',
+            "status.problem.find(kWords)",
+            "error.text.ends_with(words)",
+            'failure == "no answer"',
+        ):
             self.assertTrue(list(searches_in(code)), code)
         for code in ('error.starts_with("NOAUTH")', 'key.starts_with("pool.")', "problems.find(name)"):
             self.assertFalse(list(searches_in(code)), code)
 
     def test_some_code_writes_the_words_of_each_row(self):
-        written_by_others = {"kConnectionRefused", "kConnectionReset", "kNamesKey", "kNamesKeyInSingleQuotes", "kListsKeys"}
+        written_by_others = {
+            "kConnectionRefused",
+            "kConnectionReset",
+            "kNamesKey",
+            "kNamesKeyInSingleQuotes",
+            "kListsKeys",
+        }
         product = "".join(re.sub(r'"\n\s*"', "", code) for name, code in SOURCES.items() if name != TABLE)
-        written = {kind for call in re.findall(r"\b(?:text|error)_of\(([^{;]*)", product) for kind in re.findall(r"k\w+", call)}
+        written = {
+            kind for call in re.findall(r"\b(?:text|error)_of\(([^{;]*)", product) for kind in re.findall(r"k\w+", call)
+        }
         rows = re.findall(rf"\{{(k\w+),\s*{LITERAL}\}}", re.sub(r'"\n\s*"', "", SOURCES[TABLE]))
         self.assertGreater(len(rows), 60)
-        self.assertEqual([kind for kind, words in rows if kind not in written | written_by_others
-                          and not all(part in product for part in re.split(r"\*|\{\}", words))], [])
+        self.assertEqual(
+            [
+                kind
+                for kind, words in rows
+                if kind not in written | written_by_others
+                and not all(part in product for part in re.split(r"\*|\{\}", words))
+            ],
+            [],
+        )
 
     def test_no_public_function_returns_an_empty_string_for_success(self):
         found = []

@@ -33,12 +33,27 @@ class Layout(unittest.TestCase):
         self.assertEqual([file.name for file in self.files if len(file.parts) == 1], ["CMakeLists.txt"])
 
     def test_no_file_imports_a_test(self):
-        self.assertEqual([f"{name} imports {imported}" for name in self.python for imported in imports(name)
-                          if re.search(r"_(test|soak)\b", imported)], [])
+        self.assertEqual(
+            [
+                f"{name} imports {imported}"
+                for name in self.python
+                for imported in imports(name)
+                if re.search(r"_(test|soak)\b", imported)
+            ],
+            [],
+        )
 
     def test_the_harness_imports_no_feature(self):
-        self.assertEqual([f"{name} imports {imported}" for name in self.python if name.startswith(FOLDER + "harness/")
-                          for imported in imports(name) if imported.split(".")[0] in self.folders - {"harness"}], [])
+        self.assertEqual(
+            [
+                f"{name} imports {imported}"
+                for name in self.python
+                if name.startswith(FOLDER + "harness/")
+                for imported in imports(name)
+                if imported.split(".")[0] in self.folders - {"harness"}
+            ],
+            [],
+        )
 
     def test_no_two_files_have_one_name(self):
         """ctest and tests/run_integration know a file only by its name."""

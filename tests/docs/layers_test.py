@@ -26,13 +26,19 @@ CONTROL_LAYERS = """
 # These folders do I/O, and so does every folder with the name io. All other code is pure.
 IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
 # These headers lie in such folders, but do no I/O.
-PURE_HEADERS = re.compile(r"proxy/(common/(untrusted_json|json_fields|json/values)|member/role|admin/(states|status_reply|(command_|traffic_)?replies))\.h")
+PURE_HEADERS = re.compile(
+    r"proxy/(common/(untrusted_json|json_fields|json/values)|member/role|admin/(states|status_reply|(command_|traffic_)?replies))\.h"
+)
 MAX_FILES_IN_FOLDER = 40
 # A library is compiled as one unit, at about 1,800 of these lines a second.
 MAX_LINES_IN_LIBRARY = 45000
 
-SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("consensus", "backends", "proxy")
-                 for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp"))
+SOURCES = sorted(
+    str(path.relative_to(ROOT))
+    for top in ("consensus", "backends", "proxy")
+    for path in (ROOT / top).glob("*/**/*")
+    if path.suffix in (".h", ".cpp")
+)
 
 
 def layer_of(path):
@@ -70,24 +76,35 @@ class Layers(unittest.TestCase):
         self.assertEqual(re.findall(r"^\| `(\w+)/` \|", table, re.M), CONTROL_LAYERS)
 
     def test_no_include_points_upwards(self):
-        self.assertEqual([f"{source} includes {header}" for source, header in includes()
-                          if place_of(header) > place_of(source)], [])
+        self.assertEqual(
+            [f"{source} includes {header}" for source, header in includes() if place_of(header) > place_of(source)], []
+        )
 
     def test_pure_code_includes_nothing_that_does_io(self):
-        self.assertEqual([f"{source} includes {header}" for source, header in includes()
-                          if IMPURE.match(header) and not PURE_HEADERS.match(header)
-                          and not IMPURE.match(source)], [])
+        self.assertEqual(
+            [
+                f"{source} includes {header}"
+                for source, header in includes()
+                if IMPURE.match(header) and not PURE_HEADERS.match(header) and not IMPURE.match(source)
+            ],
+            [],
+        )
 
     def test_no_folder_is_too_large_to_survey(self):
         sizes = Counter(str(Path(source).parent) for source in SOURCES)
         self.assertEqual({name: size for name, size in sizes.items() if size > MAX_FILES_IN_FOLDER}, {})
 
     def test_no_library_is_too_large_for_a_quick_edit(self):
-        for name, arguments in re.findall(r"^quorate_library\((\w+)(.*?)\)", (ROOT / "CMakeLists.txt").read_text(), re.M | re.S):
+        for name, arguments in re.findall(
+            r"^quorate_library\((\w+)(.*?)\)", (ROOT / "CMakeLists.txt").read_text(), re.M | re.S
+        ):
             folders = tuple(f"{word}/" for word in arguments.split())
             excepted = re.search(r'EXCEPT "?([\w|]+)', arguments)
-            lines = sum((ROOT / source).read_text().count("\n") for source in SOURCES if source.startswith(folders)
-                        and not (excepted and re.search(f"/({excepted[1]})/", source)))
+            lines = sum(
+                (ROOT / source).read_text().count("\n")
+                for source in SOURCES
+                if source.startswith(folders) and not (excepted and re.search(f"/({excepted[1]})/", source))
+            )
             self.assertLessEqual(lines, MAX_LINES_IN_LIBRARY, name)
 
 

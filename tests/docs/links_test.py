@@ -20,8 +20,13 @@ class Links(unittest.TestCase):
         self.assertEqual(dead_links(ROOT, [name for name in tracked() if name.endswith(".md")]), [])
 
     def test_every_path_in_docs_or_conf_that_a_file_names_exists(self):
-        missing = [f"{name}: {path}" for name in tracked() if not name.startswith(HISTORY)
-                   for path, anchor in NAMED_PATH.findall(read(name)) if not exists(os.path.join(ROOT, path), anchor)]
+        missing = [
+            f"{name}: {path}"
+            for name in tracked()
+            if not name.startswith(HISTORY)
+            for path, anchor in NAMED_PATH.findall(read(name))
+            if not exists(os.path.join(ROOT, path), anchor)
+        ]
         self.assertEqual(missing, [])
 
     def test_every_guide_can_be_reached_from_the_readme(self):
@@ -30,8 +35,10 @@ class Links(unittest.TestCase):
             page = waiting.pop()
             if page not in reached and page.endswith(".md") and exists(os.path.join(ROOT, page)):
                 reached.add(page)
-                waiting += [os.path.normpath(os.path.join(os.path.dirname(page), target.partition("#")[0]))
-                            for target in links(os.path.join(ROOT, page))]
+                waiting += [
+                    os.path.normpath(os.path.join(os.path.dirname(page), target.partition("#")[0]))
+                    for target in links(os.path.join(ROOT, page))
+                ]
         self.assertEqual([name for name in tracked() if re.fullmatch(r"docs/.*\.md", name) and name not in reached], [])
 
     def test_the_readme_is_short(self):

@@ -15,8 +15,9 @@ def tracked():
     if not os.path.exists(os.path.join(ROOT, ".git")):
         print(f"\nSKIPPED: {os.path.basename(sys.argv[0])}: needs a git checkout")  # tests/run counts these lines
         raise unittest.SkipTest("needs a git checkout")
-    names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-                                    cwd=ROOT, text=True)
+    names = subprocess.check_output(
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True
+    )
     return [name for name in names.split("\0") if os.path.isfile(os.path.join(ROOT, name))]
 
 

@@ -94,7 +94,11 @@ def retired_words(name):
 
 class Words(unittest.TestCase):
     def test_no_retired_word_returns(self):
-        names = [name for name in tracked() if not (name.startswith(HISTORY) or name.endswith(".png") or ALIASES.search(name))]
+        names = [
+            name
+            for name in tracked()
+            if not (name.startswith(HISTORY) or name.endswith(".png") or ALIASES.search(name))
+        ]
         found = [line for name in names for line in retired_words(name)]
         self.assertFalse(len(found), "\n" + "\n".join(found))
 

@@ -106,8 +106,7 @@ class Stage(QuorumTest, ShardsTest):
         # Fixed names put each key on the same server in every run.
         if target in ("async", "all"):
             shards = self.shard_servers(3)
-            backends = [[{"address": one.address, "shard": str(n)} for one in shard]
-                        for n, shard in enumerate(shards)]
+            backends = [[{"address": one.address, "shard": str(n)} for one in shard] for n, shard in enumerate(shards)]
             return self.found_with_shards(shards, target, backends=backends)[0].proxy.address()
         servers = [self.redis() for _ in range(1 if target == "one" else 3)]
         backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
@@ -119,8 +118,10 @@ class Stage(QuorumTest, ShardsTest):
             self.assertEqual(client.ask("FLUSHALL"), b"OK")
         words = [] if setting is None else [setting if isinstance(setting, str) else json.dumps(setting)]
         with contextlib.closing(ErrorTap(address)) as tap:
-            child = self.spawn([program[0], os.path.join(HERE, "applications", program[1]), name,
-                                harness.HOST, str(tap.port), *words], self.path(f"trial-{len(self.children)}.log"))
+            child = self.spawn(
+                [program[0], os.path.join(HERE, "applications", program[1]), name, harness.HOST, str(tap.port), *words],
+                self.path(f"trial-{len(self.children)}.log"),
+            )
             end = time.monotonic() + 60 * harness.TIME_FACTOR
             while (code := child.process.poll()) is None and time.monotonic() < end:
                 if any("CROSSSLOT" in one or "consistency is" in one for one in tap.errors):
@@ -158,8 +159,7 @@ def judge(run, direct):
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__,
-                                        formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--name", nargs="+", choices=sorted({trial[1] for trial in TRIALS}))
     arguments.add_argument("--target", nargs="+", default=TARGETS, choices=TARGETS)
     given = arguments.parse_args()

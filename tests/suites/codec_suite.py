@@ -44,11 +44,17 @@ TRIALS = [
 class Stage(harness.Test):
     def start(self, protocol, feature):
         self.protocol = protocol
-        self.server = self.memcached() if protocol == "memcached" else self.redis(
-            "--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no")
+        self.server = (
+            self.memcached()
+            if protocol == "memcached"
+            else self.redis("--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no")
+        )
         key = "${file:%s}" % self.write("pool.key", base64.b64encode(os.urandom(32)).decode())
-        lists = {"plain": {}, "compress": {"compress_prefixes": [""]},
-                 "encrypt": {"encrypt_prefixes": [""], "encrypt_keys": [key]}}
+        lists = {
+            "plain": {},
+            "compress": {"compress_prefixes": [""]},
+            "encrypt": {"encrypt_prefixes": [""], "encrypt_keys": [key]},
+        }
         self.proxy = self.quorate({"p": {"protocol": protocol, "backends": [self.server.address], **lists[feature]}})
 
     def data_of_server(self):
@@ -56,8 +62,10 @@ class Stage(harness.Test):
         if self.protocol == "redis":
             with Resp(self.server.address) as client:
                 client.ask("SAVE")
-            return {"RDB": Path(self.folder, "dump.rdb").read_bytes(),
-                    "AOF": b"".join(file.read_bytes() for file in Path(self.folder).glob("appendonlydir/*.aof"))}
+            return {
+                "RDB": Path(self.folder, "dump.rdb").read_bytes(),
+                "AOF": b"".join(file.read_bytes() for file in Path(self.folder).glob("appendonlydir/*.aof")),
+            }
         keys = re.findall(rb"key=(\S+)", self.ask_memcached(b"lru_crawler metadump hash"))
         return {"values": self.ask_memcached(b"get " + b" ".join(map(urllib.parse.unquote_to_bytes, keys)))}
 
@@ -74,12 +82,17 @@ class Stage(harness.Test):
 
     def problems_with_data(self, feature):
         if feature == "compress":
-            given, stored = (self.proxy.metric(f"quorate_compression_{side}_bytes_total") for side in ("input", "output"))
+            given, stored = (
+                self.proxy.metric(f"quorate_compression_{side}_bytes_total") for side in ("input", "output")
+            )
             return [] if stored < given else ["nothing was compressed"]
         # The pool without lists shows that the search can find the text.
         places = {**self.data_of_server(), "backup": self.backup()}
-        return [f"the text is {'in' if feature == 'encrypt' else 'not in'} the {place}"
-                for place, data in places.items() if (TEXT.encode() in data) == (feature == "encrypt")]
+        return [
+            f"the text is {'in' if feature == 'encrypt' else 'not in'} the {place}"
+            for place, data in places.items()
+            if (TEXT.encode() in data) == (feature == "encrypt")
+        ]
 
 
 def run_trial(program, name, protocol, feature):
@@ -88,20 +101,24 @@ def run_trial(program, name, protocol, feature):
     stage.setUp()
     try:
         stage.start(protocol, feature)
-        done = harness.run(program[0], os.path.join(HERE, "applications", program[1]), name,
-                           *stage.proxy.host_and_port(), TEXT)
+        done = harness.run(
+            program[0], os.path.join(HERE, "applications", program[1]), name, *stage.proxy.host_and_port(), TEXT
+        )
         if done.returncode != 0 or "\nworks: " not in done.stdout:
             return "", {}, [f"the trial has failed: {(done.stdout + done.stderr)[-500:]}"]
         problems = stage.problems_with_data(feature)
     finally:
         if not stage.doCleanups():
             sys.exit(f"quorate failed in the trial of {name}")
-    return re.match("version: (.*)", done.stdout)[1], dict(re.findall(r"(?m)^fails: (.*?): (.*)", done.stdout)), problems
+    return (
+        re.match("version: (.*)", done.stdout)[1],
+        dict(re.findall(r"(?m)^fails: (.*?): (.*)", done.stdout)),
+        problems,
+    )
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__,
-                                        formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--name", nargs="+", choices=[trial[1] for trial in TRIALS])
     given = arguments.parse_args()
     print("| application | fails without lists | under compression | under encryption |\n|---|---|---|---|", flush=True)
@@ -114,7 +131,9 @@ def main():
             version, failed, problems = run_trial(program, name, protocol, feature)
             cells.append(", ".join(failed) or "nothing")
             errors += [f"{feature}: {name}: {operation}: {error[:200]}" for operation, error in failed.items()]
-            problems += [f"{operation} {'fails' if operation in failed else 'works'}" for operation in refused ^ failed.keys()]
+            problems += [
+                f"{operation} {'fails' if operation in failed else 'works'}" for operation in refused ^ failed.keys()
+            ]
             unexpected += [f"{feature}: {name}: {problem}" for problem in problems]
         print(f"| {name} {version} | {' | '.join(cells)} |", flush=True)
     print("", *errors, sep="\n")

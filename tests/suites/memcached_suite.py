@@ -38,16 +38,23 @@ def prepare(tree):
         os.symlink(os.path.join(HERE, "memcached_behind_quorate"), program)
     timed = os.path.join(tree, "timedrun")
     if not os.path.exists(timed):
-        subprocess.run(["cc", "-o", timed, os.path.join(tree, "timedrun.c")], check=True,
-                       capture_output=True)
+        subprocess.run(["cc", "-o", timed, os.path.join(tree, "timedrun.c")], check=True, capture_output=True)
 
 
 def run_file(tree, name, target, seconds):
     program = harness.QUORATE if BACKENDS[target] else ""
     environment = dict(os.environ, QUORATE=program, QUORATE_BACKENDS=str(BACKENDS[target]))
-    with subprocess.Popen(["perl", f"t/{name}"], cwd=tree, env=environment, text=True,
-                          errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          start_new_session=True, preexec_fn=harness.die_with_parent) as test:
+    with subprocess.Popen(
+        ["perl", f"t/{name}"],
+        cwd=tree,
+        env=environment,
+        text=True,
+        errors="replace",
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        start_new_session=True,
+        preexec_fn=harness.die_with_parent,
+    ) as test:
         try:
             text = test.communicate(timeout=seconds)[0]
         except subprocess.TimeoutExpired as late:
@@ -69,8 +76,11 @@ def differences(name, target, direct, through, text):
     """Returns a line for each assertion that fails only in `through`, and a line if the file stops
     early. `direct` and `through` are results of run_file(). The number of assertions in some files
     varies between runs."""
-    lines = [f"{target}: {name}: not ok {number}: {what}" for number, (good, what) in direct.items()
-             if good and not through.get(number, (True,))[0]]
+    lines = [
+        f"{target}: {name}: not ok {number}: {what}"
+        for number, (good, what) in direct.items()
+        if good and not through.get(number, (True,))[0]
+    ]
     missing = [number for number, (good, _) in direct.items() if good and number not in through]
     if missing and not re.search(rf"^1\.\.{len(through)}$", text, re.MULTILINE):
         lines.append(f"{target}: {name}: stops before {missing[0]}")
@@ -84,10 +94,17 @@ def capabilities(target):
     try:
         address = stage.start_memcached(target)
         host, port = address.rsplit(":", 1)
-        done = subprocess.run(["memccapable", "-h", host, "-p", port], text=True, timeout=120,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-        return [line for line in done.stdout.splitlines() if line.endswith("[pass]")], \
-            [line for line in done.stdout.splitlines() if "[FAIL]" in line]
+        done = subprocess.run(
+            ["memccapable", "-h", host, "-p", port],
+            text=True,
+            timeout=120,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
+        return [line for line in done.stdout.splitlines() if line.endswith("[pass]")], [
+            line for line in done.stdout.splitlines() if "[FAIL]" in line
+        ]
     finally:
         stage.doCleanups()
 
@@ -111,8 +128,9 @@ def main():
     prepare(tree)
     logs = asked.logs or tempfile.mkdtemp(prefix="quorate-suite-")
     os.makedirs(logs, exist_ok=True)
-    files = asked.file or sorted(name for name in os.listdir(os.path.join(tree, "t"))
-                                 if name.endswith(".t") and name != LISTENS_EVERYWHERE)
+    files = asked.file or sorted(
+        name for name in os.listdir(os.path.join(tree, "t")) if name.endswith(".t") and name != LISTENS_EVERYWHERE
+    )
     totals = dict.fromkeys(asked.target, 0)
     print(f"transcripts: {logs}\n\n| file | " + " | ".join(asked.target) + " |")
     print("|---" * (1 + len(asked.target)) + "|", flush=True)
@@ -126,11 +144,9 @@ def main():
         for target, count in passed.items():
             totals[target] += count
         if len(set(passed.values())) > 1:
-            print(f"| {name} | " + " | ".join(str(passed[t]) for t in asked.target) + " |",
-                  flush=True)
+            print(f"| {name} | " + " | ".join(str(passed[t]) for t in asked.target) + " |", flush=True)
         for target in ends:
-            differing += differences(name, target, ends.get("direct", {}), ends[target],
-                                     texts[target])
+            differing += differences(name, target, ends.get("direct", {}), ends[target], texts[target])
     print("| all | " + " | ".join(str(totals[t]) for t in asked.target) + " |\n")
     print("\n".join(differing))
     return expectations.judge(__file__, differing)

@@ -51,7 +51,7 @@ class Trial(ShardsTest):
 
     def begin(self, name, program, prefix, shards):
         self.groups = self.shard_servers(shards)
-        self.proxy_member, = self.found_with_shards(self.groups)
+        (self.proxy_member,) = self.found_with_shards(self.groups)
         self.start_queue(name, program, prefix, WORKERS * [self.proxy_member])
 
     def start_queue(self, name, program, prefix, members):
@@ -67,8 +67,9 @@ class Trial(ShardsTest):
 
     def start(self, role, at=0):
         host, port = self.addresses[at % len(self.addresses)]
-        return self.spawn([*self.command, role, host, str(port), self.path(role), *self.prefix],
-                          self.path(f"{role}.log"))
+        return self.spawn(
+            [*self.command, role, host, str(port), self.path(role), *self.prefix], self.path(f"{role}.log")
+        )
 
     def numbers(self, role):
         with open(self.path(role)) as file:
@@ -85,13 +86,14 @@ class Trial(ShardsTest):
         try:
             wait_until(lambda: self.supervise() or condition(), what, 90)
         except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.adder.log()[-2000:]}\n"
-                                 f"{self.workers[0].log()[-4000:]}") from None
+            raise AssertionError(f"{error}\n{self.adder.log()[-2000:]}\n{self.workers[0].log()[-4000:]}") from None
 
     def goes_on(self):
         added, done = len(self.numbers("add")), len(self.numbers("work"))
-        self.wait_for(lambda: len(self.numbers("add")) > added + 20
-                      and len(self.numbers("work")) > done + 20, "jobs to be added and done")
+        self.wait_for(
+            lambda: len(self.numbers("add")) > added + 20 and len(self.numbers("work")) > done + 20,
+            "jobs to be added and done",
+        )
 
     def kill_primaries(self, draw):
         member = self.proxy_member
@@ -100,14 +102,14 @@ class Trial(ShardsTest):
         def whole():
             self.readmit(member, servers)
             return self.counting(member) >= {server.address for server in servers}
+
         self.goes_on()
         self.wait_for(whole, "every replica to be in sync")
         time.sleep(draw.uniform(0, 0.1))
         victims = [self.primary_of(member, group) for group in self.groups]
         for victim in victims:
             victim.kill()
-        self.wait_for(lambda: not self.counting(member) & {one.address for one in victims},
-                      "the replicas to lead")
+        self.wait_for(lambda: not self.counting(member) & {one.address for one in victims}, "the replicas to lead")
         for victim in victims:
             victim.start()
 
@@ -141,20 +143,24 @@ def run_trial(name, program, prefix, shards, kills):
             trial.kill_primaries(draw)
         trial.finish()
         done = trial.numbers("work")
-        return {"queue": f"{name} {trial.adder.log().splitlines()[0]}", "shards": shards,
-                "kills": kills, "accepted": len(trial.numbers("add")),
-                "missing": len(trial.missing()),
-                "dropped by a worker": len(trial.missing() & set(trial.numbers("work.received"))),
-                "unknown pops": int(trial.proxy_member.proxy.metric("quorate_backend_unknown_pops_total")),
-                "done twice": len(done) - len(set(done)), "workers that exited": trial.exits}
+        return {
+            "queue": f"{name} {trial.adder.log().splitlines()[0]}",
+            "shards": shards,
+            "kills": kills,
+            "accepted": len(trial.numbers("add")),
+            "missing": len(trial.missing()),
+            "dropped by a worker": len(trial.missing() & set(trial.numbers("work.received"))),
+            "unknown pops": int(trial.proxy_member.proxy.metric("quorate_backend_unknown_pops_total")),
+            "done twice": len(done) - len(set(done)),
+            "workers that exited": trial.exits,
+        }
     finally:
         if not trial.doCleanups():
             sys.exit(f"quorate failed in the trial of {name}")
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__,
-                                        formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--name", nargs="+", choices=[queue[0] for queue in QUEUES])
     arguments.add_argument("--shards", nargs="+", type=int, default=(1, 3))
     arguments.add_argument("--kills", type=int, default=10)

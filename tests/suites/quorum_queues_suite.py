@@ -54,8 +54,10 @@ class QuorumTrial(Trial, MovesTest):
     def all_go_on(self):
         began, (before, _) = time.time(), self.pops()
         self.goes_on()
-        self.wait_for(lambda: all(self.pops()[0][one.pid] > before[one.pid] + 1 for one in self.workers),
-                      "every worker to pop again")
+        self.wait_for(
+            lambda: all(self.pops()[0][one.pid] > before[one.pid] + 1 for one in self.workers),
+            "every worker to pop again",
+        )
         if self.has_heartbeats:
             self.wait_for(lambda: self.beats_after(began) == len(self.workers), "all heartbeats")
 
@@ -97,11 +99,16 @@ def run_trial(name, program, settings, kills):
         trial.suffer(kills)
         trial.finish()
         done = trial.numbers("work")
-        return {"queue": f"{name} {trial.adder.log().splitlines()[0]}", "kills": kills,
-                "accepted": len(trial.numbers("add")), "missing": len(trial.missing()),
-                "dropped by a worker": len(trial.missing() & set(trial.numbers("work.received"))),
-                "unknown pops": trial.pops()[1], "done twice": len(done) - len(set(done)),
-                "workers that exited": trial.exits}
+        return {
+            "queue": f"{name} {trial.adder.log().splitlines()[0]}",
+            "kills": kills,
+            "accepted": len(trial.numbers("add")),
+            "missing": len(trial.missing()),
+            "dropped by a worker": len(trial.missing() & set(trial.numbers("work.received"))),
+            "unknown pops": trial.pops()[1],
+            "done twice": len(done) - len(set(done)),
+            "workers that exited": trial.exits,
+        }
     finally:
         if not trial.doCleanups():
             sys.exit(f"quorate failed in the trial of {name}")
@@ -110,8 +117,7 @@ def run_trial(name, program, settings, kills):
 def main():
     # The queues that move their jobs do so in scripts over several keys, which this pool refuses.
     queues = {name: (program, SETTINGS.get(name, {})) for name, program, pops, _ in QUEUES if pops}
-    arguments = argparse.ArgumentParser(description=__doc__,
-                                        formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--name", nargs="+", choices=list(queues), default=list(queues))
     arguments.add_argument("--kills", type=int, default=12)
     given = arguments.parse_args()
@@ -121,8 +127,9 @@ def main():
         if name == given.name[0]:
             print(f"| {' | '.join(row)} |\n" + "|---" * len(row) + "|")
         print(f"| {' | '.join(str(cell) for cell in row.values())} |", flush=True)
-        if not (row["missing"] - row["dropped by a worker"] <= row["unknown pops"]
-                <= UNKNOWN_POPS_PER_KILL * given.kills):
+        if not (
+            row["missing"] - row["dropped by a worker"] <= row["unknown pops"] <= UNKNOWN_POPS_PER_KILL * given.kills
+        ):
             failures.append(name)
     print(f"{len(failures)} trials lost too many jobs", *failures, sep="\n  ")
     return 1 if failures else 0

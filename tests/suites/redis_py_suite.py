@@ -74,13 +74,38 @@ def run_file(tests, library, name, program, protocol, target, log):
         settings = stage.write("pytest.ini", SETTINGS)
         path = name.replace("asyncio/", "tests/test_asyncio/") if "/" in name else f"tests/test_{name}"
         with open(log, "w") as transcript:
-            subprocess.run([sys.executable, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-c",
-                            settings, "--rootdir", tree, "--junitxml", found, "-m", MARKS,
-                            "--redis-url", f"redis://{address}/0", "--redis-mod-url",
-                            f"redis://{address}/0", f"--protocol={protocol}", f"{path}.py"], cwd=tree,
-                           env=dict(os.environ, PYTHONPATH=library),
-                           stdout=transcript, stderr=subprocess.STDOUT, check=False,
-                           timeout=1800 * harness.TIME_FACTOR, preexec_fn=harness.die_with_parent)
+            subprocess.run(
+                [
+                    sys.executable,
+                    "-B",
+                    "-m",
+                    "pytest",
+                    "-q",
+                    "-p",
+                    "no:cacheprovider",
+                    "-c",
+                    settings,
+                    "--rootdir",
+                    tree,
+                    "--junitxml",
+                    found,
+                    "-m",
+                    MARKS,
+                    "--redis-url",
+                    f"redis://{address}/0",
+                    "--redis-mod-url",
+                    f"redis://{address}/0",
+                    f"--protocol={protocol}",
+                    f"{path}.py",
+                ],
+                cwd=tree,
+                env=dict(os.environ, PYTHONPATH=library),
+                stdout=transcript,
+                stderr=subprocess.STDOUT,
+                check=False,
+                timeout=1800 * harness.TIME_FACTOR,
+                preexec_fn=harness.die_with_parent,
+            )
         cases = list(xml.etree.ElementTree.parse(found).iter("testcase"))
         for proxy in stage.proxies:
             proxy.check()
@@ -89,8 +114,7 @@ def run_file(tests, library, name, program, protocol, target, log):
     ends = {}
     for case in cases:
         words = {child.tag: child.get("message", "").splitlines()[:1] for child in case}
-        how = "failed" if words.keys() & {"failure", "error"} else \
-            "skipped" if "skipped" in words else "passed"
+        how = "failed" if words.keys() & {"failure", "error"} else "skipped" if "skipped" in words else "passed"
         why = "".join(sum(words.values(), []))
         ends[f"{case.get('classname')}.{case.get('name')}"] = "refused" if REFUSED_BY_MODE in why else how, why
     return ends
@@ -111,11 +135,22 @@ def compare(tree, run, files, chosen, logs):
     differing = {}
     for name in files:
         # A spawned process has a harness.HOST of its own.
-        with concurrent.futures.ProcessPoolExecutor(1 if name in HAS_FIXED_PORT else 4,
-                                                    multiprocessing.get_context("spawn")) as pool:
-            running = {target: pool.submit(
-                run_file, os.path.join(tree, "tests"), library, name, program, protocol, target,
-                os.path.join(logs, f"{run}-{name.replace('/', '_')}-{target}.log")) for target in targets}
+        with concurrent.futures.ProcessPoolExecutor(
+            1 if name in HAS_FIXED_PORT else 4, multiprocessing.get_context("spawn")
+        ) as pool:
+            running = {
+                target: pool.submit(
+                    run_file,
+                    os.path.join(tree, "tests"),
+                    library,
+                    name,
+                    program,
+                    protocol,
+                    target,
+                    os.path.join(logs, f"{run}-{name.replace('/', '_')}-{target}.log"),
+                )
+                for target in targets
+            }
         ends = {target: one.result() for target, one in running.items()}
         passed = {target: sum(how == "passed" for how, _ in ends[target].values()) for target in targets}
         print(f"| {name} | {' | '.join(str(passed[one]) for one in targets)} |", flush=True)
@@ -131,8 +166,7 @@ def compare(tree, run, files, chosen, logs):
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__,
-                                        formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--sources", required=True)
     arguments.add_argument("--run", nargs="+", default=list(RUNS), choices=list(RUNS))
     arguments.add_argument("--file", nargs="+", default=FILES)

@@ -39,12 +39,23 @@ NEED_BUSY = ["/script timeout", "/^Timedout", "/test function kill$", "/kill not
 
 # Three tests send DEBUG and FLUSHDB inside MULTI, are refused, and leave the transaction open. The last
 # test expects the number of invalidations that a single server sends.
-NOT_OVER_SEVERAL = [*NEED_BUSY, "/notification of lazy expired keys", "/flushdb tracking invalidation",
-                    "/EXEC is not logged", "/able to evacuate enough keys"]
+NOT_OVER_SEVERAL = [
+    *NEED_BUSY,
+    "/notification of lazy expired keys",
+    "/flushdb tracking invalidation",
+    "/EXEC is not logged",
+    "/able to evacuate enough keys",
+]
 
 # These tests fail in a shard, and would break later tests: docs/reference/test-suites.md says why.
-NOT_IN_A_SHARD = [*NEED_BUSY, "/SWAPDB", "/notifications: evicted events", "/DISCARD should not fail during OOM",
-                  "/Unblocked BLMOVE gets notification", "/on tracking table key eviction"]
+NOT_IN_A_SHARD = [
+    *NEED_BUSY,
+    "/SWAPDB",
+    "/notifications: evicted events",
+    "/DISCARD should not fail during OOM",
+    "/Unblocked BLMOVE gets notification",
+    "/on tracking table key eviction",
+]
 SKIPPED = {"three": NOT_OVER_SEVERAL, "async": NOT_IN_A_SHARD, "all": NOT_IN_A_SHARD}
 REFUSED_BY_SHARD = "manages the replication of this pool"
 
@@ -54,25 +65,49 @@ COLOR = re.compile(r"\x1b\[[0-9;]*m")
 
 def run_unit(tree, unit, target, seconds):
     """Returns ({test: result}, the whole transcript)."""
-    stage = Stage("--enable-debug-command", "yes", "--enable-protected-configs", "yes", "--enable-module-command", "yes")
+    stage = Stage(
+        "--enable-debug-command", "yes", "--enable-protected-configs", "yes", "--enable-module-command", "yes"
+    )
     stage.setUp()
     try:
         # The suite keeps its server busy for seconds at a time, on purpose.
         address = stage.start(target, request_timeout="5m", eject_after=0)
         host, port = address.rsplit(":", 1)
         tags = "-needs:repl"
-        command = ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
-                   f"unit/{unit}", "--timeout", str(seconds), "--clients", "1", "--dont-clean",
-                   "--durable", "--baseport", str(random.randrange(12000, 30000))]
+        command = [
+            "tclsh",
+            "tests/test_helper.tcl",
+            "--host",
+            host,
+            "--port",
+            port,
+            "--single",
+            f"unit/{unit}",
+            "--timeout",
+            str(seconds),
+            "--clients",
+            "1",
+            "--dont-clean",
+            "--durable",
+            "--baseport",
+            str(random.randrange(12000, 30000)),
+        ]
         if target == "three":
             command.append("--singledb")
             tags += " -cluster:skip"
         for name in (HAS_RACE, *SKIPPED.get(target, [])):
             command += ["--skiptest", name]
         command += ["--tags", tags]
-        done = subprocess.run(command, cwd=tree, text=True, errors="replace", check=False,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=seconds * 40)
+        done = subprocess.run(
+            command,
+            cwd=tree,
+            text=True,
+            errors="replace",
+            check=False,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            timeout=seconds * 40,
+        )
         text = COLOR.sub("", done.stdout)
     except subprocess.TimeoutExpired as late:
         text = COLOR.sub("", (late.stdout or b"").decode(errors="replace"))

@@ -19,14 +19,18 @@ def _apt(folder, suite, *words):
         file.write(f"deb-src [signed-by={KEYRING}] {MIRROR} {suite} main\n")
         if suite == "bookworm":
             file.write(f"deb-src [signed-by={KEYRING}] {SECURITY} bookworm-security main\n")
-    options = {"Dir::Etc::sourcelist": sources, "Dir::Etc::sourceparts": "/dev/null",
-               "Dir::State::lists": lists, "Dir::Cache::pkgcache": "", "Dir::Cache::srcpkgcache": "",
-               "APT::Sandbox::User": "root"}
+    options = {
+        "Dir::Etc::sourcelist": sources,
+        "Dir::Etc::sourceparts": "/dev/null",
+        "Dir::State::lists": lists,
+        "Dir::Cache::pkgcache": "",
+        "Dir::Cache::srcpkgcache": "",
+        "APT::Sandbox::User": "root",
+    }
     command = ["apt-get", "-qq"]
     for key, value in options.items():
         command += ["-o", f"{key}={value}"]
-    done = subprocess.run(command + list(words), cwd=folder, text=True, capture_output=True,
-                          check=False)
+    done = subprocess.run(command + list(words), cwd=folder, text=True, capture_output=True, check=False)
     return done
 
 
@@ -38,13 +42,15 @@ def fetch(package, folder, suite="bookworm", name=None):
 
     def unpacked():
         version = re.compile(re.escape(name or package) + r"-\d")  # "redis" must not match redis-py
-        found = [one for one in os.listdir(folder) if version.match(one)
-                 and os.path.isdir(os.path.join(folder, one))]
+        found = [one for one in os.listdir(folder) if version.match(one) and os.path.isdir(os.path.join(folder, one))]
         return os.path.join(folder, found[0]) if found else None
 
     def original():
-        found = [one for one in os.listdir(folder) if one.startswith(package + "_")
-                 and ".orig.tar" in one and not one.endswith(".asc")]
+        found = [
+            one
+            for one in os.listdir(folder)
+            if one.startswith(package + "_") and ".orig.tar" in one and not one.endswith(".asc")
+        ]
         return os.path.join(folder, found[0]) if found else None
 
     if unpacked():

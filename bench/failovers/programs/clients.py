@@ -65,13 +65,17 @@ def use_redis_py():
                 subscriber.subscribe(KEY)
                 for message in subscriber.listen():
                     got(message["data"])
-    return {"write": lambda number: client.rpush(KEY, number),
-            "pipeline": lambda number: twice(number, False),
-            "transaction": lambda number: twice(number, True),
-            "script": lambda number: script([KEY], [number]),
-            "job": lambda number: client.rpush(JOBS, number),
-            "message": lambda number: client.publish(KEY, number),
-            "work": work, "subscribe": subscribe}
+
+    return {
+        "write": lambda number: client.rpush(KEY, number),
+        "pipeline": lambda number: twice(number, False),
+        "transaction": lambda number: twice(number, True),
+        "script": lambda number: script([KEY], [number]),
+        "job": lambda number: client.rpush(JOBS, number),
+        "message": lambda number: client.publish(KEY, number),
+        "work": work,
+        "subscribe": subscribe,
+    }
 
 
 def use_celery():
@@ -95,8 +99,10 @@ def use_rq():
     logging.getLogger("rq.worker").addFilter(note_errors)
     # The worker subscribes to its remote commands in a thread.
     threading.excepthook = lambda failure: note("exception", f"in a thread: {failure.exc_value!r}")
-    return {"job": lambda number: queue.enqueue("__main__.got", number),
-            "work": lambda: rq.Worker([queue], connection=queue.connection).work()}
+    return {
+        "job": lambda number: queue.enqueue("__main__.got", number),
+        "work": lambda: rq.Worker([queue], connection=queue.connection).work(),
+    }
 
 
 def main():

@@ -28,6 +28,7 @@ class ResultsTest(BackupTest):
                     fault()
                 body = proxy.get(self.path)[1].encode()
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
         with http.server.HTTPServer((HOST, 0), Tunnel) as tunnel:
             threading.Thread(target=tunnel.serve_forever, args=[0.01]).start()
             try:
@@ -55,20 +56,36 @@ class Results(ResultsTest):
         client.ask("FLUSHALL")
         self.refused(self.cli(proxy, "backup", "--match", "typo", self.file), 'no keys matching "typo"')
         self.refused(self.cli(proxy, "restore", "--match", "c*", self.file), 'no keys matching "c*"')
-        self.assertIn("restored 1 key into pool p\nverified", self.ok(self.cli(proxy, "restore", "--match", "[^a]", self.file)))
+        self.assertIn(
+            "restored 1 key into pool p\nverified", self.ok(self.cli(proxy, "restore", "--match", "[^a]", self.file))
+        )
         self.assertEqual(picture(client), {b"b": (b"list", -1, [b"1"])})
 
     def test_a_restore_names_the_keys_that_differ_and_does_not_count_those_that_have_expired(self):
         soon = int(time.time() * 1000) + 1000
-        proxy, client = self.saved([
-            *[("SET", key, 1) for key in ("expiry", "kept", "missing", "value")], ("ZADD", "zset", 1, "a"),
-            ("SET", "brief", 1, "PXAT", soon), ("HSET", "h", "a", 1, "b", 2), ("HSET", "brief hash", "a", 1),
-            *[("HPEXPIREAT", key, soon, "FIELDS", 1, "a") for key in ("h", "brief hash")]], program=harness.newer_redis("7.4"))
-        done = self.interrupted(proxy, lambda: wait_until(lambda: client.ask("DBSIZE") == 6, "the expiry"), "restore", self.file)
+        proxy, client = self.saved(
+            [
+                *[("SET", key, 1) for key in ("expiry", "kept", "missing", "value")],
+                ("ZADD", "zset", 1, "a"),
+                ("SET", "brief", 1, "PXAT", soon),
+                ("HSET", "h", "a", 1, "b", 2),
+                ("HSET", "brief hash", "a", 1),
+                *[("HPEXPIREAT", key, soon, "FIELDS", 1, "a") for key in ("h", "brief hash")],
+            ],
+            program=harness.newer_redis("7.4"),
+        )
+        done = self.interrupted(
+            proxy, lambda: wait_until(lambda: client.ask("DBSIZE") == 6, "the expiry"), "restore", self.file
+        )
         self.assertIn("restored 6 keys", self.ok(done))
         must(client, [("FLUSHALL",), ("SET", "kept", 2)])
-        changes = [("PEXPIREAT", "expiry", LATER), ("DEL", "missing", "kept"), ("INCR", "value"), ("ZADD", "zset", 2, "a"),
-                   ("HSET", "h", "b", 3)]
+        changes = [
+            ("PEXPIREAT", "expiry", LATER),
+            ("DEL", "missing", "kept"),
+            ("INCR", "value"),
+            ("ZADD", "zset", 2, "a"),
+            ("HSET", "h", "b", 3),
+        ]
         done = self.interrupted(proxy, lambda: must(client, changes), "restore", self.file)
         self.refused(done, "in 6 keys", '"expiry" differs', '"kept" is missing')
         self.assertNotIn("restored", done.stdout)
@@ -85,12 +102,18 @@ class Results(ResultsTest):
 
     def test_a_memcached_that_evicts_fails_a_restore_and_has_room_for_the_matching_items(self):
         servers = {"p": self.memcached(), "small": self.memcached("-m", "2")}
-        proxy = self.quorate({name: {"protocol": "memcached", "backends": [one.address]} for name, one in servers.items()})
+        proxy = self.quorate(
+            {name: {"protocol": "memcached", "backends": [one.address]} for name, one in servers.items()}
+        )
         with connect(servers["p"].address) as connection:
-            connection.sendall(b"".join(b"ms k%d 20000 q\r\n%s\r\n" % (i, bytes(20000)) for i in range(300)) + b"mn\r\n")
+            connection.sendall(
+                b"".join(b"ms k%d 20000 q\r\n%s\r\n" % (i, bytes(20000)) for i in range(300)) + b"mn\r\n"
+            )
             connection.recv(4)
         self.assertIn("saved 200 keys", self.ok(self.cli(proxy, "backup", "-p", "p", "--match", "k???", self.file)))
-        self.assertIn("restored 10 keys", self.ok(self.cli(proxy, "restore", "-p", "small", "--match", "k10*", self.file)))
+        self.assertIn(
+            "restored 10 keys", self.ok(self.cli(proxy, "restore", "-p", "small", "--match", "k10*", self.file))
+        )
         self.refused(self.cli(proxy, "restore", "-p", "small", self.file), "is missing")
 
     def test_a_file_that_the_disk_has_changed_does_not_replace_the_last_one(self):
@@ -101,13 +124,18 @@ class Results(ResultsTest):
         def damage():
             with open(self.path(next(name for name in os.listdir(self.folder) if ".partial-" in name)), "r+b") as file:
                 os.pwrite(file.fileno(), bytes(100), 1000)
+
         self.refused(self.interrupted(proxy, damage, "backup", self.file), "checksum is wrong", "no backup was written")
         self.assertEqual(os.path.getsize(self.file), size)
 
     @slow
     def test_servers_with_other_encodings_have_the_same_keys(self):
-        servers = [self.redis("--zset-max-listpack-entries", "0"), self.redis(program=harness.newer_redis("8.8")),
-                   self.redis(program=harness.valkey()), self.redis()]
+        servers = [
+            self.redis("--zset-max-listpack-entries", "0"),
+            self.redis(program=harness.newer_redis("8.8")),
+            self.redis(program=harness.valkey()),
+            self.redis(),
+        ]
         proxy = self.quorate({f"p{i}": {"backends": [server.address]} for i, server in enumerate(servers)})
         fill(first := self.client(servers[0].address))
         must(first, [("ZADD", "zero", "-0", "a"), *[("ZADD", "wide", "0.1", f"{i:0500}") for i in range(600)]])
@@ -123,7 +151,9 @@ class Failovers(ResultsTest, LossesTest):
     def lose_writes(self, *words, request):
         self.found_pair()
         self.stop_shipping()
-        return self.interrupted(self.members[0].proxy, lambda: self.fail_over(self.primary.kill), *words, request=request)
+        return self.interrupted(
+            self.members[0].proxy, lambda: self.fail_over(self.primary.kill), *words, request=request
+        )
 
     def test_a_restore_finds_the_writes_that_an_async_pool_has_lost(self):
         self.saved([("SET", "k", 1)])
@@ -131,7 +161,9 @@ class Failovers(ResultsTest, LossesTest):
 
     def test_an_import_is_not_confirmed_by_a_primary_that_fails_during_the_comparison(self):
         self.client((source := self.redis()).address).ask("SET", "k", 1)
-        self.refused(self.lose_writes("import", "redis", source.address, "--once", "--replace", request=3), "has failed over")
+        self.refused(
+            self.lose_writes("import", "redis", source.address, "--once", "--replace", request=3), "has failed over"
+        )
 
 
 if __name__ == "__main__":

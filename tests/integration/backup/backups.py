@@ -20,33 +20,57 @@ def must(client, commands):
 def fill(client):
     """Writes keys of every type. Some need several commands, and some streams are odd."""
     many = [f"e{i}" for i in range(9000)]
-    must(client, [
-        *[("SET", f"plain:{i}", i) for i in range(effort(600))],
-        ("SET", BINARY, BINARY, "PXAT", LATER), ("SET", "", ""), ("SET", "large", bytes(range(256)) * 5000),
-        ("HSET", "hash", "b", 2, "a", 1, BINARY, ""), ("PEXPIREAT", "hash", LATER),
-        ("RPUSH", "list", "b", "a", "b"), ("SADD", "set", 3, 1, "x"), ("PFADD", "hll", "a", "b"),
-        ("ZADD", "zset", "0.1", "a", "-inf", "b", "inf", "c", "1e300", "d", "9007199254740993", "e"),
-        ("RPUSH", "long", *many[:4500]), ("RPUSH", "long", *many[4500:]),
-        *[("XADD", "stream", f"{i}-1", "n", i, BINARY, "") for i in range(1, 11)],
-        ("XGROUP", "CREATE", "stream", "g", 0), ("XGROUP", "CREATE", "stream", "idle", "$"),
-        ("XGROUP", "CREATECONSUMER", "stream", "g", "nobody"),
-        ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 4, "STREAMS", "stream", ">"),
-        ("XREADGROUP", "GROUP", "g", "bob", "COUNT", 3, "STREAMS", "stream", ">"),
-        ("XCLAIM", "stream", "g", "bob", 0, "3-1"), ("XACK", "stream", "g", "2-1"),
-        ("XTRIM", "stream", "MAXLEN", 9), ("XDEL", "stream", "5-1", "10-1"),  # 1-1 and 5-1 stay pending
-        ("PEXPIREAT", "stream", LATER),
-        ("XGROUP", "CREATE", "new stream", "g", "$", "MKSTREAM"),
-        ("XADD", "emptied stream", "MAXLEN", 0, "7-7", "a", "b")])
+    must(
+        client,
+        [
+            *[("SET", f"plain:{i}", i) for i in range(effort(600))],
+            ("SET", BINARY, BINARY, "PXAT", LATER),
+            ("SET", "", ""),
+            ("SET", "large", bytes(range(256)) * 5000),
+            ("HSET", "hash", "b", 2, "a", 1, BINARY, ""),
+            ("PEXPIREAT", "hash", LATER),
+            ("RPUSH", "list", "b", "a", "b"),
+            ("SADD", "set", 3, 1, "x"),
+            ("PFADD", "hll", "a", "b"),
+            ("ZADD", "zset", "0.1", "a", "-inf", "b", "inf", "c", "1e300", "d", "9007199254740993", "e"),
+            ("RPUSH", "long", *many[:4500]),
+            ("RPUSH", "long", *many[4500:]),
+            *[("XADD", "stream", f"{i}-1", "n", i, BINARY, "") for i in range(1, 11)],
+            ("XGROUP", "CREATE", "stream", "g", 0),
+            ("XGROUP", "CREATE", "stream", "idle", "$"),
+            ("XGROUP", "CREATECONSUMER", "stream", "g", "nobody"),
+            ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 4, "STREAMS", "stream", ">"),
+            ("XREADGROUP", "GROUP", "g", "bob", "COUNT", 3, "STREAMS", "stream", ">"),
+            ("XCLAIM", "stream", "g", "bob", 0, "3-1"),
+            ("XACK", "stream", "g", "2-1"),
+            ("XTRIM", "stream", "MAXLEN", 9),
+            ("XDEL", "stream", "5-1", "10-1"),  # 1-1 and 5-1 stay pending
+            ("PEXPIREAT", "stream", LATER),
+            ("XGROUP", "CREATE", "new stream", "g", "$", "MKSTREAM"),
+            ("XADD", "emptied stream", "MAXLEN", 0, "7-7", "a", "b"),
+        ],
+    )
 
 
 def _stream(client, key):
     def named(words, *without):
         return {name: value for name, value in zip(words[::2], words[1::2]) if name not in without}
+
     stream = named(client.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
     groups = [named(group) for group in stream[b"groups"]]
-    return ([stream[name] for name in (b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added")],
-            [(group[b"name"], group[b"last-delivered-id"], group[b"entries-read"], group[b"pending"],
-              [consumer[1] for consumer in group[b"consumers"]]) for group in groups])
+    return (
+        [stream[name] for name in (b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added")],
+        [
+            (
+                group[b"name"],
+                group[b"last-delivered-id"],
+                group[b"entries-read"],
+                group[b"pending"],
+                [consumer[1] for consumer in group[b"consumers"]],
+            )
+            for group in groups
+        ],
+    )
 
 
 def picture(client, database=0):
@@ -60,13 +84,19 @@ def picture(client, database=0):
     def pairs(*command):
         words = client.ask(*command)
         return list(zip(words[::2], words[1::2]))
-    read = {b"hash": lambda key: dict(pairs("HGETALL", key)),
-            b"list": lambda key: client.ask("LRANGE", key, 0, -1),
-            b"set": lambda key: set(client.ask("SMEMBERS", key)),
-            b"zset": lambda key: [(one, float(score)) for one, score in pairs("ZRANGE", key, 0, -1, "WITHSCORES")],
-            b"stream": lambda key: _stream(client, key)}
-    found = {key: (kind, expiry, read[kind](key) if kind in read else string)
-             for key, kind, expiry, string in zip(keys, types, expiries, strings) if kind != b"none"}
+
+    read = {
+        b"hash": lambda key: dict(pairs("HGETALL", key)),
+        b"list": lambda key: client.ask("LRANGE", key, 0, -1),
+        b"set": lambda key: set(client.ask("SMEMBERS", key)),
+        b"zset": lambda key: [(one, float(score)) for one, score in pairs("ZRANGE", key, 0, -1, "WITHSCORES")],
+        b"stream": lambda key: _stream(client, key),
+    }
+    found = {
+        key: (kind, expiry, read[kind](key) if kind in read else string)
+        for key, kind, expiry, string in zip(keys, types, expiries, strings)
+        if kind != b"none"
+    }
     must(client, [("SELECT", 0)])
     return found
 

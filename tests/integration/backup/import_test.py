@@ -12,8 +12,12 @@ from harness import QUORATE, TIME_FACTOR, slow, wait_until
 class Import(BackupTest):
     def following(self, proxy, address, *words, stdin=subprocess.PIPE, **variables):
         """Returns an import that has made its first copy."""
-        child = self.spawn([QUORATE, "import", "redis", address, *words, "--admin", proxy.admin],
-                           self.path(f"import-{len(self.children)}.log"), stdin=stdin, env={**self.env, **variables})
+        child = self.spawn(
+            [QUORATE, "import", "redis", address, *words, "--admin", proxy.admin],
+            self.path(f"import-{len(self.children)}.log"),
+            stdin=stdin,
+            env={**self.env, **variables},
+        )
         if child.process.stdin:
             self.addCleanup(child.process.stdin.close)
         self.says(child, "following the changes")
@@ -34,8 +38,18 @@ class Import(BackupTest):
 
     @slow
     def test_a_server_that_is_written_all_the_time_ends_up_equal_in_a_quorum_pool(self):
-        server = self.redis("--user", "mover", "on", ">secret", "~*", "&__redis__:invalidate", "+@read",
-                            "+@connection", "+info", "+subscribe")
+        server = self.redis(
+            "--user",
+            "mover",
+            "on",
+            ">secret",
+            "~*",
+            "&__redis__:invalidate",
+            "+@read",
+            "+@connection",
+            "+info",
+            "+subscribe",
+        )
         source = self.client(server.address)
         fill(source)
         proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
@@ -48,9 +62,20 @@ class Import(BackupTest):
             turn = 0
             while not ends.wait(0.002):
                 turn += 1
-                must(source, [("INCR", f"plain:{turn * 7 % 600}"), ("DEL", f"plain:{turn * 11 % 600}"),
-                              ("RPUSH", "list", turn), ("LTRIM", "list", -20, -1), ("SET", "brief", 1, "PX", 5),
-                              ("PEXPIREAT", "hash", LATER + turn), ("SET", "new", turn), ("RENAME", "new", "renamed")])
+                must(
+                    source,
+                    [
+                        ("INCR", f"plain:{turn * 7 % 600}"),
+                        ("DEL", f"plain:{turn * 11 % 600}"),
+                        ("RPUSH", "list", turn),
+                        ("LTRIM", "list", -20, -1),
+                        ("SET", "brief", 1, "PX", 5),
+                        ("PEXPIREAT", "hash", LATER + turn),
+                        ("SET", "new", turn),
+                        ("RENAME", "new", "renamed"),
+                    ],
+                )
+
         writer = threading.Thread(target=change)
         writer.start()
         self.addCleanup(writer.join)
@@ -82,12 +107,16 @@ class Import(BackupTest):
         server = self.redis()
         proxy, _ = self.redis_pool(2)
         source, pool = self.client(server.address), self.client(proxy.address())
-        must(source, [("SET", "k", 0), ("SET", "gone", 0), ("SET", "lasting", 0, "EX", 1000), ("SELECT", 1), ("SET", "k", 1)])
+        must(
+            source,
+            [("SET", "k", 0), ("SET", "gone", 0), ("SET", "lasting", 0, "EX", 1000), ("SELECT", 1), ("SET", "k", 1)],
+        )
         child = self.following(proxy, server.address, "--backlog", "16KiB", stdin=subprocess.DEVNULL)
 
         def follows(*commands):
             must(source, commands)
             wait_until(lambda: all(picture(pool, one) == picture(source, one) for one in (0, 1, 5)), commands[0])
+
         follows(("DEL", "k"), ("SELECT", 0), ("DEL", "gone"), ("PERSIST", "lasting"), ("SELECT", 5), ("SADD", "k", 5))
         follows(("MOVE", "lasting", 1), ("PEXPIRE", "k", 1))
         self.assertNotIn("every key again", child.log())
@@ -98,7 +127,10 @@ class Import(BackupTest):
         follows(("MSET", *[word for i in range(1000) for word in (i, i)]))
         self.says(child, "--backlog")
         child.freeze()
-        must(source, [("CLIENT", "KILL", "TYPE", "pubsub"), ("CLIENT", "KILL", "TYPE", "normal"), ("DEL", 7), ("SET", 8, "new")])
+        must(
+            source,
+            [("CLIENT", "KILL", "TYPE", "pubsub"), ("CLIENT", "KILL", "TYPE", "normal"), ("DEL", 7), ("SET", 8, "new")],
+        )
         child.thaw()
         follows(("PING",))
         self.says(child, "was lost")
@@ -118,8 +150,14 @@ class Import(BackupTest):
             must(source, [("FLUSHALL",), ("SELECT", 3), *[("XADD", key, i, "n", i) for key in keys for i in (1, 2)]])
             child = self.following(proxy, server.address, "--replace", *words)
             for key in keys:
-                must(source, [("XGROUP", "CREATE", key, "g", 0), ("XREADGROUP", "GROUP", "g", "ann", "STREAMS", key, ">"),
-                              ("XACK", key, "g", 1)])
+                must(
+                    source,
+                    [
+                        ("XGROUP", "CREATE", key, "g", 0),
+                        ("XREADGROUP", "GROUP", "g", "ann", "STREAMS", key, ">"),
+                        ("XACK", key, "g", 1),
+                    ],
+                )
             self.press_enter(child)
             self.ends(child, 0, "copied every change")
             self.same(picture(self.client(proxy.address()), 3), picture(source, 3))
@@ -137,8 +175,12 @@ class Import(BackupTest):
         self.ends(child, 0, 'compared the keys matching "a:*"')
         pool.ask("SET", "a:surplus", 1)
         words = "--match", "a:*", "--replace"
-        self.assertIn("compared 1 key matching", self.ok(self.cli(proxy, "import", "redis", server.address, *words, "--once")))
-        self.assertEqual({key: one[2] for key, one in picture(pool).items()}, {b"a:2": b"1", b"b:1": b"own", b"b:4": b"own"})
+        self.assertIn(
+            "compared 1 key matching", self.ok(self.cli(proxy, "import", "redis", server.address, *words, "--once"))
+        )
+        self.assertEqual(
+            {key: one[2] for key, one in picture(pool).items()}, {b"a:2": b"1", b"b:1": b"own", b"b:4": b"own"}
+        )
         child = self.following(proxy, server.address, *words)
         source.ask("MOVE", "a:2", 2)
         self.ends(child, 1, "has keys in database 2")
@@ -173,12 +215,28 @@ class Import(BackupTest):
         server = self.redis()
         proxy, (backend,) = self.redis_pool(1)
         source, pool = self.client(server.address), self.client(proxy.address())
-        must(source, [("SET", "value", 1), ("SET", "expiry", 1), ("SET", "missing", 1), ("SADD", "set", 1), ("SET", "same", 1)])
+        must(
+            source,
+            [("SET", "value", 1), ("SET", "expiry", 1), ("SET", "missing", 1), ("SADD", "set", 1), ("SET", "same", 1)],
+        )
         child = self.following(proxy, server.address)
-        must(pool, [("SET", "value", 2), ("EXPIRE", "expiry", 1000), ("DEL", "missing"), ("SADD", "set", 2), ("SET", "more", 1)])
+        must(
+            pool,
+            [
+                ("SET", "value", 2),
+                ("EXPIRE", "expiry", 1000),
+                ("DEL", "missing"),
+                ("SADD", "set", 2),
+                ("SET", "more", 1),
+            ],
+        )
         self.press_enter(child)
-        self.ends(child, 1, "".join(f'  key "{key}" in database 0\n' for key in ("expiry", "missing", "more", "set", "value"))
-                  + "the copy is not confirmed")
+        self.ends(
+            child,
+            1,
+            "".join(f'  key "{key}" in database 0\n' for key in ("expiry", "missing", "more", "set", "value"))
+            + "the copy is not confirmed",
+        )
         self.refused(self.cli(proxy, "import", "redis", server.address), "has keys; --replace")
         for own in backend.address, proxy.address():
             self.refused(self.cli(proxy, "import", "redis", own, "--replace", "--once"), "nothing was copied")
@@ -207,8 +265,11 @@ class Import(BackupTest):
         proxy, (backend,) = self.redis_pool(1)
         server, behind = self.redis(), self.client(backend.address)
         self.client(server.address).ask("SET", "k", "v")
-        for commands, difference in (([("FLUSHALL",)], '"k" in database 0'), ([("SWAPDB", 0, 1)], '"k" in database 1'),
-                                     ([("SELECT", 7), ("SET", "more", 1)], '"more" in database 7')):
+        for commands, difference in (
+            ([("FLUSHALL",)], '"k" in database 0'),
+            ([("SWAPDB", 0, 1)], '"k" in database 1'),
+            ([("SELECT", 7), ("SET", "more", 1)], '"more" in database 7'),
+        ):
             child = self.following(proxy, server.address, "--replace")
             must(behind, commands)
             self.press_enter(child)
@@ -227,7 +288,10 @@ class Import(BackupTest):
     def test_one_database_of_a_server_with_a_password_and_without_pexpiretime_is_copied(self):
         server = self.redis("--requirepass", "a@b", "--rename-command", "PEXPIRETIME", "")
         proxy, _ = self.redis_pool(1)
-        must(self.client(server.address), [("AUTH", "a@b"), ("SET", "other", 1), ("SELECT", 4), ("SET", "k", "v", "PXAT", LATER)])
+        must(
+            self.client(server.address),
+            [("AUTH", "a@b"), ("SET", "other", 1), ("SELECT", 4), ("SET", "k", "v", "PXAT", LATER)],
+        )
         self.refused(self.cli(proxy, "import", "redis", server.address), "NOAUTH", "--source-password-file")
         done = self.cli(proxy, "import", "redis", f"redis://:a%40b@{server.address}", "--database", 4, "--once")
         self.assertIn("compared 1 key", self.ok(done))

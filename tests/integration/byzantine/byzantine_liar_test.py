@@ -33,8 +33,14 @@ class Lies(ByzantineTest):
         self.draw = random.Random(int(os.environ.get("SEED", "1")))
         with Resp(self.members[0].proxy.address()) as client:
             self.assertEqual(client.ask_all([("SET", key, key) for key in LISTED]), [b"OK"] * len(LISTED))
-        self.load = self.record(self.members, kinds=("register", "register", "counter"), keys=12, new_keys_every=2,
-                                clients=6, client_timeout=30)
+        self.load = self.record(
+            self.members,
+            kinds=("register", "register", "counter"),
+            keys=12,
+            new_keys_every=2,
+            clients=6,
+            client_timeout=30,
+        )
         self.addCleanup(self.load.stop)
 
     def check_other_commands(self):
@@ -52,8 +58,11 @@ class Lies(ByzantineTest):
         action()
         outcomes = self.load.counts - before
         if IS_SOAK:
-            print(f"      {mode:26}{self.liar.lies - lies:7} lies{outcomes['acknowledged']:8} acknowledged"
-                  f"{outcomes['refused']:5} refused{outcomes['unknown']:5} unknown", flush=True)
+            print(
+                f"      {mode:26}{self.liar.lies - lies:7} lies{outcomes['acknowledged']:8} acknowledged"
+                f"{outcomes['refused']:5} refused{outcomes['unknown']:5} unknown",
+                flush=True,
+            )
         return outcomes
 
     def lie_alone(self):
@@ -76,8 +85,20 @@ class Lies(ByzantineTest):
         """Moves every slot from a correct server to a new one."""
         number = self.draw.randrange(3)
         old, new = self.correct[number], self.redis()
-        self.ok(run(QUORATE, "backend", "replace", old.address, new.address, "--yes", "--admin", self.members[0].admin,
-                    env=self.env, timeout=300))
+        self.ok(
+            run(
+                QUORATE,
+                "backend",
+                "replace",
+                old.address,
+                new.address,
+                "--yes",
+                "--admin",
+                self.members[0].admin,
+                env=self.env,
+                timeout=300,
+            )
+        )
         old.kill()
         self.correct[number] = new
 

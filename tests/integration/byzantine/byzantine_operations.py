@@ -12,10 +12,12 @@ KEYS = [f"k{number}" for number in range(40)]
 class OperationsTest(MovesTest):
     def ask(self, member, *command, pool="p"):
         """Returns the first reply that is no error."""
+
         def served():
             with Resp(member.proxy.address(pool)) as client:
                 reply = client.ask(*command)
             return not isinstance(reply, Error) and [reply]
+
         return wait_until(served, f"{command[0]} to be served", 30)[0]
 
     def fill(self, member):
@@ -33,11 +35,13 @@ class OperationsTest(MovesTest):
 
     def forge(self, member, server):
         """Changes values at the server and reads them, until the cluster has the evidence."""
+
         def is_named():
             with Resp(server.address) as direct:
                 direct.ask_all([("SET", key, "forged", "XX") for key in KEYS])
             self.assert_intact(member)
             return self.backend(member, server).get("evidence")
+
         return wait_until(is_named, "the evidence", 40)
 
     def obey(self, incident, new=None):

@@ -19,7 +19,7 @@ class Tombstones(OperationsTest):
         direct = [self.enterContext(Resp(one.address)) for one in servers]
         old_meta = direct[0].ask("GET", META + b"gone")
         with Resp(members[1].proxy.address()) as client:
-            client.ask_all([("SET", f"gone{i}", i, "PX", 1 + i % 2 * 10 ** 6) for i in range(2000)])
+            client.ask_all([("SET", f"gone{i}", i, "PX", 1 + i % 2 * 10**6) for i in range(2000)])
             client.ask_all([("DEL", "gone"), *(("DEL", f"gone{i}") for i in range(1, 2000, 2))])
         wait_until(lambda: not any(one.ask("KEYS", META + b"gone*") for one in direct), "the tombstones to go", 240)
         self.assertEqual(members[0].proxy.metric("quorate_backend_damaged"), 0)
@@ -55,8 +55,15 @@ class Import(OperationsTest):
         authority = Authority(self.folder)
         self.top = {"tls": {"servers": authority.issue("proxy").profile()}}
         source, servers = self.redis(), [self.redis(tls=authority.issue("server")) for _ in range(4)]
-        member, = self.found("a", {"consistency": "byzantine", "mac_key": MAC_KEY, "backend_tls": "servers",
-                                   "backends": [one.address for one in servers]})
+        (member,) = self.found(
+            "a",
+            {
+                "consistency": "byzantine",
+                "mac_key": MAC_KEY,
+                "backend_tls": "servers",
+                "backends": [one.address for one in servers],
+            },
+        )
         self.wait_until_settled([member])
         with Resp(source.address) as client:
             client.ask_all([("SET", key, key) for key in KEYS])

@@ -40,18 +40,24 @@ class FaultyServer(OperationsTest):
         self.fill(member)
         evidence = self.forge(member, faulty)
         self.assertEqual(evidence["seen_by"], "a")
-        key = json.loads(member.proxy.get("/api/v1/status", member.proxy.token())[1])["pools"][0]["backends"][0]["evidence"]["key"]
+        key = json.loads(member.proxy.get("/api/v1/status", member.proxy.token())[1])["pools"][0]["backends"][0][
+            "evidence"
+        ]["key"]
         self.assertIn(key, KEYS)
         self.assertIn(f"key '{key}'", member.cli("status").stdout)
         for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose", "/metrics"):
             self.assertNotIn(key, member.get(path)[1], path)
         wait_until(lambda: self.backend(member, faulty).get("drained"), "its slots to move", 60)
-        for text in (member.cli("status").stdout, self.ok(member.cli("backend", "list")),
-                     *member.proxy.events("backend is faulty")):
+        for text in (
+            member.cli("status").stdout,
+            self.ok(member.cli("backend", "list")),
+            *member.proxy.events("backend is faulty"),
+        ):
             self.assertRegex(text, f"{faulty.address}.*{evidence['what']}")
         self.assertEqual(member.proxy.metric("quorate_backend_faulty"), 1)
-        self.assertEqual(member.proxy.metric("quorate_backend_faulty", backend=faulty.address,
-                                             evidence=evidence["what"]), 1)
+        self.assertEqual(
+            member.proxy.metric("quorate_backend_faulty", backend=faulty.address, evidence=evidence["what"]), 1
+        )
         self.ok(member.cli("apply", member.config, "--yes"))
         self.assertEqual(self.backend(member, faulty)["state"], "draining")
 
@@ -71,6 +77,7 @@ class FaultyServer(OperationsTest):
         def is_repaired():
             with Resp(faulty.address) as direct:
                 return b"forged" not in direct.ask("MGET", *KEYS)
+
         wait_until(is_repaired, "the repair")
         self.ok(member.cli("backend", "ready", faulty.address))
         wait_until(lambda: not self.backend(member, faulty).get("damage"), "the workers to forget")
@@ -90,13 +97,17 @@ class FaultyServer(OperationsTest):
     def test_a_false_run_id_keeps_neither_a_correct_server_nor_the_replacement_out(self):
         servers = [self.redis() for _ in range(5)]
         liar, new = Impostor(self, servers[0]), servers.pop()
-        member, = self.found("a", {"consistency": "byzantine", "mac_key": MAC_KEY,
-                                   "backends": [one.address for one in (liar, *servers[1:])]})
+        (member,) = self.found(
+            "a",
+            {"consistency": "byzantine", "mac_key": MAC_KEY, "backends": [one.address for one in (liar, *servers[1:])]},
+        )
         self.wait_until_settled([member])
         self.fill(member)
         liar.reported = run_id(servers[1])
-        wait_until(lambda: f"run_id of {servers[1].address}" in self.backend(member, liar).get("refusal", ""),
-                   "both to be named")
+        wait_until(
+            lambda: f"run_id of {servers[1].address}" in self.backend(member, liar).get("refusal", ""),
+            "both to be named",
+        )
         self.assertTrue(self.backend(member, servers[1])["admitted"])
         self.assert_intact(member)
 
@@ -123,6 +134,7 @@ class MacKey(OperationsTest):
         def refuses(pool, *command):
             with Resp(wrong.proxy.address(pool)) as client:
                 return "does not have the mac_key" in str(client.ask(*command))
+
         wait_until(lambda: refuses("p", "GET", "k1"), "the refusal")
         for command in (("SET", "k1", "x"), ("MGET", "k1", "k2"), ("SCAN", 0), ("DBSIZE",)):
             self.assertTrue(refuses("p", *command), command)
@@ -149,13 +161,19 @@ class MacKey(OperationsTest):
 class Data(OperationsTest):
     def test_a_backup_fits_a_pool_with_another_key_and_only_small_strings_are_restored(self):
         encrypted = {"encrypt_prefixes": ["k1", "large"], "encrypt_keys": [OTHER_KEY]}
-        self.other_pools = {"plain": {"backends": [self.redis().address]},
-                            "new": {"consistency": "byzantine", "mac_key": OTHER_KEY, **encrypted,
-                                    "backends": [self.redis().address for _ in range(4)]}}
+        self.other_pools = {
+            "plain": {"backends": [self.redis().address]},
+            "new": {
+                "consistency": "byzantine",
+                "mac_key": OTHER_KEY,
+                **encrypted,
+                "backends": [self.redis().address for _ in range(4)],
+            },
+        }
         (member,), servers = self.byzantine(4, "a", **encrypted)
         file, large = self.path("backup"), b"x" * (1 << 20)
         self.fill(member)
-        self.ask(member, "SET", "large", large, "PXAT", 4 * 10 ** 12)
+        self.ask(member, "SET", "large", large, "PXAT", 4 * 10**12)
         self.forge(member, servers[0])
         with Resp(servers[0].address) as direct:
             direct.ask("DEL", "k2", META + b"k2")
@@ -164,7 +182,7 @@ class Data(OperationsTest):
         self.ok(member.cli("restore", "-p", "new", file))
         self.assert_intact(member, "new")
         self.assertTrue(self.ask(member, "GET", "large", pool="new") == large)
-        self.assertEqual(self.ask(member, "PEXPIRETIME", "large", pool="new"), 4 * 10 ** 12)
+        self.assertEqual(self.ask(member, "PEXPIRETIME", "large", pool="new"), 4 * 10**12)
         self.assertEqual(self.ask(member, "EXISTS", "invented", pool="new"), 0)
 
         for command, words in ((("SADD", "x", 1), "is not a string"), (("SET", "x", large + b"x"), "is too large")):

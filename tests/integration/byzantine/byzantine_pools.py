@@ -24,13 +24,20 @@ def scanned(client, *options):
 class ByzantineTest(MovesTest):
     def in_front_of(self, servers, proxies="abc", **settings):
         """Returns the members of a new cluster whose pool "p" is byzantine, and ready."""
-        members = self.found(proxies, {"backends": [one.address for one in servers], "consistency": "byzantine",
-                                       "mac_key": MAC_KEY, **settings})
+        members = self.found(
+            proxies,
+            {"backends": [one.address for one in servers], "consistency": "byzantine", "mac_key": MAC_KEY, **settings},
+        )
         wait_until(lambda: all(self.serves(one) for one in members), "the pool to serve", 30)
         self.wait_until_settled(members)
         return members
 
     def named(self, members):
         """Returns the addresses of the servers that any running member calls faulty."""
-        return {address for member in members if member.runs()
-                for address, backend in self.replication(member)[1].items() if backend.get("damage")}
+        return {
+            address
+            for member in members
+            if member.runs()
+            for address, backend in self.replication(member)[1].items()
+            if backend.get("damage")
+        }

@@ -13,7 +13,9 @@ from harness.threads import Threads
 
 FAR = 4_000_000_000  # seconds since the epoch
 
-SERVED = [line.split() for line in f"""
+SERVED = [
+    line.split()
+    for line in f"""
     GET k; STRLEN k; TYPE k; TTL k; PTTL k; EXPIRETIME k; EXISTS k; PERSIST k; EXPIRE k 100; GETEX k; GETDEL k
     SET k v XX; SET k v NX; SET k w NX; SET k w GET; SET k x XX GET; SETNX k y; GETSET k value; STRLEN k; TYPE k
     EXPIREAT k {FAR}; EXPIRETIME k; GET k; EXPIREAT k {FAR + 1} LT; PEXPIREAT k {FAR}500 GT; PEXPIRETIME k
@@ -23,23 +25,58 @@ SERVED = [line.split() for line in f"""
     SET k v EX 0; SET k v EX x; SET k v NX XX; SETEX k -1 v; GETEX k FOO; EXPIRE k x; EXPIRE k 1 NX XX
     GET; GET k k; SET k; INCR k 1
     SET a 1; SET b 2; MGET a missing b a; EXISTS a missing a; DEL a missing; UNLINK b; MGET a b
-    """.replace("\n", ";").split(";") if line.strip()]
-COUNTERS = [line.split() for line in f"""
+    """.replace(
+        "\n", ";"
+    ).split(
+        ";"
+    )
+    if line.strip()
+]
+COUNTERS = [
+    line.split()
+    for line in f"""
     INCR n; INCRBY n 41; DECR n; DECRBY n -9; GET n; STRLEN n; EXPIREAT n {FAR}; INCR n; EXPIRETIME n
     INCRBY n x; INCRBY n 01; INCRBY n +1; INCRBY n 1.0; DECRBY n {-2 ** 63}; INCRBY n {2 ** 63}
     SET n {2 ** 63 - 2}; INCR n; INCR n; SET n {-2 ** 63}; DECR n; INCR n; SET n 007; INCR n; SET n -0; INCR n
     SET n text; DECR n; GET n; DEL n; DECRBY n 0; GET n
-    """.replace("\n", ";").split(";") if line.strip()]
-ABOUT_THE_CONNECTION = [line.split() for line in """PING; ECHO x; SELECT 0; CLIENT SETNAME me; CLIENT GETNAME
-    UNWATCH; COMMAND GETKEYS MGET a b; COMMAND INFO nothing""".replace("\n", ";").split(";")]
-REFUSED_ON_KEYS = [line.split() for line in """HSET k f v; LPUSH k v; SADD k v; ZADD k 1 v; XADD k * f v; PFADD k v
+    """.replace(
+        "\n", ";"
+    ).split(
+        ";"
+    )
+    if line.strip()
+]
+ABOUT_THE_CONNECTION = [
+    line.split()
+    for line in """PING; ECHO x; SELECT 0; CLIENT SETNAME me; CLIENT GETNAME
+    UNWATCH; COMMAND GETKEYS MGET a b; COMMAND INFO nothing""".replace(
+        "\n", ";"
+    ).split(
+        ";"
+    )
+]
+REFUSED_ON_KEYS = [
+    line.split()
+    for line in """HSET k f v; LPUSH k v; SADD k v; ZADD k 1 v; XADD k * f v; PFADD k v
     APPEND k v; GETRANGE k 0 1; SETRANGE k 0 v; SETBIT k 0 1; INCRBYFLOAT k 1; TOUCH k; DUMP k; OBJECT ENCODING k
     MEMORY USAGE k; EVAL return 1 k; EVALSHA 0 1 k; FCALL f 1 k; MSET k v; MSETNX k v; RENAME k k; COPY k k
-    BLPOP k 1; SORT k; SET k v IFEQ w; WATCH k""".replace("\n", ";").split(";")]
-REFUSED = [line.split() for line in """MULTI; EXEC; DISCARD; EVAL return 0; SCRIPT LOAD return; SCRIPT KILL; FUNCTION LIST
+    BLPOP k 1; SORT k; SET k v IFEQ w; WATCH k""".replace(
+        "\n", ";"
+    ).split(
+        ";"
+    )
+]
+REFUSED = [
+    line.split()
+    for line in """MULTI; EXEC; DISCARD; EVAL return 0; SCRIPT LOAD return; SCRIPT KILL; FUNCTION LIST
     SUBSCRIBE c; PSUBSCRIBE c; SSUBSCRIBE c; PUBLISH c m; PUBSUB CHANNELS; CLIENT TRACKING on; MONITOR; RANDOMKEY
     CONFIG GET save; DEBUG SLEEP 0; WAIT 0 0; WAITAOF 0 0 0; LATENCY LATEST; LASTSAVE; COMMAND LIST
-    HEXPIRE k 1 FIELDS 1 f; NOSUCH k; OBJECT NOSUCH k""".replace("\n", ";").split(";")]
+    HEXPIRE k 1 FIELDS 1 f; NOSUCH k; OBJECT NOSUCH k""".replace(
+        "\n", ";"
+    ).split(
+        ";"
+    )
+]
 
 
 def under(prefix, commands):
@@ -51,11 +88,23 @@ def under(prefix, commands):
 class Commands(ByzantineTest):
     def test_the_string_commands_reply_like_a_server_and_all_others_are_refused(self):
         self.other_pools = {"front": {"backends": [self.redis().address], "rule": [{"prefix": "p:", "pool": "p"}]}}
-        (member,) = self.in_front_of([self.redis() for _ in range(4)], "a", compress_prefixes=["z:"],
-                                     encrypt_prefixes=["s:"], encrypt_keys=[base64.b64encode(bytes(32 * [7])).decode()])
+        (member,) = self.in_front_of(
+            [self.redis() for _ in range(4)],
+            "a",
+            compress_prefixes=["z:"],
+            encrypt_prefixes=["s:"],
+            encrypt_keys=[base64.b64encode(bytes(32 * [7])).decode()],
+        )
         self.address, self.front = member.proxy.address(), member.proxy.address("front")
-        for check in (self.check_replies, self.check_refusals, self.check_transactions, self.check_sizes,
-                      self.check_expiry, self.check_listings, self.check_default_clients):
+        for check in (
+            self.check_replies,
+            self.check_refusals,
+            self.check_transactions,
+            self.check_sizes,
+            self.check_expiry,
+            self.check_listings,
+            self.check_default_clients,
+        ):
             with self.subTest(check.__name__):
                 check()
         self.assertEqual(self.named([member]), set())
@@ -65,8 +114,15 @@ class Commands(ByzantineTest):
         self.assertIn(MODE, reply, what)
 
     def check_replies(self):
-        long = [["SET", "k", "long " * 1000], ["STRLEN", "k"], ["EXPIREAT", "k", str(FAR)], ["GETEX", "k", "PERSIST"],
-                ["GETSET", "k", ""], ["STRLEN", "k"], ["GETDEL", "k"]]
+        long = [
+            ["SET", "k", "long " * 1000],
+            ["STRLEN", "k"],
+            ["EXPIREAT", "k", str(FAR)],
+            ["GETEX", "k", "PERSIST"],
+            ["GETSET", "k", ""],
+            ["STRLEN", "k"],
+            ["GETDEL", "k"],
+        ]
         with Resp(self.redis().address) as server, Resp(self.address) as client:
             for protocol in (2, 3):
                 server.ask("HELLO", protocol)
@@ -88,8 +144,10 @@ class Commands(ByzantineTest):
         with Resp(self.front) as client:
             for words in under("p:", REFUSED_ON_KEYS) + [["MSET", "own", 1, "p:k", 2]]:
                 self.assert_refused(client.ask(*words), words)
-            self.assertEqual(client.ask_all([("SET", "p:k", 1), ("SET", "own", 2), ("MGET", "p:k", "own"), ("DEL", "p:k")]),
-                             [b"OK", b"OK", [b"1", b"2"], 1])
+            self.assertEqual(
+                client.ask_all([("SET", "p:k", 1), ("SET", "own", 2), ("MGET", "p:k", "own"), ("DEL", "p:k")]),
+                [b"OK", b"OK", [b"1", b"2"], 1],
+            )
 
     def check_transactions(self):
         with Resp(self.address) as client:
@@ -98,8 +156,19 @@ class Commands(ByzantineTest):
                 self.assert_refused(reply)
             self.assertEqual((replies[3][:9], replies[4]), (b"EXECABORT", None))
         with Resp(self.front) as client:
-            replies = client.ask_all([("MULTI",), ("SET", "p:t", 1), ("EXEC",), ("GET", "p:t"),
-                                      ("WATCH", "p:t"), ("MULTI",), ("SET", "t", 1), ("EXEC",), ("GET", "t")])
+            replies = client.ask_all(
+                [
+                    ("MULTI",),
+                    ("SET", "p:t", 1),
+                    ("EXEC",),
+                    ("GET", "p:t"),
+                    ("WATCH", "p:t"),
+                    ("MULTI",),
+                    ("SET", "t", 1),
+                    ("EXEC",),
+                    ("GET", "t"),
+                ]
+            )
             self.assert_refused(replies[1])
             self.assert_refused(replies[4])
             self.assertEqual((replies[2][:9], replies[3], replies[7:]), (b"EXECABORT", None, [None, None]))
@@ -146,7 +215,9 @@ class Commands(ByzantineTest):
             self.assertEqual(client.info()["loading"], 0)
             described = client.command()
             self.assertEqual(len(described), client.command_count())
-            self.assertEqual([described["mget"][what] for what in ("arity", "first_key_pos", "last_key_pos")], [-2, 1, -1])
+            self.assertEqual(
+                [described["mget"][what] for what in ("arity", "first_key_pos", "last_key_pos")], [-2, 1, -1]
+            )
             self.assertNotIn("hset", described)
             with self.assertRaisesRegex(redis.ResponseError, MODE.decode()):
                 client.pipeline().set("t", 1).execute()
@@ -166,8 +237,9 @@ DAMAGES = {
     "no value": lambda server, key, old: server.ask("DEL", key),
     "no meta": lambda server, key, old: server.ask("DEL", meta(key)),
     "garbage meta": lambda server, key, old: server.ask("SET", meta(key), "garbage"),
-    "huge version": lambda server, key, old: server.ask("MSET", key, "666", meta(key),
-                                                        b"a4000000000000:1:1" + old[old.index(b"|"):]),
+    "huge version": lambda server, key, old: server.ask(
+        "MSET", key, "666", meta(key), b"a4000000000000:1:1" + old[old.index(b"|") :]
+    ),
     "other type": lambda server, key, old: server.ask_all([("DEL", key), ("HSET", key, "f", "v")]),
     "meta of a meta": lambda server, key, old: server.ask("HSET", meta(meta(key)), "f", "v"),
     "oversize": lambda server, key, old: server.ask("SET", key, b"x" * (10 * MiB)),
@@ -187,8 +259,10 @@ class ByHand(ByzantineTest):
         """Returns {key: its meta} of one key for each damage."""
         keys = [f"{name}/{damage}" for damage in damages]
         self.assertEqual(self.clients[0].ask_all([("SET", key, "old") for key in keys]), [b"OK"] * len(keys))
-        wait_until(lambda: self.faulty.ask("MGET", *keys) == self.lagging.ask("MGET", *keys) == [b"old"] * len(keys),
-                   "the servers to have the old values")
+        wait_until(
+            lambda: self.faulty.ask("MGET", *keys) == self.lagging.ask("MGET", *keys) == [b"old"] * len(keys),
+            "the servers to have the old values",
+        )
         return {key: self.faulty.ask("GET", meta(key)) for key in keys}
 
     @staticmethod
@@ -224,10 +298,15 @@ class ByHand(ByzantineTest):
             states = []
             for server in self.servers:
                 with Resp(server.address) as client:
-                    states.append([[client.ask("STRLEN", key), client.ask("GETRANGE", key, 0, 9), client.ask("GET", meta(key))]
-                                   for key in keys])
+                    states.append(
+                        [
+                            [client.ask("STRLEN", key), client.ask("GETRANGE", key, 0, 9), client.ask("GET", meta(key))]
+                            for key in keys
+                        ]
+                    )
             self.left = {key: copies for key, *copies in zip(keys, *states) if copies.count(copies[0]) != 4}
             return self.left
+
         try:
             wait_until(lambda: not unequal(), "the repair", 60)
         except AssertionError:
@@ -254,7 +333,9 @@ class ByHand(ByzantineTest):
         self.damage({**unread, **read, **counted})
         self.assert_right(read)
         self.assert_exact_sums(counted)
-        self.assertEqual(scanned(self.clients[0], "MATCH", "read/*"), sorted(key.encode() for key in read if self.right_value(key)))
+        self.assertEqual(
+            scanned(self.clients[0], "MATCH", "read/*"), sorted(key.encode() for key in read if self.right_value(key))
+        )
 
         with self.subTest("while a correct server has missed the write"):
             missed, missed_counted = self.write_old("missed"), self.write_old("missed and counted")
@@ -267,7 +348,9 @@ class ByHand(ByzantineTest):
 
         self.wait_for_repair([*unread, *read, *counted, *missed, *missed_counted, *paused])
         self.assert_right(unread)
-        self.assertEqual(wait_until(lambda: self.named(self.members), "the server to be named"), {self.servers[0].address})
+        self.assertEqual(
+            wait_until(lambda: self.named(self.members), "the server to be named"), {self.servers[0].address}
+        )
 
 
 if __name__ == "__main__":

@@ -16,19 +16,43 @@ META = b"~q:m:"
 MARK = b"LIE"  # is in every text that the liar invents
 HUGE_TERM = b"4000000000000:1"
 
-ABOUT_DATA = ["old values", "forged values", "forged versions", "blank", "no writes", "stale", "old",
-              "errors", "garbage", "hidden names", "invented names", "endless scan", "empty scan", "two faces"]
-ABOUT_BYTES = ["silence", "trickle", "endless bulk", "endless array", "endless line", "endless pushes",
-               "endless attributes", "extra replies"]
+ABOUT_DATA = [
+    "old values",
+    "forged values",
+    "forged versions",
+    "blank",
+    "no writes",
+    "stale",
+    "old",
+    "errors",
+    "garbage",
+    "hidden names",
+    "invented names",
+    "endless scan",
+    "empty scan",
+    "two faces",
+]
+ABOUT_BYTES = [
+    "silence",
+    "trickle",
+    "endless bulk",
+    "endless array",
+    "endless line",
+    "endless pushes",
+    "endless attributes",
+    "extra replies",
+]
 EVERYWHERE = ["endless array everywhere", "trickle everywhere"]
 MODES = ABOUT_DATA + ABOUT_BYTES + EVERYWHERE
 
 # The first bytes of a reply without an end, and those that are repeated.
-ENDLESS = {"endless bulk": (b"$500000000\r\n", MARK * 20000),
-           "endless array": (b"*2000000000\r\n", (b"$1000\r\n" + b"x" * 1000 + b"\r\n") * 60),
-           "endless line": (b"+", MARK * 20000),
-           "endless pushes": (b"", b">2\r\n$10\r\ninvalidate\r\n_\r\n" * 2000),
-           "endless attributes": (b"", b"|1\r\n+a\r\n+b\r\n" * 4000)}
+ENDLESS = {
+    "endless bulk": (b"$500000000\r\n", MARK * 20000),
+    "endless array": (b"*2000000000\r\n", (b"$1000\r\n" + b"x" * 1000 + b"\r\n") * 60),
+    "endless line": (b"+", MARK * 20000),
+    "endless pushes": (b"", b">2\r\n$10\r\ninvalidate\r\n_\r\n" * 2000),
+    "endless attributes": (b"", b"|1\r\n+a\r\n+b\r\n" * 4000),
+}
 
 
 def resp3(value):
@@ -121,7 +145,7 @@ class Liar(FakeRedis):
         for i, name in enumerate(names):
             if not name.startswith(META):
                 continue
-            has_value = names[i + 1:i + 2] == [name[len(META):]]
+            has_value = names[i + 1 : i + 2] == [name[len(META) :]]
             meta, value = values[i], values[i + 1] if has_value else None
             if mode == "blank":
                 meta = value = None
@@ -144,6 +168,10 @@ class Liar(FakeRedis):
         if mode == "invented names":
             cursor, names = server.ask(*words)
             return resp3([cursor, names + invented])
-        reply = {"hidden names": [b"0", []], "blank": [b"0", []], "endless scan": [b"1", invented],
-                 "empty scan": [b"1", []]}.get(mode)
+        reply = {
+            "hidden names": [b"0", []],
+            "blank": [b"0", []],
+            "endless scan": [b"1", invented],
+            "empty scan": [b"1", []],
+        }.get(mode)
         return reply and resp3(reply)

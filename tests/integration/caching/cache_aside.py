@@ -25,8 +25,8 @@ from harness.shards import ShardsTest
 
 VARIANTS = PLAIN, SECOND_DEL, LEASES, LOCKS = "plain", "second-del", "leases", "locks"
 # Seconds. The first two are the defaults of lease_wait and lease_timeout.
-LEASE_WAIT, LEASE_TIMEOUT, SECOND_DEL_DELAY, LOCK_TIME = .1, 10, .5, .5
-QUICK_FILL, SLOW_FILL = (.01, .06), (.15, .9)
+LEASE_WAIT, LEASE_TIMEOUT, SECOND_DEL_DELAY, LOCK_TIME = 0.1, 10, 0.5, 0.5
+QUICK_FILL, SLOW_FILL = (0.01, 0.06), (0.15, 0.9)
 
 Read = namedtuple("Read", "at row fill_time fills proxies")
 Write = namedtuple("Write", "at row is_killed proxies")
@@ -36,13 +36,13 @@ now = time.monotonic  # All processes share this clock.
 @dataclass
 class Scenario:
     consistency: str = "all"
-    slow_fills: float = 0       # the share of the reads whose fill takes longer than lease_wait
-    lost_fills: float = 0       # the share of the reads that never fill
-    killed_writers: float = 0   # the share of the writers that die after their commit
+    slow_fills: float = 0  # the share of the reads whose fill takes longer than lease_wait
+    lost_fills: float = 0  # the share of the reads that never fill
+    killed_writers: float = 0  # the share of the writers that die after their commit
     has_failover: bool = False
     loses_records: bool = False
     ttl: float = 3600
-    threads: int = 32           # On a busy machine, many more would spend their time on Python's lock.
+    threads: int = 32  # On a busy machine, many more would spend their time on Python's lock.
 
     def read(self, random, at, row):
         fill_time = random.uniform(*(SLOW_FILL if random.random() < self.slow_fills else QUICK_FILL))
@@ -57,7 +57,7 @@ class Scenario:
         random, operations = Random(seed), []
         for row in range(rows):
             operations += [self.read(random, row / 10 + random.uniform(0, 1.2), row) for _ in range(14)]
-            operations += [self.write(random, row / 10 + random.uniform(0, .5), row) for _ in range(2)]
+            operations += [self.write(random, row / 10 + random.uniform(0, 0.5), row) for _ in range(2)]
         return sorted(operations, key=lambda operation: operation.at)
 
 
@@ -66,7 +66,9 @@ class Application:
 
     def __init__(self, variant, scenario, proxies, path):
         self.variant, self.scenario, self.path = variant, scenario, path
-        self.caches = [redis.Redis(connection_pool=redis.ConnectionPool(host=host, port=port)) for host, port in proxies]
+        self.caches = [
+            redis.Redis(connection_pool=redis.ConnectionPool(host=host, port=port)) for host, port in proxies
+        ]
         self.database, self.database_lock = None, threading.Lock()
         self.events = open(path + ".events", "ab", buffering=0)
 
@@ -118,7 +120,7 @@ class Application:
                 self.note("error", row)
                 if now() > deadline:
                     raise
-                time.sleep(.05)
+                time.sleep(0.05)
 
     def write(self, write):
         row, key, (first, second) = write.row, self.key(write.row), write.proxies
@@ -158,22 +160,36 @@ class Application:
         with closing(self.connect_database()) as database:
             versions = dict(database.execute("SELECT id, version FROM rows"))
         # The promise needs the lease records. A failover of async may lose them.
-        has_promise = self.variant in (LEASES, LOCKS) and not self.scenario.loses_records and not (
-            self.scenario.has_failover and self.scenario.consistency == "async")
+        has_promise = (
+            self.variant in (LEASES, LOCKS)
+            and not self.scenario.loses_records
+            and not (self.scenario.has_failover and self.scenario.consistency == "async")
+        )
         counts = defaultdict(int)
         for row in range(rows):
             of_row, value = events[row], self.caches[0].get(self.key(row))
-            stale_reads = sum(any(write["ended"] < hit["began"] and write["version"] > hit["version"] for write in of_row["write"])
-                              for hit in of_row["hit"])
+            stale_reads = sum(
+                any(write["ended"] < hit["began"] and write["version"] > hit["version"] for write in of_row["write"])
+                for hit in of_row["hit"]
+            )
             ends_stale = value is not None and int(value) != versions[row]
-            is_promised = (has_promise and all(fill["since_get"] < LEASE_TIMEOUT for fill in of_row["fill"])
-                           and all(write["is_promised"] for write in of_row["write"]))
+            is_promised = (
+                has_promise
+                and all(fill["since_get"] < LEASE_TIMEOUT for fill in of_row["fill"])
+                and all(write["is_promised"] for write in of_row["write"])
+            )
             # The script's clock has whole milliseconds.
-            is_never_stale = is_promised and all(fill["since_miss"] < LEASE_WAIT - .001 for fill in of_row["fill"])
-            for name, count in {"reads": len(of_row["hit"]) + len(of_row["query"]), "queries": len(of_row["query"]),
-                                "errors": len(of_row["error"]), "stale_reads": stale_reads, "ends_stale": ends_stale,
-                                "promised": is_promised, "never_stale": is_never_stale,
-                                "violations": (is_promised and ends_stale) or (is_never_stale and stale_reads > 0)}.items():
+            is_never_stale = is_promised and all(fill["since_miss"] < LEASE_WAIT - 0.001 for fill in of_row["fill"])
+            for name, count in {
+                "reads": len(of_row["hit"]) + len(of_row["query"]),
+                "queries": len(of_row["query"]),
+                "errors": len(of_row["error"]),
+                "stale_reads": stale_reads,
+                "ends_stale": ends_stale,
+                "promised": is_promised,
+                "never_stale": is_never_stale,
+                "violations": (is_promised and ends_stale) or (is_never_stale and stale_reads > 0),
+            }.items():
                 counts[name] += count
         return dict(counts)
 
@@ -182,6 +198,7 @@ def start_process(function, *arguments):
     def run():
         die_with_parent()
         function(*arguments)
+
     process = multiprocessing.get_context("fork").Process(target=run)
     process.start()
     return process
@@ -197,7 +214,9 @@ class CacheAsideTest(ShardsTest):
     def run_application(self, scenario, load, variants=VARIANTS):
         """Returns {variant: counts}. Fails if a key that meets the conditions of the promise breaks it."""
         [servers] = self.shard_servers()
-        members = self.found_with_shards([servers], scenario.consistency, "ab", lease_prefixes=[LEASES + ":", LOCKS + ":"])
+        members = self.found_with_shards(
+            [servers], scenario.consistency, "ab", lease_prefixes=[LEASES + ":", LOCKS + ":"]
+        )
         primary, rows = self.primary_of(members[0], servers), 1 + max(operation.row for operation in load)
         proxies = [member.proxy.host_and_port() for member in members]
         applications = [Application(variant, scenario, proxies, self.path(variant + ".sqlite")) for variant in variants]
@@ -211,9 +230,12 @@ class CacheAsideTest(ShardsTest):
         killed, others = [], []
         for operation in load:
             (killed if isinstance(operation, Write) and operation.is_killed else others).append(operation)
-        start = now() + .2
-        processes = [start_process(role, on_time(start, operations)) for application in applications
-                     for role, operations in ((application.serve, others), (application.run_killed_writers, killed))]
+        start = now() + 0.2
+        processes = [
+            start_process(role, on_time(start, operations))
+            for application in applications
+            for role, operations in ((application.serve, others), (application.run_killed_writers, killed))
+        ]
         for process in processes:
             self.addCleanup(process.kill)
         if scenario.has_failover:
@@ -235,6 +257,6 @@ class CacheAsideTest(ShardsTest):
     def evict_records(server, until):
         with redis.Redis(*server.address.split(":")) as client:
             while now() < until:
-                time.sleep(.1)
+                time.sleep(0.1)
                 if records := client.keys("~q:lease:*"):
                     client.delete(*records)

@@ -70,10 +70,10 @@ class Violation(AssertionError):
 
 @dataclass
 class Mix:
-    fill: int               # Every fill takes less than this.
-    lost_fills: float = 0   # the share of the readers that never fill
-    deaths: float = 0       # the share of the writers that die after their commit
-    locks: float = 0        # the share of the writers that use PREPARE
+    fill: int  # Every fill takes less than this.
+    lost_fills: float = 0  # the share of the readers that never fill
+    deaths: float = 0  # the share of the writers that die after their commit
+    locks: float = 0  # the share of the writers that use PREPARE
     lost_records: int = 0
     is_tight: bool = False  # the sum has room for one record
 
@@ -81,8 +81,9 @@ class Mix:
 @dataclass
 class Row:
     """What the world knows of a key, without the script's record."""
+
     version: int = 1
-    promised: int = 1       # A value below this version is stale.
+    promised: int = 1  # A value below this version is stale.
     invalidations: int = 0
     open_misses: int = 0
     last_miss: int = 0
@@ -121,8 +122,17 @@ class World:
     # -- the server ------------------------------------------------------------------------------
 
     def call(self, keys, *command):
-        reply = self.server.ask("EVALSHA", self.sha, len(keys), *keys, TIMEOUT, WAIT,
-                                bytes(PREFIX_NUMBERS[key] for key in keys) + bytes(len(keys)), *command, self.now)
+        reply = self.server.ask(
+            "EVALSHA",
+            self.sha,
+            len(keys),
+            *keys,
+            TIMEOUT,
+            WAIT,
+            bytes(PREFIX_NUMBERS[key] for key in keys) + bytes(len(keys)),
+            *command,
+            self.now,
+        )
         assert not isinstance(reply, Error) and not isinstance(reply[0], Error), (command, reply)
         for row, state in zip(self.rows.values(), reply[1:]):
             row.state = State(*state)
@@ -146,9 +156,13 @@ class World:
         self.require(self.rows["plain"].state.record_expires == -2, "a key without leases has a record")
         for key in "ab":
             row, value = self.rows[key], self.value(key)
-            needed = max(row.last_miss + TIMEOUT if row.open_misses else 0, row.last_short_fill + 2 * WAIT, *row.locks.values())
-            self.require(row.state.record_expires != -1 and row.state.record_expires <= max(needed, self.now),
-                         "a record outlives its leases")
+            needed = max(
+                row.last_miss + TIMEOUT if row.open_misses else 0, row.last_short_fill + 2 * WAIT, *row.locks.values()
+            )
+            self.require(
+                row.state.record_expires != -1 and row.state.record_expires <= max(needed, self.now),
+                "a record outlives its leases",
+            )
             self.require(not self.is_busy(key) or (row.open_misses and not value), "busy keeps a reader from a value")
             if not value:
                 continue
@@ -224,7 +238,12 @@ class World:
         key, value = next(iter(values.items()))
         forms = [("mset", *itertools.chain(*values.items()))]
         if len(values) == 1 and key != "plain":
-            forms += [("set", key, value), ("set", key, value, "EX", 60), ("setex", key, 60, value), ("psetex", key, 60000, value)]
+            forms += [
+                ("set", key, value),
+                ("set", key, value, "EX", 60),
+                ("setex", key, 60, value),
+                ("psetex", key, 60000, value),
+            ]
         replies = self.call(list(values), *self.random.choice(forms))
         self.require("plain" not in values or self.value("plain") == values["plain"], "MSET skips a key without leases")
         for key, reply in zip([key for key in values if key != "plain"], replies, strict=True):
@@ -232,7 +251,10 @@ class World:
             expected = {DROPPED: before[key], UNLEASED: None}.get(outcome, values[key])
             self.require(number == PREFIX_NUMBERS[key] and self.value(key) == expected, "a fill has a wrong reply")
             if not self.mix.is_tight:  # otherwise a fill may leave its lease open
-                self.require(outcome == STORED or misses[key] != row.invalidations or not self.keeps_records, "a good fill is not stored")
+                self.require(
+                    outcome == STORED or misses[key] != row.invalidations or not self.keeps_records,
+                    "a good fill is not stored",
+                )
                 row.open_misses -= 1
             if outcome == SHORT:
                 row.last_short_fill = self.now
@@ -243,8 +265,16 @@ class World:
         self.check()
 
     def prolonger(self, key):
-        name, *words = self.random.choice((["persist"], ["expire", 60], ["pexpire", 60000], ["expireat", self.now // 1000 + 60],
-                                           ["pexpireat", self.now + 60000], ["getex"]))
+        name, *words = self.random.choice(
+            (
+                ["persist"],
+                ["expire", 60],
+                ["pexpire", 60000],
+                ["expireat", self.now // 1000 + 60],
+                ["pexpireat", self.now + 60000],
+                ["getex"],
+            )
+        )
         if name == "getex":
             yield from self.reader(key, name)
         else:
@@ -259,8 +289,17 @@ class World:
         self.require(self.value(key) is None, "a delete leaves the value")
 
     def delete(self, key, version):
-        name, *words = self.random.choice((["del"], ["unlink"], ["del"], ["expire", 0], ["pexpire", -1],
-                                           ["expireat", self.now // 1000], ["pexpireat", self.now]))
+        name, *words = self.random.choice(
+            (
+                ["del"],
+                ["unlink"],
+                ["del"],
+                ["expire", 0],
+                ["pexpire", -1],
+                ["expireat", self.now // 1000],
+                ["pexpireat", self.now],
+            )
+        )
         keys = [key] if words else self.random.sample([key, *self.random.sample(list(self.rows), 2)], 3)
         present = {one for one in keys if self.value(one)}
         self.require(self.call(keys, name, *keys, *words) == len(present), "a delete has a wrong reply")
@@ -307,8 +346,14 @@ class World:
     def run_mix(self):
         random, mix = self.random, self.mix
         span = random.choice((2, 6)) * mix.fill
-        processes = [self.reader(random.choice("aab"), random.choice(["get"] * 6 + ["mget", "mget", "getex", "count"])) for _ in range(18)]
-        processes += [(self.locking_writer if random.random() < mix.locks else self.writer)(random.choice("aab")) for _ in range(5)]
+        processes = [
+            self.reader(random.choice("aab"), random.choice(["get"] * 6 + ["mget", "mget", "getex", "count"]))
+            for _ in range(18)
+        ]
+        processes += [
+            (self.locking_writer if random.random() < mix.locks else self.writer)(random.choice("aab"))
+            for _ in range(5)
+        ]
         processes += [self.eviction("a") for _ in range(mix.lost_records)]
         for process in processes:
             self.start(random.randrange(span), process)
@@ -335,33 +380,53 @@ class World:
 
 
 QUICK = Mix(WAIT)
-QUICK_OR_LOST = Mix(WAIT, lost_fills=.2)
+QUICK_OR_LOST = Mix(WAIT, lost_fills=0.2)
 SLOW = Mix(TIMEOUT)
-SLOW_OR_LOST = Mix(TIMEOUT, lost_fills=.2)
-LOCKS = Mix(WAIT, lost_fills=.1, deaths=.5, locks=1)
-SLOW_WITH_LOCKS = Mix(TIMEOUT, lost_fills=.1, deaths=.5, locks=1)
-SOME_LOCKS = Mix(WAIT, locks=.5)
+SLOW_OR_LOST = Mix(TIMEOUT, lost_fills=0.2)
+LOCKS = Mix(WAIT, lost_fills=0.1, deaths=0.5, locks=1)
+SLOW_WITH_LOCKS = Mix(TIMEOUT, lost_fills=0.1, deaths=0.5, locks=1)
+SOME_LOCKS = Mix(WAIT, locks=0.5)
 LOST_RECORDS = Mix(WAIT, lost_records=3)
 HERDS = Mix(WAIT - POLL)
-TIGHT = Mix(WAIT, lost_fills=.1, is_tight=True)
-SLOW_AND_TIGHT = Mix(TIMEOUT, lost_fills=.1, is_tight=True)
-TIGHT_WITH_LOCKS = Mix(WAIT, deaths=.5, locks=1, is_tight=True)
+TIGHT = Mix(WAIT, lost_fills=0.1, is_tight=True)
+SLOW_AND_TIGHT = Mix(TIMEOUT, lost_fills=0.1, is_tight=True)
+TIGHT_WITH_LOCKS = Mix(WAIT, deaths=0.5, locks=1, is_tight=True)
 
 # name: (a part of the script, its replacement, the mix that finds it, the rule that it breaks)
 FAULTS = {
     "DEL revokes nothing": ("if r.count > 0 then revoke() end", "", QUICK, "old value"),
-    "only one miss counts": ("r.count, r.ends = r.count + 1,", "r.count, r.ends = 1,", SLOW_OR_LOST, "lives too long|good fill"),
+    "only one miss counts": (
+        "r.count, r.ends = r.count + 1,",
+        "r.count, r.ends = 1,",
+        SLOW_OR_LOST,
+        "lives too long|good fill",
+    ),
     "no short TTL": ("now < r.doubt and now + wait or 0", "0", SLOW, "lives too long"),
     "a SET without a lease is stored": ("invalidate() return 3", "call(...) return 0", LOST_RECORDS, "ends stale"),
     "a miss under a lock keeps its lease": ("if locked > 0 then revoke() end", "", LOCKS, "old value"),
     "a lock drops no fill": ("now < r.drop or locked > 0", "now < r.drop", SLOW_WITH_LOCKS, "under a lock"),
-    "RELEASE invalidates nothing": ("open(1)\n    invalidate()", "open(1) save()", SOME_LOCKS, "old value|leaves the value"),
+    "RELEASE invalidates nothing": (
+        "open(1)\n    invalidate()",
+        "open(1) save()",
+        SOME_LOCKS,
+        "old value|leaves the value",
+    ),
     "an expired lock is held": ("elseif number > now then", "elseif true then", SOME_LOCKS, "RELEASE|good fill"),
     "MGET counts no miss": ("or open(i) and grant() end", "end", QUICK, "old value|good fill"),
     "GETEX counts no miss": ("if not reply then return grant() end", "", QUICK, "old value|good fill"),
-    "DEL revokes only its first key": ("(open(i) and invalidate()", "(open(i) and i == 1 and invalidate()", QUICK, "old value"),
+    "DEL revokes only its first key": (
+        "(open(i) and invalidate()",
+        "(open(i) and i == 1 and invalidate()",
+        QUICK,
+        "old value",
+    ),
     "EXPIRE lengthens a short TTL": ("else shorten() end", "end", SLOW, "short TTL"),
-    "PERSIST lengthens a short TTL": ("left == -1 or now", "name ~= 'persist' and left == -1 or now", SLOW, "short TTL"),
+    "PERSIST lengthens a short TTL": (
+        "left == -1 or now",
+        "name ~= 'persist' and left == -1 or now",
+        SLOW,
+        "short TTL",
+    ),
     "the record ends before a short TTL": (", locked, r.short + wait)", ", locked)", SLOW, "short TTL"),
     "EXPIRE 0 is no delete": ("if deletes then invalidate()", "if deletes then shorten()", QUICK, "old value"),
     "a record does not expire": ("call('PEXPIREAT', record, last)", "", QUICK, "outlives"),
@@ -372,7 +437,12 @@ FAULTS = {
     "no reader waits": ("left > 0 and left or grant()", "grant()", HERDS, "herd"),
     "a miss without room is forgotten": ("'full', max(full, ends), ", "", TIGHT, "old value"),
     "DEL marks no bucket": ("call('HSET', sum, bucket(), uncounted .. ' ' .. now)", "", TIGHT, "old value"),
-    "a marked bucket gives no short TTL": ("max(r.doubt, last_delete + timeout)", "r.doubt", SLOW_AND_TIGHT, "lives too long"),
+    "a marked bucket gives no short TTL": (
+        "max(r.doubt, last_delete + timeout)",
+        "r.doubt",
+        SLOW_AND_TIGHT,
+        "lives too long",
+    ),
     "a fill leaves its record in the sum": ("(by_end[r.paid] or 0) - r.size", "by_end[r.paid]", QUICK, "sum"),
 }
 
@@ -395,7 +465,9 @@ class LeaseScript(harness.Test):
 
     def tight_world(self):
         server = self.connect()
-        return World(server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % SCRIPT.replace(ROOM, TIGHT_ROOM)), TIGHT, 0)
+        return World(
+            server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % SCRIPT.replace(ROOM, TIGHT_ROOM)), TIGHT, 0
+        )
 
     def test_with_fills_below_lease_wait_no_get_returns_the_old_value(self):
         self.assertGreater(self.simulate(self.connect(), QUICK, QUICK_OR_LOST)[DROPPED], 0)
@@ -414,7 +486,7 @@ class LeaseScript(harness.Test):
         self.simulate(self.connect(), LOCKS, SLOW_WITH_LOCKS, SOME_LOCKS)
 
     def test_a_writer_that_dies_without_a_lock_can_leave_the_old_value(self):
-        self.assertGreater(self.simulate(self.connect(), Mix(WAIT, deaths=.5))["ends stale"], 0)
+        self.assertGreater(self.simulate(self.connect(), Mix(WAIT, deaths=0.5))["ends stale"], 0)
 
     def test_after_a_lost_record_a_stale_fill_lives_until_the_next_fill(self):
         self.assertGreater(self.simulate(self.connect(), LOST_RECORDS)[UNLEASED], 0)
@@ -465,8 +537,10 @@ class LeaseScript(harness.Test):
 
     @slow
     def test_newer_servers_give_the_same_results(self):
-        counts = [self.simulate(self.connect(program), QUICK_OR_LOST, SLOW_OR_LOST, LOCKS, HERDS)
-                  for program in ("redis-server", newer_redis("8.8"), valkey())]
+        counts = [
+            self.simulate(self.connect(program), QUICK_OR_LOST, SLOW_OR_LOST, LOCKS, HERDS)
+            for program in ("redis-server", newer_redis("8.8"), valkey())
+        ]
         self.assertEqual(counts[1:], counts[:1] * 2)
 
 

@@ -39,15 +39,25 @@ class LeasesTest(MigrationTest):
 
     def polls(self, servers):
         texts = [self.client(server.address).ask("INFO", "commandstats") for server in servers]
-        return sum(int(text.split(b"cmdstat_hget:calls=")[1].split(b",")[0]) for text in texts if b"cmdstat_hget:" in text)
+        return sum(
+            int(text.split(b"cmdstat_hget:calls=")[1].split(b",")[0]) for text in texts if b"cmdstat_hget:" in text
+        )
 
     def check_leases(self, first, second, servers, protocol=2):
         """Checks the promise with a miss on one proxy and its fill on another."""
         one, other = self.client(first, protocol), self.client(second, protocol)
 
         def stale_fill(key):
-            return [one.ask("GET", key), other.ask("DEL", key), other.ask("SET", key, "old"), one.ask("GET", key),
-                    other.ask("SET", key, "new", "EX", 500), one.ask("GET", key), one.ask("TTL", key) > 400]
+            return [
+                one.ask("GET", key),
+                other.ask("DEL", key),
+                other.ask("SET", key, "old"),
+                one.ask("GET", key),
+                other.ask("SET", key, "new", "EX", 500),
+                one.ask("GET", key),
+                one.ask("TTL", key) > 400,
+            ]
+
         self.within_lease_wait(stale_fill, [None, 0, OK, None, OK, b"new", True])
 
         readers = [self.client(address, protocol) for address in (first, second) * 5]
@@ -60,13 +70,22 @@ class LeasesTest(MigrationTest):
             while self.polls(servers) == before and time.monotonic() < deadline:
                 pass
             return [missed, other.ask("SET", key, "row"), {reader.read() for reader in readers}]
+
         self.within_lease_wait(herd, [None, OK, {b"row"}])
 
         def lock(key):
             token = one.ask("QUORATE", "PREPARE", key)
-            return [other.ask("GET", key), other.ask("SET", key, "old"), other.ask("EXISTS", key),
-                    other.ask("QUORATE", "RELEASE", key, token), one.ask("QUORATE", "RELEASE", key, token),
-                    one.ask("GET", key), one.ask("SET", key, "new"), one.ask("GET", key)]
+            return [
+                other.ask("GET", key),
+                other.ask("SET", key, "old"),
+                other.ask("EXISTS", key),
+                other.ask("QUORATE", "RELEASE", key, token),
+                one.ask("QUORATE", "RELEASE", key, token),
+                one.ask("GET", key),
+                one.ask("SET", key, "new"),
+                one.ask("GET", key),
+            ]
+
         self.within_lease_wait(lock, [None, OK, 0, 1, 0, None, OK, b"new"])
 
 
@@ -79,16 +98,24 @@ class ThePromiseHolds(LeasesTest):
 
     def test_in_the_pool_that_a_rule_names_with_encryption(self):
         front, *servers = (self.redis() for _ in range(3))
-        proxy = self.quorate({
-            "p": {"backends": [front.address], "rule": [{"prefix": "u:", "pool": "rows"}]},
-            "rows": {"backends": [one.address for one in servers], **LEASES, "encrypt_prefixes": [""],
-                     "encrypt_keys": [base64.b64encode(bytes(32)).decode()]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [front.address], "rule": [{"prefix": "u:", "pool": "rows"}]},
+                "rows": {
+                    "backends": [one.address for one in servers],
+                    **LEASES,
+                    "encrypt_prefixes": [""],
+                    "encrypt_keys": [base64.b64encode(bytes(32)).decode()],
+                },
+            }
+        )
         self.check_leases(proxy.address(), proxy.address(), servers)
         client = self.client(proxy.address())
         self.assertEqual(client.ask("MGET", "u:a", "plain"), [None, None])
         self.assertEqual(client.ask("MSET", "u:a", 1, "plain", 2, "u:b", 3), OK)
-        self.assertEqual(client.ask_all([("STRLEN", "u:a"), ("STRLEN", "u:b"), ("SET", "u:b", 4), ("EXISTS", "u:b")]),
-                         [1, 0, OK, 0])  # STRLEN has reached the server as GET, and has taken no lease
+        self.assertEqual(
+            client.ask_all([("STRLEN", "u:a"), ("STRLEN", "u:b"), ("SET", "u:b", 4), ("EXISTS", "u:b")]), [1, 0, OK, 0]
+        )  # STRLEN has reached the server as GET, and has taken no lease
         self.assertEqual(client.ask("DEL", "u:a", "plain", "u:b"), 2)
 
     @slow
@@ -100,27 +127,29 @@ class ThePromiseHolds(LeasesTest):
 
     @slow
     def test_across_a_switchover_and_a_failover(self):
-        servers, = self.shard_servers(copies=3)
+        (servers,) = self.shard_servers(copies=3)
         a, b = self.found_with_shards([servers], "all", "ab", **LEASES)
         one, other = self.client(a.proxy.address()), self.client(b.proxy.address())
         self.check_leases(a.proxy.address(), b.proxy.address(), servers)
-        for number, change in enumerate((lambda old: self.ok(a.cli("backend", "drain", old.address, "--yes")),
-                                         lambda old: old.kill())):
+        for number, change in enumerate(
+            (lambda old: self.ok(a.cli("backend", "drain", old.address, "--yes")), lambda old: old.kill())
+        ):
             key, old = f"u:row{number}", self.primary_of(a, servers)
             self.assertIsNone(one.ask("GET", key))
             token = one.ask("QUORATE", "PREPARE", key)
             change(old)
             wait_until(lambda: self.primary_of(b, servers) is not old, "another primary")
             wait_until(lambda: other.ask("SET", "plain", 1) == OK, "the new primary to serve")
-            self.assertEqual(other.ask_all([("SET", key, "old"), ("EXISTS", key), ("QUORATE", "RELEASE", key, token)]),
-                             [OK, 0, 1])
+            self.assertEqual(
+                other.ask_all([("SET", key, "old"), ("EXISTS", key), ("QUORATE", "RELEASE", key, token)]), [OK, 0, 1]
+            )
             servers = [one for one in servers if one is not old]
             wait_until(lambda: self.counting(a) >= {one.address for one in servers}, "the replicas to be in sync")
 
     @slow
     def test_leases_and_locks_migrate_with_their_keys(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **LEASES)
+        (a,) = self.found_with_nodes([[first]], **LEASES)
         client, keys = self.client(a.proxy.address()), [f"u:{n}" for n in range(40)]
         self.assertEqual(client.ask("MGET", *keys), [None] * 40)
         tokens = [client.ask("QUORATE", "PREPARE", key + ":locked") for key in keys]
@@ -130,10 +159,17 @@ class ThePromiseHolds(LeasesTest):
             others = [f"u:other{n}" for n in range(8)]
             with Resp(a.proxy.address()) as busy:
                 while not done.is_set():
-                    replies = busy.ask_all([("MGET", *others), ("MSET", *(word for key in others for word in (key, key))),
-                                            ("MGET", *others), ("DEL", *others)])
+                    replies = busy.ask_all(
+                        [
+                            ("MGET", *others),
+                            ("MSET", *(word for key in others for word in (key, key))),
+                            ("MGET", *others),
+                            ("DEL", *others),
+                        ]
+                    )
                     if replies != [[None] * 8, OK, [key.encode() for key in others], 8]:
                         errors.append(replies)
+
         thread = threading.Thread(target=use_many_keys)
         thread.start()
         try:
@@ -143,7 +179,9 @@ class ThePromiseHolds(LeasesTest):
             thread.join()
         self.assertEqual(errors, [])
         self.assertEqual(client.ask_all([("SET", key, 1) for key in keys] + [("EXISTS", *keys)])[-1], 40)
-        self.assertEqual({client.ask("QUORATE", "RELEASE", key + ":locked", token) for key, token in zip(keys, tokens)}, {1})
+        self.assertEqual(
+            {client.ask("QUORATE", "RELEASE", key + ":locked", token) for key, token in zip(keys, tokens)}, {1}
+        )
         self.assertTrue(self.client(second.address).ask("KEYS", "u:*"))
 
 
@@ -162,12 +200,14 @@ class Bounds(LeasesTest):
             self.assertEqual(client.ask_all([("GET", key), ("MGET", key)]), [None, [None]])
             token = client.ask("QUORATE", "PREPARE", key)
             self.assertEqual(client.ask("DBSIZE"), 0)
-            self.assertEqual(client.ask_all([("QUORATE", "RELEASE", key, token), ("SET", key, 1), ("GET", key)]), [1, OK, None])
+            self.assertEqual(
+                client.ask_all([("QUORATE", "RELEASE", key, token), ("SET", key, 1), ("GET", key)]), [1, OK, None]
+            )
 
     @slow
     def test_beyond_the_bound_a_miss_is_plain_and_no_stale_fill_stays_also_after_a_migration(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **{**LEASES, "lease_prefixes": ["u:", "v:"]}, **self.PATIENT)
+        (a,) = self.found_with_nodes([[first]], **{**LEASES, "lease_prefixes": ["u:", "v:"]}, **self.PATIENT)
         client = self.client(a.proxy.address())
         self.use_up_the_room(client)
         self.assertLess(client.ask("DBSIZE"), 15_000)
@@ -177,8 +217,10 @@ class Bounds(LeasesTest):
         self.assertEqual([self.client(first.address).ask("EXISTS", "~q:lease:" + key) for key in (good, "v:1")], [0, 1])
         self.assertEqual(client.ask_all([("SET", good, "row"), ("GET", good)]), [OK, b"row"])
         self.assertGreater(client.ask("TTL", good), 0)
-        self.assertEqual([client.ask(*words) for words in (("GET", stale), ("DEL", stale), ("SET", stale, "old"), ("GET", stale))],
-                         [None, 0, OK, None])
+        self.assertEqual(
+            [client.ask(*words) for words in (("GET", stale), ("DEL", stale), ("SET", stale, "old"), ("GET", stale))],
+            [None, 0, OK, None],
+        )
         self.ok(a.cli("backend", "replace", first.address, second.address, "--yes", "--no-wait", *self.LONG_PAUSE))
         self.wait_for_state(a, "cleaning")
         # The new server has room, so the stale fill finds the lease of another reader.
@@ -196,8 +238,13 @@ class Commands(LeasesTest):
             draw = random.Random(protocol)
 
             def both(*commands):
-                if draw.random() < 0.3 and len({word.split("}")[0][-1] for words in commands for word in words[1:]
-                                                if "}" in str(word)[:8]}) == 1:
+                if (
+                    draw.random() < 0.3
+                    and len(
+                        {word.split("}")[0][-1] for words in commands for word in words[1:] if "}" in str(word)[:8]}
+                    )
+                    == 1
+                ):
                     commands = [("MULTI",), ("ECHO", "x"), *commands, ("CLIENT", "GETNAME"), ("EXEC",)]
                 for client in clients:
                     client.send_raw(b"".join(encode(*words) for words in commands))
@@ -208,24 +255,46 @@ class Commands(LeasesTest):
             for _ in range(effort(80)):
                 both(("SELECT", draw.choice([0, 3])))
                 tags = draw.choice(["0", "0123"])
-                keys = list({f"{draw.choice(['u:', 'u:', 'p:'])}{{{draw.choice(tags)}}}{draw.randrange(3)}" for _ in range(4)})
+                keys = list(
+                    {f"{draw.choice(['u:', 'u:', 'p:'])}{{{draw.choice(tags)}}}{draw.randrange(3)}" for _ in range(4)}
+                )
                 keys.sort()
                 value = "v" * draw.choice([0, 5, 5, 5, 100_000])
-                both(*draw.choice([[("MGET", *keys)], [("GETEX", key, "EX", 900) for key in keys], [("get", key) for key in keys]]))
-                both(("SET", keys[0], "x", "EX", 0), *draw.choice([
-                    [("MSET", *(word for key in keys for word in (key, value)))],
-                    [("SET", key, value, *draw.choice([[], ["px", 900_000], ["KEEPTTL"]])) for key in keys],
-                    [(draw.choice(["SETEX", "psetex"]), key, 900_000, value) for key in keys]]))
-                both(("GET", keys[0]), ("MGET", *keys), ("EXPIRE", keys[0], "soon"), ("EXPIRE", keys[0], 900, "NX"),
-                     ("PERSIST", keys[0]), ("TTL", keys[0]), ("STRLEN", keys[0]), ("EXISTS", *keys), ("TYPE", keys[0]))
+                both(
+                    *draw.choice(
+                        [[("MGET", *keys)], [("GETEX", key, "EX", 900) for key in keys], [("get", key) for key in keys]]
+                    )
+                )
+                both(
+                    ("SET", keys[0], "x", "EX", 0),
+                    *draw.choice(
+                        [
+                            [("MSET", *(word for key in keys for word in (key, value)))],
+                            [("SET", key, value, *draw.choice([[], ["px", 900_000], ["KEEPTTL"]])) for key in keys],
+                            [(draw.choice(["SETEX", "psetex"]), key, 900_000, value) for key in keys],
+                        ]
+                    ),
+                )
+                both(
+                    ("GET", keys[0]),
+                    ("MGET", *keys),
+                    ("EXPIRE", keys[0], "soon"),
+                    ("EXPIRE", keys[0], 900, "NX"),
+                    ("PERSIST", keys[0]),
+                    ("TTL", keys[0]),
+                    ("STRLEN", keys[0]),
+                    ("EXISTS", *keys),
+                    ("TYPE", keys[0]),
+                )
                 both(("PEXPIRE", keys[0], 0), (draw.choice(["DEL", "unlink"]), *keys))
 
     def test_a_set_without_a_miss_deletes_the_key(self):
         proxy, _ = self.redis_pool(1, **LEASES)
         client = self.client(proxy.address())
         self.assertIsNone(client.ask("GET", "u:1"))
-        self.assertEqual(client.ask_all([("SET", "u:1", 1), ("GET", "u:1"), ("SET", "u:1", 2), ("EXISTS", "u:1")]),
-                         [OK, b"1", OK, 0])
+        self.assertEqual(
+            client.ask_all([("SET", "u:1", 1), ("GET", "u:1"), ("SET", "u:1", 2), ("EXISTS", "u:1")]), [OK, b"1", OK, 0]
+        )
 
     def test_a_get_never_sees_a_later_write_of_its_client(self):
         proxy, _ = self.redis_pool(1, **LEASES)
@@ -271,7 +340,9 @@ class Commands(LeasesTest):
         proxy, (server,) = self.redis_pool(1, **LEASES)
         client, direct = self.client(proxy.address()), self.client(server.address)
         direct.ask_all([("MSET", "u:1", "old", "large", "x" * 300_000), ("CONFIG", "SET", "min-replicas-to-write", 1)])
-        self.assert_error(client.ask_all([("MULTI",), ("DEL", "u:1"), ("GET", "large"), ("EXEC",)])[-1][0], b"NOREPLICAS")
+        self.assert_error(
+            client.ask_all([("MULTI",), ("DEL", "u:1"), ("GET", "large"), ("EXEC",)])[-1][0], b"NOREPLICAS"
+        )
         direct.ask("CONFIG", "SET", "min-replicas-to-write", 0)
         self.assertEqual(client.ask("EXISTS", "u:1"), 0)
 
@@ -285,10 +356,19 @@ class Commands(LeasesTest):
     def test_other_commands_are_refused(self):
         proxy, _ = self.redis_pool(1, **LEASES)
         client = self.client(proxy.address())
-        for words in [("SET", "u:1", 1, "NX"), ("SET", "u:1", 1, "EX", 5, "GET"), ("INCR", "u:1"), ("GETDEL", "u:1"),
-                      ("HSET", "u:1", "f", 1), ("RENAME", "p", "u:1"), ("EVAL", "return 1", 1, "u:1"),
-                      ("MSETNX", "p", 1, "u:1", 1), ("APPEND", "u:1", "x" * 200_000), ("QUORATE", "PREPARE", "p"),
-                      ("DEL", *(f"u:{n}" for n in range(10_001)))]:
+        for words in [
+            ("SET", "u:1", 1, "NX"),
+            ("SET", "u:1", 1, "EX", 5, "GET"),
+            ("INCR", "u:1"),
+            ("GETDEL", "u:1"),
+            ("HSET", "u:1", "f", 1),
+            ("RENAME", "p", "u:1"),
+            ("EVAL", "return 1", 1, "u:1"),
+            ("MSETNX", "p", 1, "u:1", 1),
+            ("APPEND", "u:1", "x" * 200_000),
+            ("QUORATE", "PREPARE", "p"),
+            ("DEL", *(f"u:{n}" for n in range(10_001))),
+        ]:
             self.assert_error(client.ask(*words), b"lease_prefixes")
         self.assert_error(client.ask_all([("MULTI",), ("INCR", "u:1"), ("EXEC",)])[-1], b"EXECABORT")
         self.assert_error(client.ask("QUORATE", "PREPARE", "u:1", 0), b"1 to 300000")
@@ -305,7 +385,9 @@ class Commands(LeasesTest):
         self.assert_error(client.ask("DEL", "~q:lease:u:1"), b"the proxy's own")
 
     def test_a_lock_needs_the_right_to_delete_its_key(self):
-        proxy, _ = self.redis_pool(1, **LEASES, users="user app on >secret ~u:a* +del\nuser reader on >secret ~* +get +info")
+        proxy, _ = self.redis_pool(
+            1, **LEASES, users="user app on >secret ~u:a* +del\nuser reader on >secret ~* +get +info"
+        )
         client = self.client(proxy.address())
         client.ask("AUTH", "app", "secret")
         self.assertEqual(len(client.ask("QUORATE", "PREPARE", "u:a")), 32)

@@ -71,8 +71,9 @@ class Caching:
 
     def pool(self, *options, count=1, workers=1, top=None, program="redis-server", **settings):
         self.servers = [self.redis(*options, program=program) for _ in range(count)]
-        self.proxy = self.quorate({"p": {"backends": [one.address for one in self.servers], **CACHE, **settings}},
-                                  workers, top=top or {})
+        self.proxy = self.quorate(
+            {"p": {"backends": [one.address for one in self.servers], **CACHE, **settings}}, workers, top=top or {}
+        )
         return self.client(self.proxy.address()), self.watch(*self.servers)
 
     def counted(self, name):
@@ -82,11 +83,26 @@ class Caching:
 class Hits(Caching, harness.Test):
     def test_a_hit_has_the_bytes_of_the_server_in_both_protocols(self):
         client, direct = self.pool()
-        direct.ask_all([("SET", "n:s", b"a\r\n\0"), ("SET", "n:empty", ""), ("HSET", "n:h", "f", 1, "", 2),
-                        ("SET", "n:large", "x" * 60_000)])
-        reads = [("GET", "n:s"), ("GET", "n:empty"), ("GET", "n:none"), ("GET", "n:large"), ("HGET", "n:h", "f"),
-                 ("HGET", "n:h", ""), ("HGET", "n:h", "none"), ("HGETALL", "n:h"), ("HGETALL", "n:none"),
-                 ("MGET", "n:s", "n:none", "n:s", "n:other")]
+        direct.ask_all(
+            [
+                ("SET", "n:s", b"a\r\n\0"),
+                ("SET", "n:empty", ""),
+                ("HSET", "n:h", "f", 1, "", 2),
+                ("SET", "n:large", "x" * 60_000),
+            ]
+        )
+        reads = [
+            ("GET", "n:s"),
+            ("GET", "n:empty"),
+            ("GET", "n:none"),
+            ("GET", "n:large"),
+            ("HGET", "n:h", "f"),
+            ("HGET", "n:h", ""),
+            ("HGET", "n:h", "none"),
+            ("HGETALL", "n:h"),
+            ("HGETALL", "n:none"),
+            ("MGET", "n:s", "n:none", "n:s", "n:other"),
+        ]
         for version in (2, 3):
             plain = self.client(self.servers[0].address, "HELLO", version)
             client.ask("HELLO", version)
@@ -109,7 +125,7 @@ class Hits(Caching, harness.Test):
         tap.target = present.address
         for line in direct.ask("CLIENT", "LIST").splitlines():  # as an idle timeout would
             if b"flags=t" not in line:
-                direct.ask("CLIENT", "KILL", "ID", line.split()[0][len("id="):])
+                direct.ask("CLIENT", "KILL", "ID", line.split()[0][len("id=") :])
         wait_until(lambda: client.ask("SET", "n:k", "new") == b"OK", "a new connection")
         self.assertEqual(self.cached(client, "GET", "n:k"), b"$3\r\nnew\r\n")
 
@@ -132,9 +148,12 @@ class Hits(Caching, harness.Test):
             client.ask("SET", "n:short", 1, "PX", 200)
             was_hit = any(self.is_hit(client, "GET", "n:short") for _ in range(20))
             end = direct.ask("PEXPIRETIME", "n:short")
-            wait_until(lambda: (now := direct.ask("TIME")) and int(now[0]) * 1000 + int(now[1]) // 1000 > end, "the expiry")
+            wait_until(
+                lambda: (now := direct.ask("TIME")) and int(now[0]) * 1000 + int(now[1]) // 1000 > end, "the expiry"
+            )
             self.assertIsNone(client.ask("GET", "n:short"))
             return was_hit
+
         wait_until(is_cached_until_it_expires, "a hit within the key's life")
 
     def test_a_frozen_server_ends_the_hits(self):
@@ -163,8 +182,10 @@ class Hits(Caching, harness.Test):
         self.cached(client, "GET", "n:k")
 
     def test_a_server_that_refuses_tracking_or_resp3_is_only_not_cached(self):
-        for options in (("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-client|tracking"),
-                        ("--rename-command", "HELLO", "")):
+        for options in (
+            ("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-client|tracking"),
+            ("--rename-command", "HELLO", ""),
+        ):
             client, _ = self.pool(*options)
             for number in range(100):
                 self.assertEqual(client.ask_all([("SET", "n:k", number), ("GET", "n:k")]), [b"OK", b"%d" % number])
@@ -196,8 +217,13 @@ class Hits(Caching, harness.Test):
         self.assertLessEqual(self.counted("bytes"), 65536)
 
     def test_values_are_decoded_and_each_miss_of_a_leased_key_is_counted(self):
-        client, direct = self.pool(compress_prefixes=["n:z"], encrypt_prefixes=["n:s"], lease_prefixes=["n:l"],
-                                   encrypt_keys=[base64.b64encode(bytes(32)).decode()], lease_wait="10ms")
+        client, direct = self.pool(
+            compress_prefixes=["n:z"],
+            encrypt_prefixes=["n:s"],
+            lease_prefixes=["n:l"],
+            encrypt_keys=[base64.b64encode(bytes(32)).decode()],
+            lease_wait="10ms",
+        )
         value = b"v" * 5000
         client.ask_all([("SET", "n:z", value), ("SET", "n:s", "secret")])
         self.assertEqual(self.cached(client, "MGET", "n:z", "n:s"), b"*2\r\n$5000\r\n%s\r\n$6\r\nsecret\r\n" % value)
@@ -209,8 +235,9 @@ class Hits(Caching, harness.Test):
 
     @slow
     def test_a_field_that_expires_is_not_served_for_long(self):
-        client, direct = self.pool("--enable-debug-command", "yes", program=harness.newer_redis("7.4"),
-                                   near_cache_max_staleness="200ms")
+        client, direct = self.pool(
+            "--enable-debug-command", "yes", program=harness.newer_redis("7.4"), near_cache_max_staleness="200ms"
+        )
         direct.ask_all([("DEBUG", "SET-ACTIVE-EXPIRE", 0), ("HSET", "n:h", "f", 1, "g", 2)])
         self.cached(client, "HGET", "n:h", "f")
         direct.ask("HPEXPIRE", "n:h", 300, "FIELDS", 1, "f")
@@ -223,7 +250,9 @@ class Hits(Caching, harness.Test):
         client, direct = self.pool(top={"max_memory": "128MiB"}, max_split="512MiB", max_client_output="512MiB")
         keys = [f"n:{number}" for number in range(400)]
         direct.ask_all([("SET", key, "x" * 60_000) for key in keys])
-        wait_until(lambda: client.ask_all([("GET", key) for key in keys]) and self.counted("evictions_total"), "a full cache")
+        wait_until(
+            lambda: client.ask_all([("GET", key) for key in keys]) and self.counted("evictions_total"), "a full cache"
+        )
         self.assertLessEqual(self.counted("bytes"), 16 << 20)
         # Each of these commands is collected, and never ends.
         for _ in range(100):
@@ -243,24 +272,37 @@ class Writes(Caching, harness.Test):
         server, other = self.redis(), self.redis()
         tap = Tap(self, server)
         patient = {"busy_timeout": "60s", "max_split": "1MiB"}
-        proxy = self.quorate({"p": {"backends": [tap.address], **CACHE, "lease_prefixes": ["n:l"], **patient},
-                              "plain": {"backends": [tap.address], **CACHE, **patient},
-                              "front": {"backends": [other.address], "rule": [{"prefix": "n:", "pool": "plain"}], **patient}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [tap.address], **CACHE, "lease_prefixes": ["n:l"], **patient},
+                "plain": {"backends": [tap.address], **CACHE, **patient},
+                "front": {"backends": [other.address], "rule": [{"prefix": "n:", "pool": "plain"}], **patient},
+            }
+        )
         direct = self.watch(server)
         large = b"x" * (2 << 20)
         undeclared = "redis.call('set', 'n:k', 'new')"
         cases = [
-            ("plain", [("SET", "n:k", "new")]), ("plain", [("SET", "n:k", large)]), ("plain", [("APPEND", "n:k", "!")]),
-            ("plain", [("MSET", "a", large[:200_000], "n:k", "new")]), ("plain", [("UNLINK", "a", "n:k")]),
+            ("plain", [("SET", "n:k", "new")]),
+            ("plain", [("SET", "n:k", large)]),
+            ("plain", [("APPEND", "n:k", "!")]),
+            ("plain", [("MSET", "a", large[:200_000], "n:k", "new")]),
+            ("plain", [("UNLINK", "a", "n:k")]),
             ("plain", [("MSET", *(word for n in range(300) for word in (f"n:{n}", n)), "n:k", "new")]),
-            ("plain", [("SET", "a", "new"), ("RENAME", "a", "n:k")]), ("plain", [("PEXPIRE", "n:k", -1)]),
+            ("plain", [("SET", "a", "new"), ("RENAME", "a", "n:k")]),
+            ("plain", [("PEXPIRE", "n:k", -1)]),
             ("plain", [("MULTI",), ("SET", "n:k", "new"), ("EXEC",)]),
             ("plain", [("MULTI",), ("CLIENT", "ID"), ("SET", "n:k", "new"), ("EXEC",)]),
-            ("plain", [("EVAL", undeclared, 0)]), ("plain", [("MULTI",), ("EVAL", undeclared, 0), ("EXEC",)]),
-            ("plain", [("FLUSHALL",)]), ("plain", [("SWAPDB", 0, 1)]),
+            ("plain", [("EVAL", undeclared, 0)]),
+            ("plain", [("MULTI",), ("EVAL", undeclared, 0), ("EXEC",)]),
+            ("plain", [("FLUSHALL",)]),
+            ("plain", [("SWAPDB", 0, 1)]),
             ("plain", [("SELECT", 2), ("SET", "n:k", "new"), ("COPY", "n:k", "n:k", "DB", 0, "REPLACE")]),
-            ("front", [("SET", "n:k", "new")]), ("front", [("SET", "n:k", large)]), ("front", [("DEL", "a", "n:k")]),
-            ("front", [("MSET", "a", 1, "n:k", "new")]), ("p", [("SET", "n:k", "new")]),
+            ("front", [("SET", "n:k", "new")]),
+            ("front", [("SET", "n:k", large)]),
+            ("front", [("DEL", "a", "n:k")]),
+            ("front", [("MSET", "a", 1, "n:k", "new")]),
+            ("p", [("SET", "n:k", "new")]),
         ]
         readers = {pool: [self.client(proxy.address(pool)) for _ in range(2)] for pool in ("p", "plain", "front")}
 
@@ -286,6 +328,7 @@ class Writes(Caching, harness.Test):
             for command in (("CLIENT", "REPLY", "OFF"), ("SET", "n:k", "new")):
                 readers["plain"][0].send(*command)
             readers["plain"][0].ask("CLIENT", "REPLY", "ON")
+
         self.assertNotIn(False, check(both, "n:k", write_silently))
         for command in (("DEL", "n:l"), ("QUORATE", "PREPARE", "n:l", 1)):
             self.assertNotIn(False, check(readers["p"], "n:l", lambda: readers["p"][0].ask(*command)))
@@ -305,6 +348,7 @@ class Writes(Caching, harness.Test):
                 text = file.read()
             self.write(proxy.config, text.replace(f"near_cache_prefixes = {old}", f"near_cache_prefixes = {new}"))
             self.assertEqual(proxy.reload().returncode, 0)
+
         reload("[]", '["n:"]')
         self.assertEqual(self.cached(reader, "GET", "n:k"), b"$-1\r\n")
         tap.flowing.clear()
@@ -333,7 +377,10 @@ class Changes(Caching, MigrationTest):
         client = self.client(member.proxy.address())
         self.assert_follows(client, primary, b"before")
         primary.kill()
-        wait_until(lambda: self.primary_of(member, servers) is not primary and client.ask("SET", "a", 1) == b"OK", "the failover")
+        wait_until(
+            lambda: self.primary_of(member, servers) is not primary and client.ask("SET", "a", 1) == b"OK",
+            "the failover",
+        )
         self.assert_follows(client, self.primary_of(member, servers), b"after")
 
     def test_the_cache_follows_the_sentinels(self):
@@ -343,13 +390,19 @@ class Changes(Caching, MigrationTest):
         copy = self.client(replica.address)
         wait_until(lambda: b"master_link_status:up" in copy.ask("INFO", "replication"), "the copy")
         port = free_port()
-        config = self.write("sentinel.conf", f"port {port}\nbind {HOST}\nsentinel monitor main {HOST} {primary.port} 1\n")
+        config = self.write(
+            "sentinel.conf", f"port {port}\nbind {HOST}\nsentinel monitor main {HOST} {primary.port} 1\n"
+        )
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], f"{HOST}:{port}").start()
-        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "main", "backends": [sentinel.address], **CACHE}})
+        proxy = self.quorate(
+            {"p": {"discovery": "sentinel", "sentinel_name": "main", "backends": [sentinel.address], **CACHE}}
+        )
         client, asked = self.client(proxy.address()), self.client(sentinel.address)
         self.assert_follows(client, primary, b"before")
         wait_until(lambda: asked.ask("SENTINEL", "FAILOVER", "main") == b"OK", "a replica to promote", 40)
-        wait_until(lambda: replica.address.encode() in str(client.ask("QUORATE", "ROUTE", "n:k")).encode(), "the failover", 40)
+        wait_until(
+            lambda: replica.address.encode() in str(client.ask("QUORATE", "ROUTE", "n:k")).encode(), "the failover", 40
+        )
         self.assert_follows(client, replica, b"after")
 
     def test_the_cache_follows_a_migration(self):
@@ -361,8 +414,11 @@ class Changes(Caching, MigrationTest):
         client.ask_all([("SET", key, "old") for key in keys])
         self.cached(client, "MGET", *keys)
         self.begin(member, "add", new.address, *self.LONG_PAUSE)
-        wait_until(lambda: client.ask("MGET", *keys) == [b"old"] * 40 and self.pool_status(member).get("last_migration"),
-                   "the migration", 60)
+        wait_until(
+            lambda: client.ask("MGET", *keys) == [b"old"] * 40 and self.pool_status(member).get("last_migration"),
+            "the migration",
+            60,
+        )
         moved = self.direct[1].ask("KEYS", "n:*")
         self.cached(client, "MGET", *keys)
         self.direct[1].ask_all([("SET", key, "new") for key in moved])

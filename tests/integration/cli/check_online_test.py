@@ -17,8 +17,9 @@ class CheckOnline(harness.Test):
 
     @slow
     def test_a_cluster_is_accepted_if_it_has_its_slots(self):
-        node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
-                          "--cluster-announce-ip", HOST).address
+        node = self.redis(
+            "--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST
+        ).address
         self.assertIn("no slots", self.check(node, discovery="cluster")[node])
         with Resp(node) as client:
             client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -32,13 +33,21 @@ class CheckOnline(harness.Test):
         primary = self.redis("--requirepass", "data")
         port = free_port()
         sentinel = f"{HOST}:{port}"
-        config = self.write("sentinel.conf", f"port {port}\nbind {HOST}\nrequirepass watch\n"
-                            f"sentinel monitor main {HOST} {primary.port} 1\nsentinel auth-pass main data\n")
+        config = self.write(
+            "sentinel.conf",
+            f"port {port}\nbind {HOST}\nrequirepass watch\n"
+            f"sentinel monitor main {HOST} {primary.port} 1\nsentinel auth-pass main data\n",
+        )
         harness.Server(self, ["redis-server", config, "--sentinel"], sentinel).start()
 
         def check(password, name, **more):
-            return self.check({"address": sentinel, "password": password, "db": 2},
-                              discovery="sentinel", sentinel_name=name, sentinel_password="watch", **more)
+            return self.check(
+                {"address": sentinel, "password": password, "db": 2},
+                discovery="sentinel",
+                sentinel_name=name,
+                sentinel_password="watch",
+                **more,
+            )
 
         self.assertEqual(check("data", "main"), {sentinel: "ok", primary.address: "ok"})
         self.assertIn("WRONGPASS", check("wrong", "main")[primary.address])

@@ -38,7 +38,9 @@ class ComingFrom(BackupTest):
 
     def start(self, text):
         admin = f'[admin]\nlisten = "{HOST}:{free_port()}"\n'
-        return self.quorate_with(self.write(f"{len(self.proxies)}.toml", "workers = 1\n" + self.translated(text) + admin))
+        return self.quorate_with(
+            self.write(f"{len(self.proxies)}.toml", "workers = 1\n" + self.translated(text) + admin)
+        )
 
     def imports(self, proxy, name):
         """Runs the page's import and its way back, with a change at the source of each."""
@@ -46,9 +48,10 @@ class ComingFrom(BackupTest):
         self.assertEqual(len(commands), 2)
         for number, words in enumerate(command.split() for command in commands):
             source, target = self.client(words[2]), self.client(proxy.address(words[4]))
-            must(source, [("SET", key, number) for key in KEYS[number * 10:]] + [("DEL", KEYS[0])])
-            child = self.spawn([QUORATE, *words, "--admin", proxy.admin], self.path(f"import-{number}.log"),
-                               stdin=subprocess.PIPE)
+            must(source, [("SET", key, number) for key in KEYS[number * 10 :]] + [("DEL", KEYS[0])])
+            child = self.spawn(
+                [QUORATE, *words, "--admin", proxy.admin], self.path(f"import-{number}.log"), stdin=subprocess.PIPE
+            )
             wait_until(lambda: not child.runs() or "following the changes" in child.log(), "the copy", 60)
             self.assertTrue(child.runs(), child.log())
             must(source, [("APPEND", key, "changed") for key in KEYS[20:]] + [("DEL", KEYS[50])])
@@ -85,8 +88,10 @@ class ComingFrom(BackupTest):
         replica = self.shard_server("--replicaof", HOST, str(primary.port))
         self.real = {"10.0.0.1:6379": primary.address, "10.0.0.2:6379": replica.address}
         address = self.translated("10.0.9.1:26379")
-        config = self.write("sentinel.conf", f"bind {HOST}\nport {address.split(':')[1]}\n"
-                                             f"sentinel monitor mymaster {HOST} {primary.port} 1\n")
+        config = self.write(
+            "sentinel.conf",
+            f"bind {HOST}\nport {address.split(':')[1]}\nsentinel monitor mymaster {HOST} {primary.port} 1\n",
+        )
         sentinel = Server(self, ["redis-server", config, "--sentinel"], address).start()
         kept, replaced = blocks("sentinel.md")
         proxy = self.start(kept)
@@ -109,13 +114,17 @@ class ComingFrom(BackupTest):
         self.servers(self.redis, "10.0.0.1:6379", "10.0.0.2:6379")
         old = self.write("nutcracker.yml", self.translated(blocks("twemproxy.md", "yaml")[0]))
         address = self.real["127.0.0.1:22121"]
-        nutcracker = Server(self, ["nutcracker", "-o", "/dev/stderr", "-c", old, "-a", HOST, "-s", str(free_port())], address).start()
+        nutcracker = Server(
+            self, ["nutcracker", "-o", "/dev/stderr", "-c", old, "-a", HOST, "-s", str(free_port())], address
+        ).start()
         must(self.client(address), [("SET", key, key) for key in KEYS])
         nutcracker.kill()
         converted = self.ok(run(QUORATE, "import", "twemproxy", old))
         self.real.update({one: one for one in self.real.values()})
         for text in blocks("twemproxy.md")[0], converted:
-            self.assertEqual(self.client(self.start(text).address("cache")).ask("MGET", *KEYS), [key.encode() for key in KEYS])
+            self.assertEqual(
+                self.client(self.start(text).address("cache")).ask("MGET", *KEYS), [key.encode() for key in KEYS]
+            )
 
     def test_the_keys_of_pylibmc_are_found(self):
         first, second = self.servers(self.memcached, "10.0.0.2:11211", "10.0.0.1:11211")

@@ -23,8 +23,15 @@ class FirstTries(ClusterTest):
         """Returns all that the command prints."""
         ours, theirs = pty.openpty()
         os.write(ours, typed.encode())
-        subprocess.run([QUORATE, *words, "--admin", proxy.admin], stdin=theirs, stdout=theirs, stderr=theirs,
-                       env=self.env, timeout=60 * TIME_FACTOR, check=False)
+        subprocess.run(
+            [QUORATE, *words, "--admin", proxy.admin],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            env=self.env,
+            timeout=60 * TIME_FACTOR,
+            check=False,
+        )
         os.write(theirs, b"END")
         text = ""
         while not text.endswith("END"):
@@ -53,7 +60,9 @@ class FirstTries(ClusterTest):
         proxy, _ = self.redis_pool(2)
         new = self.redis().address
         self.assertEqual(self.cli(proxy, "backend", "add", new).returncode, 2)
-        self.assertRegex(self.on_terminal(proxy, "n\n", "backend", "add", new), r"(?s)moves [\d.]+ % of the keys.*do it\?")
+        self.assertRegex(
+            self.on_terminal(proxy, "n\n", "backend", "add", new), r"(?s)moves [\d.]+ % of the keys.*do it\?"
+        )
         self.assertIsNone(proxy.backend_state(new))
         self.on_terminal(proxy, "y\n", "backend", "add", new)
         wait_until(lambda: proxy.backend_state(new) == "up", "the new backend")
@@ -62,13 +71,18 @@ class FirstTries(ClusterTest):
     def test_a_backend_that_comes_in_steps_takes_keys_only_for_itself_and_ends_like_any_other(self):
         old = [{"address": self.redis().address, "weight": weight} for weight in (1, 2)]
         new = self.redis().address
-        member, = self.found("a", {"backends": old})
+        (member,) = self.found("a", {"backends": old})
         proxy = member.proxy
         before = self.placement(proxy)
-        self.assertRegex(self.ok(member.cli("backend", "add", new, "--over", "1h", "--dry-run")), r"(?s)in 10 steps.*moves 2\d")
+        self.assertRegex(
+            self.ok(member.cli("backend", "add", new, "--over", "1h", "--dry-run")), r"(?s)in 10 steps.*moves 2\d"
+        )
         self.assertIsNone(proxy.backend_state(new))
-        slow = self.spawn([QUORATE, "backend", "add", new, "--over", "1h", "--yes", "--admin", proxy.admin],
-                          self.path("add.log"), env=self.env)
+        slow = self.spawn(
+            [QUORATE, "backend", "add", new, "--over", "1h", "--yes", "--admin", proxy.admin],
+            self.path("add.log"),
+            env=self.env,
+        )
         wait_until(lambda: proxy.backend_state(new) == "up", "the first step")
         slow.kill()
         moved = [address for key, address in self.placement(proxy).items() if address != before[key]]
@@ -85,11 +99,17 @@ class FirstTries(ClusterTest):
     def test_a_drain_ends_with_the_word_that_the_server_may_stop(self):
         servers = [self.redis() for _ in range(8)]
         addresses = [server.address for server in servers]
-        self.other_pools = {"cache": {"backends": addresses[4:6]}, "shard": {"consistency": "async", "backends": [addresses[6:]]}}
-        member, = self.found("a", {"consistency": "quorum", "backends": addresses[:4]})
+        self.other_pools = {
+            "cache": {"backends": addresses[4:6]},
+            "shard": {"consistency": "async", "backends": [addresses[6:]]},
+        }
+        (member,) = self.found("a", {"consistency": "quorum", "backends": addresses[:4]})
         wait_until(lambda: all(pool["healthy"] for pool in member.proxy.status()["pools"]), "healthy pools", 40)
         for server in (servers[0], servers[4], servers[6]):
-            self.assertIn(f"{server.address} is drained (safe to stop)", member.cli("backend", "drain", server.address, "--yes").stderr)
+            self.assertIn(
+                f"{server.address} is drained (safe to stop)",
+                member.cli("backend", "drain", server.address, "--yes").stderr,
+            )
             server.kill()
         self.assertEqual(self.ok(member.cli("backend", "list")).count("drained (safe to stop)"), 3)
         self.assertEqual(member.proxy.metric("quorate_backend_draining"), 3)
@@ -98,11 +118,21 @@ class FirstTries(ClusterTest):
     def test_the_exported_pools_end_the_warnings_about_the_file(self):
         addresses = [self.redis().address for _ in range(8)]
         self.other_pools = {
-            "cache": {"backends": addresses[3:4], "distribution": "ketama", "hash": "md5", "hash_tag": "",
-                      "rule": [{"prefix": "safe:", "pool": "p"}]},
-            "shard": {"consistency": "async", "backends": [addresses[5:7]]}}
-        member, = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
-        self.ok(member.cli("backend", "add", addresses[4], "-p", "cache", "--weight", "3", "--zone", "z", "--name", "n", "-y"))
+            "cache": {
+                "backends": addresses[3:4],
+                "distribution": "ketama",
+                "hash": "md5",
+                "hash_tag": "",
+                "rule": [{"prefix": "safe:", "pool": "p"}],
+            },
+            "shard": {"consistency": "async", "backends": [addresses[5:7]]},
+        }
+        (member,) = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
+        self.ok(
+            member.cli(
+                "backend", "add", addresses[4], "-p", "cache", "--weight", "3", "--zone", "z", "--name", "n", "-y"
+            )
+        )
         self.ok(member.cli("pool", "set", "-p", "cache", "--on-eject", "rehash", "--readmit-after", "4", "-y"))
         self.ok(member.cli("backend", "add", addresses[7], "-p", "shard", "--shard", addresses[5], "-y"))
         self.ok(member.cli("backend", "remove", addresses[5], "-y"))
@@ -119,7 +149,9 @@ class FirstTries(ClusterTest):
 
     def test_check_warns_when_the_loss_of_one_zone_would_stop_keys(self):
         def warnings(consistency, *zones, **keys):
-            backends = [{"address": f"10.0.0.{number}:6379", "zone": zone} for number, zone in enumerate("".join(zones))]
+            backends = [
+                {"address": f"10.0.0.{number}:6379", "zone": zone} for number, zone in enumerate("".join(zones))
+            ]
             if consistency == "async":
                 backends = [backends[:2], backends[2:]]
             member = self.member("a", {"consistency": consistency, "backends": backends, **keys}, join=["127.0.0.1:1"])

@@ -23,7 +23,7 @@ class Init(ShardsTest):
 
     def proposed(self, *words):
         text = self.ok(self.init(*words, "--dry-run"))
-        return tomllib.loads(text[text.index("# ----"):])["pool"]["main"]
+        return tomllib.loads(text[text.index("# ----") :])["pool"]["main"]
 
     def written(self):
         return {name for name in os.listdir(self.folder) if name.startswith(("quorate", "secret", "password"))}
@@ -99,8 +99,9 @@ class Init(ShardsTest):
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, theirs)
         os.write(ours, b'wrong\na "${word}"\n')
-        done = subprocess.run([QUORATE, "init", server.address], stdin=theirs, cwd=self.folder, capture_output=True,
-                              text=True, timeout=60)
+        done = subprocess.run(
+            [QUORATE, "init", server.address], stdin=theirs, cwd=self.folder, capture_output=True, text=True, timeout=60
+        )
         self.assertIn("wrong; password of", done.stderr)
         self.assertNotIn("word}", self.ok(done))
         self.assertEqual(stat.S_IMODE(os.stat(self.path("password")).st_mode), 0o600)
@@ -108,33 +109,57 @@ class Init(ShardsTest):
 
     def test_a_user_that_cannot_log_in_is_not_left_out_of_the_file(self):
         server = self.shard_server("--user", "app", "on", ">right", "~*", "&*", "+@all")
-        self.assert_refused("does not accept the user app", server, "--user", "app", "--password-file", self.write("1", "wrong"))
+        self.assert_refused(
+            "does not accept the user app", server, "--user", "app", "--password-file", self.write("1", "wrong")
+        )
         self.ok(self.init(server, "--user", "app", "--password-file", self.write("2", "right")))
 
     def test_tls_and_different_passwords_reach_the_file(self):
         ca = Authority(self.folder)
-        servers = [self.shard_server("--requirepass", word, "--tls-replication", "yes", tls=ca.issue(HOST))
-                   for word in ("one", "two")]
+        servers = [
+            self.shard_server("--requirepass", word, "--tls-replication", "yes", tls=ca.issue(HOST))
+            for word in ("one", "two")
+        ]
         self.assert_refused("--tls", *servers)
         own = ca.issue("proxy").profile()
-        self.ok(self.init(*servers, "--cacert", own["ca"], "--cert", own["certificate"], "--key", own["key"],
-                          "--password-file", self.write("1", "one\n"), "--password-file", self.write("2", "two")))
+        self.ok(
+            self.init(
+                *servers,
+                "--cacert",
+                own["ca"],
+                "--cert",
+                own["certificate"],
+                "--key",
+                own["key"],
+                "--password-file",
+                self.write("1", "one\n"),
+                "--password-file",
+                self.write("2", "two"),
+            )
+        )
         self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
 
     def test_sentinel_is_kept_or_replaced(self):
         primary = self.full()
         replica = self.replica_of(primary)
         address = f"{HOST}:{free_port()}"
-        config = self.write("sentinel.conf", f"bind {HOST}\nport {address.split(':')[1]}\n" + "".join(
-            f"sentinel monitor {name} {HOST} {one.port} 1\n" for name, one in (("m", primary), ("n", self.full()))))
+        config = self.write(
+            "sentinel.conf",
+            f"bind {HOST}\nport {address.split(':')[1]}\n"
+            + "".join(
+                f"sentinel monitor {name} {HOST} {one.port} 1\n" for name, one in (("m", primary), ("n", self.full()))
+            ),
+        )
         Server(self, ["redis-server", config, "--sentinel"], address).start()
         wait_until(lambda: ask(primary, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel to watch")
         self.assert_refused("--sentinel-name", address)
         self.assert_refused("Sentinel manages", primary)
         kept = self.proposed(address, "--sentinel-name", "m")
         self.assertEqual((kept["discovery"], kept["sentinel_name"], kept["backends"]), ("sentinel", "m", [address]))
-        self.assertEqual(self.proposed(address, "--sentinel-name", "m", "--consistency", "async")["backends"],
-                         [[primary.address, replica.address]])
+        self.assertEqual(
+            self.proposed(address, "--sentinel-name", "m", "--consistency", "async")["backends"],
+            [[primary.address, replica.address]],
+        )
 
     @slow
     def test_a_redis_cluster_keeps_its_slots(self):
@@ -153,8 +178,11 @@ class Init(ShardsTest):
         servers = self.shard_server(), self.full()
         self.ok(self.init(*servers, "--proxy", ",".join(f"{HOST}:{free_port()}" for _ in range(3))))
         for name in "abc":
-            self.proxies.append(harness.Quorate(self.path(f"quorate-{name}.toml"), self.path(f"ready-{name}"),
-                                                self.path(f"{name}.log"), self.env))
+            self.proxies.append(
+                harness.Quorate(
+                    self.path(f"quorate-{name}.toml"), self.path(f"ready-{name}"), self.path(f"{name}.log"), self.env
+                )
+            )
             self.proxies[-1].wait_for_start()
         for proxy in self.proxies:
             proxy.wait_until_ready()

@@ -14,8 +14,7 @@ LINES = {
     "quorate backe": "quorate backend",
     "quorate pool rule ad": "quorate pool rule add",
     "quorate backend drain --dry": "quorate backend drain --dry-run",
-    "quorate pool set --admin 127.0.0.1:1 --on-eject reh":
-        "quorate pool set --admin 127.0.0.1:1 --on-eject rehash",
+    "quorate pool set --admin 127.0.0.1:1 --on-eject reh": "quorate pool set --admin 127.0.0.1:1 --on-eject rehash",
     "quorate status --output=j": "quorate status --output=json",
     "quorate completion f": "quorate completion fish",
     "quorate check sample.t": "quorate check sample.toml",
@@ -62,7 +61,7 @@ class Examples(Test):
             examples = examples_in(run(QUORATE, *words, "--help").stdout)
             self.assertTrue(examples, f"{words} needs a row in proxy/cli/manual/examples.cpp")
             for line in examples:
-                self.assertEqual(line.split()[1:len(words) + 1], list(words))
+                self.assertEqual(line.split()[1 : len(words) + 1], list(words))
                 self.assertIn(line, sections["-".join(["quorate", *words[:1]]) + ".1"])
 
     def test_every_example_uses_a_command_and_flags_that_exist(self):
@@ -71,8 +70,8 @@ class Examples(Test):
         self.assertGreaterEqual(len(lines), len(flags_of))
         for line in lines:
             program, *typed = shlex.split(line)
-            typed = typed[:typed.index(">")] if ">" in typed else typed
-            named = [words for words in flags_of if tuple(typed[:len(words)]) == words]
+            typed = typed[: typed.index(">")] if ">" in typed else typed
+            named = [words for words in flags_of if tuple(typed[: len(words)]) == words]
             self.assertEqual((program, len(named)), ("quorate", 1), line)
             self.assertLessEqual({word for word in typed if word.startswith("-")}, flags_of[named[0]], line)
             # The parser checks the values before it prints the help, and runs nothing.
@@ -127,8 +126,16 @@ class Shells(Test):
         drain = subprocess.Popen(["cat"], stdin=ours, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
         self.addCleanup(drain.wait)
         self.addCleanup(drain.kill)
-        subprocess.run(["setsid", "-cw", *shell], stdin=theirs, stdout=theirs, stderr=theirs, env=self.env,
-                       cwd=self.folder, timeout=120 * TIME_FACTOR, check=True)
+        subprocess.run(
+            ["setsid", "-cw", *shell],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            env=self.env,
+            cwd=self.folder,
+            timeout=120 * TIME_FACTOR,
+            check=True,
+        )
         with open(self.path("lines")) as file:
             self.assertEqual(file.read().splitlines(), list(LINES.values()))
 
@@ -143,10 +150,14 @@ class Shells(Test):
     def test_fish_completes_commands_options_choices_and_files(self):
         script = self.script("fish", "script")
         for typed, completed in LINES.items():
-            done = run("fish", "--no-config", "-c", f"source {script}; complete -C '{typed}'",
-                       env=self.env, cwd=self.folder)
-            self.assertEqual([line.split("\t")[0] for line in done.stdout.splitlines()],
-                             [] if typed == completed else completed.split()[-1:], done.stderr)
+            done = run(
+                "fish", "--no-config", "-c", f"source {script}; complete -C '{typed}'", env=self.env, cwd=self.folder
+            )
+            self.assertEqual(
+                [line.split("\t")[0] for line in done.stdout.splitlines()],
+                [] if typed == completed else completed.split()[-1:],
+                done.stderr,
+            )
 
 
 if __name__ == "__main__":

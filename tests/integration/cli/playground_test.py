@@ -53,8 +53,9 @@ def pids(facts):
 class Playground(harness.Test):
     def playground(self, *options):
         ready = self.path("ready.json")
-        child = self.spawn([QUORATE, "playground", "--ready-file", ready, *options],
-                           self.path("playground.log"), env=self.env)
+        child = self.spawn(
+            [QUORATE, "playground", "--ready-file", ready, *options], self.path("playground.log"), env=self.env
+        )
         wait_until(lambda: os.path.exists(ready) or not child.runs(), "the playground", 120)
         self.assertTrue(os.path.exists(ready), child.log())
         with open(ready) as file:
@@ -100,7 +101,9 @@ class Playground(harness.Test):
             os.kill(server["pid"], signal.SIGKILL)
         wait_until(lambda: all(counts.errors > 20 for counts in comparison(child.log())), "errors")
         before = comparison(child.log())
-        wait_until(lambda: all(now.reads > then.reads for now, then in zip(comparison(child.log()), before)), "more reads")
+        wait_until(
+            lambda: all(now.reads > then.reads for now, then in zip(comparison(child.log()), before)), "more reads"
+        )
         for now, then in zip(comparison(child.log()), before):
             self.assertEqual(now.stale_reads, then.stale_reads)
             self.assertGreater(now.queries, then.queries)
@@ -141,9 +144,15 @@ class Playground(harness.Test):
             harness.die_with_parent()
             fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 
-        process = subprocess.Popen([QUORATE, "playground"], stdin=its, stdout=its, stderr=its,
-                                   start_new_session=True, preexec_fn=take_terminal,
-                                   env={**self.env, "TERM": "xterm"})
+        process = subprocess.Popen(
+            [QUORATE, "playground"],
+            stdin=its,
+            stdout=its,
+            stderr=its,
+            start_new_session=True,
+            preexec_fn=take_terminal,
+            env={**self.env, "TERM": "xterm"},
+        )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         shown = bytearray()

@@ -52,8 +52,22 @@ class Screenshots(ShardsTest):
             facts = json.load(file)
         admin, server = facts["proxies"][0]["admin"], facts["sessions_servers"][0]
 
-        done = run(QUORATE, "drill", "backend", server["address"], "--dead", "--for", "10s", "--yes", "--admin", admin,
-                   "--out", self.folder, env=self.env, timeout=300)
+        done = run(
+            QUORATE,
+            "drill",
+            "backend",
+            server["address"],
+            "--dead",
+            "--for",
+            "10s",
+            "--yes",
+            "--admin",
+            admin,
+            "--out",
+            self.folder,
+            env=self.env,
+            timeout=300,
+        )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.shoot(self.open("file://" + self.path("drill-1.html")), "drill-report.png", "figure")
 
@@ -61,7 +75,8 @@ class Screenshots(ShardsTest):
         (shard,) = self.shard_servers()
         self.other_pools = {
             "sessions": {"consistency": "async", "backends": [[one.address for one in shard]]},
-            "pages": {"protocol": "memcached", "backends": [self.memcached().address for _ in range(3)]}}
+            "pages": {"protocol": "memcached", "backends": [self.memcached().address for _ in range(3)]},
+        }
         voters = self.found("abc", None)
         sidecars = [self.join(f"web-{number}", voters, None, role="observer") for number in (1, 2)]
         self.wait_for_copies(voters[0], [shard], "sessions")
@@ -71,9 +86,14 @@ class Screenshots(ShardsTest):
         self.addCleanup(ended.set)
         for member, most in zip(voters + sidecars, (8, 10, 9, 30, 24)):
             for pool, request, period in (("sessions", b"INCR k%d\r\n", 70), ("pages", b"get k%d\r\n", 45)):
-                threading.Thread(target=send_requests, args=(member.proxy.address(pool), request, most, period, ended)).start()
-        wait_until(lambda: time.sleep(1) or len(json.loads(voters[0].get("/api/v1/history")[1])["missing"]) > 100,
-                   "the plots to fill", 150)
+                threading.Thread(
+                    target=send_requests, args=(member.proxy.address(pool), request, most, period, ended)
+                ).start()
+        wait_until(
+            lambda: time.sleep(1) or len(json.loads(voters[0].get("/api/v1/history")[1])["missing"]) > 100,
+            "the plots to fill",
+            150,
+        )
         shard[0].kill()
         page.wait_for("#sentence", "one copy")
         time.sleep(6)  # the plots go on after the failover

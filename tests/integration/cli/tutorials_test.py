@@ -65,7 +65,9 @@ class Tutorials(Test):
                 self.assertNotRegex(file.read(), REPORTS)
 
     def test_each_tutorial_has_a_test(self):
-        self.assertEqual(sorted(os.listdir(os.path.join(DOCS, "tutorials"))), ["failover.md", "sidecars.md", "twemproxy.md"])
+        self.assertEqual(
+            sorted(os.listdir(os.path.join(DOCS, "tutorials"))), ["failover.md", "sidecars.md", "twemproxy.md"]
+        )
 
     @slow
     def test_one_redis_gets_a_replica_and_failover(self):

@@ -19,9 +19,17 @@ SENTINEL = {"emulate_sentinel": True, "sentinel_name": "mymaster"}
 def programs():
     """Returns {name: command}. The npm clients are left out if they are not installed."""
     python = [sys.executable, os.path.join(CLIENT_PROGRAMS, "counting_redis_py.py")]
-    found = {"redis-py 4": [*python, "2"], "redis-py 7, RESP3": ["env", f"PYTHONPATH={newest_redis_py()}", *python, "3"]}
+    found = {
+        "redis-py 4": [*python, "2"],
+        "redis-py 7, RESP3": ["env", f"PYTHONPATH={newest_redis_py()}", *python, "3"],
+    }
     if has_npm_clients():
-        for name, module in (("ioredis 5", "ioredis5"), ("ioredis 6", "ioredis6"), ("node-redis 5", "redis5"), ("node-redis 6", "redis6")):
+        for name, module in (
+            ("ioredis 5", "ioredis5"),
+            ("ioredis 6", "ioredis6"),
+            ("node-redis 5", "redis5"),
+            ("node-redis 6", "redis6"),
+        ):
             found[name] = ["node", os.path.join(CLIENT_PROGRAMS, "counting.js"), module]
     return found
 
@@ -41,7 +49,9 @@ def listed(member):
     if member.pools["p"].get("emulate_cluster"):
         ((_, _, *nodes),) = ask(member, "CLUSTER", "SLOTS")
         return [f"{host.decode()}:{port}" for host, port, *_ in nodes]
-    nodes = map(fields, [ask(member, "SENTINEL", "master", "mymaster"), *ask(member, "SENTINEL", "replicas", "mymaster")])
+    nodes = map(
+        fields, [ask(member, "SENTINEL", "master", "mymaster"), *ask(member, "SENTINEL", "replicas", "mymaster")]
+    )
     return [f"{one['ip']}:{one['port']}" for one in nodes if "s_down" not in one["flags"]]
 
 
@@ -52,6 +62,7 @@ def named(members):
     def agreed():
         lists = [listed(one) for one in members]
         return all(set(one) == set(by_address) and one[0] == lists[0][0] for one in lists) and by_address[lists[0][0]]
+
     return wait_until(agreed, "the proxies to name the same primary")
 
 

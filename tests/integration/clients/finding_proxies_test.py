@@ -2,8 +2,17 @@
 tests/suites/finding_proxies_suite.py has more clients and modes."""
 
 import harness
-from clients.counting_clients import (PASSWORD, SENTINEL, CountingClientsTest, ask, fields, lines, listed, named,
-                                      programs)
+from clients.counting_clients import (
+    PASSWORD,
+    SENTINEL,
+    CountingClientsTest,
+    ask,
+    fields,
+    lines,
+    listed,
+    named,
+    programs,
+)
 from harness import HOST, free_port, run, slow, wait_until
 from harness.resp import Error, Resp
 from harness.upgrades import upgrade
@@ -19,8 +28,13 @@ def words(address):
 class OneProxy(harness.Test):
     def test_a_client_without_a_login_learns_addresses_and_nothing_else(self):
         pool = {"backends": [self.redis().address], "emulate_sentinel": True, "password": PASSWORD}
-        proxy = self.quorate({"p": {**pool, **SENTINEL}, "q": {**pool, "advertise": "q.example.com:1"},
-                              "hidden": {**pool, "sentinel_password": "s"}})
+        proxy = self.quorate(
+            {
+                "p": {**pool, **SENTINEL},
+                "q": {**pool, "advertise": "q.example.com:1"},
+                "hidden": {**pool, "sentinel_password": "s"},
+            }
+        )
         client = self.enterContext(Resp(proxy.address()))
         self.assertEqual(client.ask(*ADDRESS), words(proxy.address()))
         self.assertEqual(client.ask(*ADDRESS[:2], "q"), [b"q.example.com", b"1"])
@@ -35,8 +49,9 @@ class OneProxy(harness.Test):
             self.assertEqual(client.ask(*command), NOAUTH)
         self.assertEqual(client.ask("PSUBSCRIBE", "*"), [b"psubscribe", b"*", 1])
         with Resp(proxy.address()) as user:
-            self.assertEqual(user.ask_all([("AUTH", PASSWORD), ("PUBLISH", "news", "x"), ("ROLE",)]),
-                             [b"OK", 0, [b"master", 0, []]])
+            self.assertEqual(
+                user.ask_all([("AUTH", PASSWORD), ("PUBLISH", "news", "x"), ("ROLE",)]), [b"OK", 0, [b"master", 0, []]]
+            )
             user.ask("PSUBSCRIBE", "*-failover-*")  # a pattern of the application
             with Resp(proxy.address()) as other:
                 self.assertEqual(other.ask_all([("AUTH", PASSWORD), ("PUBLISH", "a-failover-b", "x")]), [b"OK", 1])
@@ -53,8 +68,10 @@ class OneProxy(harness.Test):
             self.assertNotIsInstance(client.ask(*login, "s"), Error)
         upgrade(self, proxy).old.wait(60)
         for client in clients:
-            self.assertEqual(client.ask_all([ADDRESS, ("GET", "k"), ("RESET",), ADDRESS]),
-                             [words(proxy.address()), NOAUTH, b"RESET", NOAUTH])
+            self.assertEqual(
+                client.ask_all([ADDRESS, ("GET", "k"), ("RESET",), ADDRESS]),
+                [words(proxy.address()), NOAUTH, b"RESET", NOAUTH],
+            )
 
 
 @slow
@@ -71,18 +88,30 @@ class ThreeProxies(CountingClientsTest):
         self.assertEqual([line for one in clients.values() for line in lines(one, "error")], [])
         self.assertEqual(events.ask("PING"), [b"pong", b""])
         self.kill_primary(members, clients)
-        self.assertEqual(events.read()[2].split(),
-                         [b"mymaster", *words(first.proxy.address()), *words(named(members).proxy.address())])
+        self.assertEqual(
+            events.read()[2].split(),
+            [b"mymaster", *words(first.proxy.address()), *words(named(members).proxy.address())],
+        )
 
     def test_cluster_clients_find_the_last_proxy_without_a_majority(self):
         members = self.start(emulate_cluster=True)
-        self.assertIn("2 keys in 1 masters", self.ok(
-            run("redis-cli", "-a", PASSWORD, "--cluster", "check", members[1].proxy.address())))
-        observer = self.join("o", members, {**members[0].pools["p"], "listen": f"{HOST}:{free_port()}"}, role="observer")
+        self.assertIn(
+            "2 keys in 1 masters",
+            self.ok(run("redis-cli", "-a", PASSWORD, "--cluster", "check", members[1].proxy.address())),
+        )
+        observer = self.join(
+            "o", members, {**members[0].pools["p"], "listen": f"{HOST}:{free_port()}"}, role="observer"
+        )
         wait_until(lambda: len(listed(observer)) == 4, "the observer to list the members")
         self.assertEqual(listed(observer)[0], observer.proxy.address())
-        clients = self.start_clients(members, {(name, "cluster"): command for name, command in programs().items()
-                                               if name in ("redis-py 7, RESP3", "ioredis 5")})
+        clients = self.start_clients(
+            members,
+            {
+                (name, "cluster"): command
+                for name, command in programs().items()
+                if name in ("redis-py 7, RESP3", "ioredis 5")
+            },
+        )
         while len(members) > 1:
             members.pop(members.index(named(members))).kill()
             self.are_served(clients)

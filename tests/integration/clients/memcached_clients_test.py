@@ -28,8 +28,9 @@ class Pools:
 
     def each_pylibmc(self):
         for binary in (False, True):
-            client = pylibmc.Client([f"{self.host}:{self.port}"], binary=binary,
-                                    behaviors={"cas": True, "tcp_nodelay": True})
+            client = pylibmc.Client(
+                [f"{self.host}:{self.port}"], binary=binary, behaviors={"cas": True, "tcp_nodelay": True}
+            )
             self.assertTrue(client.flush_all())
             yield binary, client
 
@@ -63,8 +64,7 @@ class Pools:
             self.assertTrue(client.prepend("k", "a"))
             self.assertEqual(client.get("k"), "abc")
             client.set("n", 10)
-            self.assertEqual((client.incr("n"), client.incr("n", 5), client.decr("n", 6)),
-                             (11, 16, 10))
+            self.assertEqual((client.incr("n"), client.incr("n", 5), client.decr("n", 6)), (11, 16, 10))
             with self.assertRaises(pylibmc.NotFound):
                 client.incr("absent")
 
@@ -90,9 +90,8 @@ class Pools:
 
     def test_pylibmc_statistics(self):
         for _, client in self.each_pylibmc():
-            (_, stats), = client.get_stats()
-            self.assertIn(b"version", {key.encode() if isinstance(key, str) else key
-                                       for key in stats})
+            ((_, stats),) = client.get_stats()
+            self.assertIn(b"version", {key.encode() if isinstance(key, str) else key for key in stats})
 
     # -- pymemcache ------------------------------------------------------------------------------
 
@@ -107,8 +106,7 @@ class Pools:
         self.assertEqual(c.get("a"), b"1")
         for i in range(200):
             c.set(f"n:{i}", b"%d" % i, noreply=True)
-        self.assertEqual(c.get_many([f"n:{i}" for i in range(200)]),
-                         {f"n:{i}": b"%d" % i for i in range(200)})
+        self.assertEqual(c.get_many([f"n:{i}" for i in range(200)]), {f"n:{i}": b"%d" % i for i in range(200)})
         c.delete("a", noreply=True)
         self.assertIsNone(c.get("a"))
         c.set("count", b"0", noreply=True)
@@ -142,8 +140,9 @@ class Pools:
 
     @slow
     def test_pymemcache_from_many_threads(self):
-        pool = PooledClient((self.host, self.port), max_pool_size=16, default_noreply=False,
-                            timeout=20 * harness.TIME_FACTOR)
+        pool = PooledClient(
+            (self.host, self.port), max_pool_size=16, default_noreply=False, timeout=20 * harness.TIME_FACTOR
+        )
         self.addCleanup(pool.close)
         pool.set("shared", b"0")
         problems = []
@@ -174,8 +173,7 @@ class Pools:
                 self.assertEqual((done.returncode, done.stdout.strip()), (0, "hello"))
                 self.assertEqual(self.tool("memcexist", *protocol, "greeting").returncode, 0)
                 if not protocol:
-                    self.assertEqual(self.tool("memctouch", "--expire=100", "greeting").returncode,
-                                     0)
+                    self.assertEqual(self.tool("memctouch", "--expire=100", "greeting").returncode, 0)
                 self.assertEqual(self.tool("memcrm", *protocol, "greeting").returncode, 0)
                 self.assertNotEqual(self.tool("memcexist", *protocol, "greeting").returncode, 0)
 
@@ -191,8 +189,14 @@ class Pools:
     def test_memcslap(self):
         for test in ("set", "get", "mget"):
             for protocol in ([], ["--binary"]):
-                done = self.tool("memcslap", "--concurrency=4", f"--execute-number={effort(300)}",
-                                 f"--initial-load={effort(500)}", f"--test={test}", *protocol)
+                done = self.tool(
+                    "memcslap",
+                    "--concurrency=4",
+                    f"--execute-number={effort(300)}",
+                    f"--initial-load={effort(500)}",
+                    f"--test={test}",
+                    *protocol,
+                )
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertIn("Time", done.stdout)
 
@@ -228,8 +232,12 @@ class Users(harness.Test):
         self.address = ":".join(map(str, self.proxy.host_and_port()))
 
     def test_sasl_plain(self):
-        for user, password, works in (("app", "secret", True), ("app", "wrong", False),
-                                      ("gone", "secret", False), ("nobody", "secret", False)):
+        for user, password, works in (
+            ("app", "secret", True),
+            ("app", "wrong", False),
+            ("gone", "secret", False),
+            ("nobody", "secret", False),
+        ):
             client = pylibmc.Client([self.address], binary=True, username=user, password=password)
             if works:
                 self.assertTrue(client.set("k", "v"))
@@ -249,19 +257,24 @@ class Users(harness.Test):
                 return lines.readline()
 
             self.assertEqual(ask(b"get k\r\n"), b"CLIENT_ERROR unauthenticated\r\n")
-            self.assertEqual(ask(b"set a 0 0 9\r\napp wrong\r\n"),
-                             b"CLIENT_ERROR authentication failure\r\n")
-            self.assertEqual(ask(b"set a 0 0 3\r\napp\r\n"),
-                             b"CLIENT_ERROR bad authentication token format\r\n")
+            self.assertEqual(ask(b"set a 0 0 9\r\napp wrong\r\n"), b"CLIENT_ERROR authentication failure\r\n")
+            self.assertEqual(ask(b"set a 0 0 3\r\napp\r\n"), b"CLIENT_ERROR bad authentication token format\r\n")
             self.assertEqual(ask(b"set a 0 0 10\r\napp secret\r\nget a\r\n"), b"STORED\r\n")
             self.assertEqual(lines.readline(), b"END\r\n")  # nothing was stored
             self.assertEqual(ask(b"set k 0 0 1\r\nv\r\n"), b"STORED\r\n")
 
     def test_servers_that_want_a_login_in_the_binary_protocol(self):
         doors = [BinaryLogin(self, self.memcached(), "app", "secret") for _ in range(2)]
-        proxy = self.quorate({"p": {"protocol": "memcached", "probe_interval": "500ms", "eject_after": 2,
-                                    "backends": [{"address": door.address, "user": "app",
-                                                  "password": "secret"} for door in doors]}})
+        proxy = self.quorate(
+            {
+                "p": {
+                    "protocol": "memcached",
+                    "probe_interval": "500ms",
+                    "eject_after": 2,
+                    "backends": [{"address": door.address, "user": "app", "password": "secret"} for door in doors],
+                }
+            }
+        )
         client = pylibmc.Client([":".join(map(str, proxy.host_and_port()))], binary=True)
 
         def serves(key):
@@ -269,10 +282,12 @@ class Users(harness.Test):
                 return client.set(key, "v") and client.get(key) == "v"
             except pylibmc.Error:
                 return False
+
         for i in range(20):
             harness.wait_until(lambda i=i: serves(f"k{i}"), f"k{i} to be served")
-        harness.wait_until(lambda: all(proxy.backend_state(door.address) == "up" for door in doors),
-                           "both to answer probes")
+        harness.wait_until(
+            lambda: all(proxy.backend_state(door.address) == "up" for door in doors), "both to answer probes"
+        )
 
     def test_one_may_come_in_without_if_the_default_user_may(self):
         proxy, _ = self.memcached_pool(1, users="user default on nopass\nuser app on >secret")
@@ -304,6 +319,7 @@ class Users(harness.Test):
                     return socket.recv(100) != b""
                 except ConnectionError:
                     return False
+
             return is_served
 
         def binary(opcode, key=b"", value=b""):
@@ -316,15 +332,17 @@ class Users(harness.Test):
         for user in b"kept", b"deleted", b"disabled":
             clients[user] = [
                 connect(b"set auth 0 0 %d\r\n%s pw\r\n" % (len(user) + 3, user), b"STORED", b"get k\r\n"),
-                connect(binary(0x21, b"PLAIN", b"\0%s\0pw" % user), b"Authenticated", binary(0x0a))]
+                connect(binary(0x21, b"PLAIN", b"\0%s\0pw" % user), b"Authenticated", binary(0x0A)),
+            ]
         reload(r"user deleted on >pw\nuser disabled on", "user disabled off")
         for is_served in clients[b"deleted"] + clients[b"disabled"]:
             harness.wait_until(lambda: not is_served(), "the client to be closed")
         self.assertEqual([is_served() for is_served in clients[b"kept"]], [True, True])
 
     def test_rules_that_would_not_be_kept_are_refused(self):
-        config = self.config({"p": {"protocol": "memcached", "backends": ["127.0.0.1:1"],
-                                    "users": "user app on >secret ~app:*"}})
+        config = self.config(
+            {"p": {"protocol": "memcached", "backends": ["127.0.0.1:1"], "users": "user app on >secret ~app:*"}}
+        )
         done = run(harness.QUORATE, "check", config)
         self.assertEqual(done.returncode, 3)
         self.assertIn("a memcached pool has no permissions", done.stdout + done.stderr)
@@ -350,18 +368,22 @@ class Backends(harness.Test):
     def test_a_login_that_is_refused_is_told_in_the_log(self):
         server = self.memcached("-Y", self.write("users", "app:secret\n"))
         pool = {"protocol": "memcached", "eject_after": 0}
-        right, wrong = ({"address": server.address, "user": "app", "password": password}
-                        for password in ("secret", "wrong"))
-        proxy = self.quorate({"right": {**pool, "backends": [right]},
-                              "wrong": {**pool, "backends": [wrong]}}, ready=False)
+        right, wrong = (
+            {"address": server.address, "user": "app", "password": password} for password in ("secret", "wrong")
+        )
+        proxy = self.quorate(
+            {"right": {**pool, "backends": [right]}, "wrong": {**pool, "backends": [wrong]}}, ready=False
+        )
         client = Client(proxy.host_and_port("right"))
         self.addCleanup(client.close)
         self.assertTrue(client.set("k", b"v", noreply=False))
         harness.wait_until(lambda: proxy.events("backend down"), "it to be refused")
         for line in proxy.events("backend down"):
-            self.assertIn('pool=wrong', line)
+            self.assertIn("pool=wrong", line)
             # The server's error refers to the login, or to a command sent in the same write.
-            self.assertRegex(line, 'why="wrong password or user: CLIENT_ERROR (authentication failure|unauthenticated)"')
+            self.assertRegex(
+                line, 'why="wrong password or user: CLIENT_ERROR (authentication failure|unauthenticated)"'
+            )
 
 
 if __name__ == "__main__":

@@ -15,8 +15,10 @@ class NewestRedisPy(harness.Test):
         plain, backend = self.redis(program=program), self.redis(program=program)
         proxy = self.quorate({"p": {"backends": [backend.address]}})
         for protocol in 2, 3:
-            expected, found = (run(sys.executable, "-B", script, *address.rsplit(":", 1), protocol, env=env)
-                               for address in (plain.address, proxy.address()))
+            expected, found = (
+                run(sys.executable, "-B", script, *address.rsplit(":", 1), protocol, env=env)
+                for address in (plain.address, proxy.address())
+            )
             self.assertEqual(expected.stderr + found.stderr, "")
             self.assertEqual(found.stdout, expected.stdout)
             self.assertTrue(found.stdout.startswith("7.4."), found.stdout)

@@ -62,9 +62,13 @@ class Pools:
         with open(path, "wb") as file:
             file.write(data)
         with open(path, "rb") as file:
-            done = subprocess.run(["redis-cli", "-h", self.host, "-p", str(self.port), "--pipe"],
-                                  stdin=file, stdout=subprocess.PIPE, timeout=60 * harness.TIME_FACTOR,
-                                  check=True)
+            done = subprocess.run(
+                ["redis-cli", "-h", self.host, "-p", str(self.port), "--pipe"],
+                stdin=file,
+                stdout=subprocess.PIPE,
+                timeout=60 * harness.TIME_FACTOR,
+                check=True,
+            )
         self.assertIn(b"errors: 0, replies: %d" % count, done.stdout)
         with Resp(self.proxy.address()) as client:
             self.assertEqual(client.ask("GET", f"pipe:{count - 1}"), b"%d" % (count - 1))
@@ -72,26 +76,30 @@ class Pools:
     def test_redis_cli_stat_prints_its_columns(self):
         text = self.terminal("--stat", "-i", "0.01", until=lambda text: text.count("\n") > 8)
         heading, *rows = [line for line in text.splitlines()[1:] if line.strip()]
-        self.assertEqual(heading.split(), ["keys", "mem", "clients", "blocked", "requests",
-                                           "connections"])
+        self.assertEqual(heading.split(), ["keys", "mem", "clients", "blocked", "requests", "connections"])
         memory, clients, _, requests = rows[-2].split()[1:5]
         self.assertRegex(memory, r"^[0-9.]+[KMG]$")
         self.assertGreaterEqual(int(clients), 1)
         self.assertGreater(int(requests), 1)
 
     def test_redis_cli_interactively(self):
-        text = self.terminal(typed=b"SET greeting hello\rGET greeting\rGET\r",
-                             until=lambda text: "wrong number" in text)
+        text = self.terminal(
+            typed=b"SET greeting hello\rGET greeting\rGET\r", until=lambda text: "wrong number" in text
+        )
         self.assertIn("OK", text)
         self.assertIn('"hello"', text)
 
     def terminal(self, *options, until, typed=b""):
         """Returns redis-cli's output on a terminal, as soon as the output satisfies `until`."""
         ours, theirs = pty.openpty()
-        child = subprocess.Popen(["redis-cli", "-h", self.host, "-p", str(self.port), *options],
-                                 stdin=theirs, stdout=theirs, stderr=theirs,
-                                 preexec_fn=harness.die_with_parent,
-                                 env=dict(os.environ, TERM="dumb", HOME=self.folder))
+        child = subprocess.Popen(
+            ["redis-cli", "-h", self.host, "-p", str(self.port), *options],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            preexec_fn=harness.die_with_parent,
+            env=dict(os.environ, TERM="dumb", HOME=self.folder),
+        )
         os.close(theirs)
         printed = []
 
@@ -113,11 +121,22 @@ class Pools:
 
     @slow
     def test_redis_benchmark(self):
-        for options in (["-c", "20"], ["-P", "32", "-c", "10"], ["-3", "-c", "10"],
-                        ["-d", "10000", "-c", "5"]):
-            done = run("redis-benchmark", "-h", self.host, "-p", self.port, "-n", effort(3000), "-r",
-                       "1000", "-t", "ping,set,get,incr,lpush,rpop,sadd,hset,spop,zadd,mset",
-                       "--csv", *options)
+        for options in (["-c", "20"], ["-P", "32", "-c", "10"], ["-3", "-c", "10"], ["-d", "10000", "-c", "5"]):
+            done = run(
+                "redis-benchmark",
+                "-h",
+                self.host,
+                "-p",
+                self.port,
+                "-n",
+                effort(3000),
+                "-r",
+                "1000",
+                "-t",
+                "ping,set,get,incr,lpush,rpop,sadd,hset,spop,zadd,mset",
+                "--csv",
+                *options,
+            )
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertNotIn("Error", done.stdout + done.stderr)
             self.assertEqual(len(done.stdout.splitlines()), 13, done.stdout)

@@ -30,14 +30,18 @@ class ShardedByClients(ClusterTest):
         self.servers = [self.memcached(address=f"{HOST}:{port}") for port in ports]
 
     def pool(self, settings, weights=(1, 1, 1, 1)):
-        backends = [{"address": server.address, "name": str(number)} if settings is MODULA else
-                    {"address": server.address, "weight": weight}
-                    for number, (server, weight) in enumerate(zip(self.servers, weights))]
+        backends = [
+            {"address": server.address, "name": str(number)}
+            if settings is MODULA
+            else {"address": server.address, "weight": weight}
+            for number, (server, weight) in enumerate(zip(self.servers, weights))
+        ]
         return {"protocol": "memcached", "backends": backends, **settings}
 
     def store_by_pylibmc(self, behaviors, weights=(1, 1, 1, 1)):
-        client = pylibmc.Client([f"{server.address}:{weight}" for server, weight in
-                                 zip(self.servers, weights)], behaviors=behaviors)
+        client = pylibmc.Client(
+            [f"{server.address}:{weight}" for server, weight in zip(self.servers, weights)], behaviors=behaviors
+        )
         self.assertEqual(client.set_multi({key: key.encode() for key in KEYS}), [])
 
     def finds_all_keys(self, proxy, pool="p"):
@@ -49,10 +53,13 @@ class ShardedByClients(ClusterTest):
 
     def test_the_keys_of_pylibmc_are_found(self):
         for weights in ((1, 1, 1, 1), (1, 3, 2, 1)):
-            for behaviors, settings in (({}, MODULA), ({"ketama": True}, CONSISTENT),
-                                        ({"distribution": "consistent"}, CONSISTENT),
-                                        ({"ketama": True, "hash": "md5"}, {**CONSISTENT, "hash": "md5"}),
-                                        ({"ketama_weighted": True}, WEIGHTED)):
+            for behaviors, settings in (
+                ({}, MODULA),
+                ({"ketama": True}, CONSISTENT),
+                ({"distribution": "consistent"}, CONSISTENT),
+                ({"ketama": True, "hash": "md5"}, {**CONSISTENT, "hash": "md5"}),
+                ({"ketama_weighted": True}, WEIGHTED),
+            ):
                 with self.subTest(behaviors=behaviors, weights=weights):
                     self.store_by_pylibmc(behaviors, weights)
                     self.finds_all_keys(self.quorate({"p": self.pool(settings, weights)}, workers=1))
@@ -60,8 +67,11 @@ class ShardedByClients(ClusterTest):
     def test_the_keys_of_php_are_found(self):
         for weights in ((1, 1, 1, 1), (1, 3, 2, 1)):
             servers = [[HOST, server.port, weight] for server, weight in zip(self.servers, weights)]
-            for option, value, settings in (("", "", MODULA), ("OPT_LIBKETAMA_COMPATIBLE", "", WEIGHTED),
-                                            ("OPT_DISTRIBUTION", "DISTRIBUTION_CONSISTENT", CONSISTENT)):
+            for option, value, settings in (
+                ("", "", MODULA),
+                ("OPT_LIBKETAMA_COMPATIBLE", "", WEIGHTED),
+                ("OPT_DISTRIBUTION", "DISTRIBUTION_CONSISTENT", CONSISTENT),
+            ):
                 with self.subTest(option=option, weights=weights):
                     done = run("php", "-r", PHP, json.dumps(servers), json.dumps(KEYS), option, value)
                     self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

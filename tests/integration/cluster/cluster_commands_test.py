@@ -22,8 +22,9 @@ class Commands(ClusterTest):
         self.leader(self.voters)
 
     def wait_for_state(self, address, state):
-        wait_until(lambda: all(one.state(address) == state for one in self.members),
-                   f"all to have {address} as {state}")
+        wait_until(
+            lambda: all(one.state(address) == state for one in self.members), f"all to have {address} as {state}"
+        )
 
     def json_of(self, member, *words):
         return json.loads(self.ok(member.cli(*words, "-o", "json")))
@@ -57,8 +58,10 @@ class Commands(ClusterTest):
     @slow
     def test_a_proxy_knows_each_change_that_it_has_answered(self):
         for number, member in enumerate(self.members * 10):
-            for body in ({"do": "backend add", "address": f"{HOST}:{free_port()}", "skip_check": True},
-                         {"do": "backend remove"}):
+            for body in (
+                {"do": "backend add", "address": f"{HOST}:{free_port()}", "skip_check": True},
+                {"do": "backend remove"},
+            ):
                 status, reply = member.change(pool="p", name=f"pod-{number}", **body)
                 if status != 200:  # an election may interrupt a change
                     self.assertNotEqual(reply.get("outcome"), "invalid", reply)
@@ -67,12 +70,12 @@ class Commands(ClusterTest):
     def test_ring_diff_says_what_a_file_would_move(self):
         same = self.json_of(self.observer, "ring", "diff", self.observer.config)
         self.assertEqual(same, [])
-        fewer = self.member("x", {**self.pool, "backends": self.pool["backends"][:2]},
-                            role="observer", join=[self.voters[0].peer])
+        fewer = self.member(
+            "x", {**self.pool, "backends": self.pool["backends"][:2]}, role="observer", join=[self.voters[0].peer]
+        )
         moved = self.json_of(self.observer, "ring", "diff", fewer.config)
         self.assertEqual({row["from"] for row in moved}, {self.servers[2].address})
-        self.assertEqual({row["to"] for row in moved},
-                         {one.address for one in self.servers[:2]})
+        self.assertEqual({row["to"] for row in moved}, {one.address for one in self.servers[:2]})
 
     @slow
     def test_a_backend_is_added_drained_and_removed_through_an_observer(self):
@@ -96,12 +99,15 @@ class Commands(ClusterTest):
         leader = self.leader(self.voters)
         for one in self.members:
             # A few more changes follow at first, which record the backends' process identities.
-            wait_until(lambda one=one: {row["behind"] for row in self.json_of(one, "member", "list")}
-                       == {0}, "all to have everything")
+            wait_until(
+                lambda one=one: {row["behind"] for row in self.json_of(one, "member", "list")} == {0},
+                "all to have everything",
+            )
             rows = {row["name"]: row for row in self.json_of(one, "member", "list")}
-            self.assertEqual({name: row["state"] for name, row in rows.items()},
-                             {"a": "voter", "b": "voter", "c": "voter", "o": "observer",
-                              leader.name: "leader"})
+            self.assertEqual(
+                {name: row["state"] for name, row in rows.items()},
+                {"a": "voter", "b": "voter", "c": "voter", "o": "observer", leader.name: "leader"},
+            )
             self.assertTrue(all(row["behind"] < 5 for row in rows.values()))
             self.assertTrue(all(row["last_contact"] < 30 for row in rows.values()))
         table = lambda: self.ok(self.observer.cli("member", "list")).splitlines()
@@ -118,8 +124,7 @@ class Commands(ClusterTest):
     def test_how_failures_are_judged_is_changed_for_all(self):
         words = ["pool", "set", "--probe-interval", "50ms", "--probe-failures", "3", "--min-up", "2"]
         plan = self.ok(self.observer.cli(*words, "--dry-run"))
-        self.assertIn("probe_interval_ms from 200 to 50, probe_failures from 2 to 3, "
-                      "min_up from 1 to 2", plan)
+        self.assertIn("probe_interval_ms from 200 to 50, probe_failures from 2 to 3, min_up from 1 to 2", plan)
         self.assertEqual(self.observer.cli("pool", "set", "--probe-interval", "50").returncode, 2)
         refused = self.observer.cli("pool", "set", "--probe-failures", "1", "--yes")
         self.assertEqual(refused.returncode, 1)
@@ -129,8 +134,9 @@ class Commands(ClusterTest):
         self.assertGreater(done["index"], 0)
 
         def rules(member):
-            row, = self.json_of(member, "pool", "list")
+            (row,) = self.json_of(member, "pool", "list")
             return row["probe_interval_ms"], row["probe_failures"], row["min_up"], row["up"]
+
         wait_until(lambda: {rules(one) for one in self.members} == {(50, 3, 2, 3)}, "all to know")
         table = self.ok(self.observer.cli("pool", "list")).splitlines()
         self.assertIn("50ms", table[0].split("\t"))
@@ -139,8 +145,8 @@ class Commands(ClusterTest):
             server.kill()
 
         def ejected():
-            return [[one.state(server.address) for server in self.servers].count("ejected")
-                    for one in self.members]
+            return [[one.state(server.address) for server in self.servers].count("ejected") for one in self.members]
+
         wait_until(lambda: set(ejected()) == {1}, "one to go")
         time.sleep(0.5)
         self.assertEqual(set(ejected()), {1})
@@ -162,19 +168,22 @@ class Commands(ClusterTest):
         server = self.servers[0]
 
         def run_ids():
-            return {row["address"]: row.get("run_id")
-                    for row in self.json_of(self.observer, "backend", "list")}
+            return {row["address"]: row.get("run_id") for row in self.json_of(self.observer, "backend", "list")}
+
         wait_until(lambda: all(run_ids().values()), "every process to be known")
-        self.assertEqual(run_ids()[server.address],
-                         Resp(server.address).ask("INFO", "server").split(b"run_id:")[1][:40].decode())
+        self.assertEqual(
+            run_ids()[server.address], Resp(server.address).ask("INFO", "server").split(b"run_id:")[1][:40].decode()
+        )
         before = run_ids()
         server.kill()
         self.wait_for_state(server.address, "ejected")
         server.start()
         self.wait_for_state(server.address, "up")
         wait_until(lambda: run_ids()[server.address] != before[server.address], "the new process")
-        self.assertEqual({one: run_ids()[one] for one in before if one != server.address},
-                         {one: before[one] for one in before if one != server.address})
+        self.assertEqual(
+            {one: run_ids()[one] for one in before if one != server.address},
+            {one: before[one] for one in before if one != server.address},
+        )
         self.assertIn("backend has restarted", self.observer.proxy.log())
 
     def test_status_tells_where_the_file_is_not_what_was_agreed(self):

@@ -18,10 +18,8 @@ class Backends(ClusterTest):
     @slow
     def test_a_killed_backend_is_routed_around_by_all_members_at_the_same_epoch(self):
         servers = [self.redis() for _ in range(3)]
-        members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "on_eject": "rehash"})
-        members.append(self.join("o", members, {"backends": [servers[0].address]},
-                                 role="observer"))
+        members = self.found("abc", {"backends": [one.address for one in servers], "on_eject": "rehash"})
+        members.append(self.join("o", members, {"backends": [servers[0].address]}, role="observer"))
         members[-1].proxy.wait_until_ready()
         self.leader(members[:3])
         before = {one.epoch() for one in members}
@@ -39,6 +37,7 @@ class Backends(ClusterTest):
                 if all(client.ask("SET", key, "v") == b"OK" for key in keys):
                     late[one.name] = time.monotonic() - began
             return len(late) == len(members)
+
         wait_until(all_answer, "all members to route around it")
         print(f"      routed around after {max(late.values()) * 1000:.0f} ms")
         self.assertEqual({one.state(servers[0].address) for one in members}, {"ejected"})
@@ -49,8 +48,7 @@ class Backends(ClusterTest):
         clients[0].ask("SET", "shared", "x")
         self.assertEqual([client.ask("GET", "shared") for client in clients], [b"x"] * 4)
         servers[0].start()
-        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members),
-                   "it to be used again")
+        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members), "it to be used again")
         self.assertEqual(len({one.epoch() for one in members}), 1)
 
     def test_one_proxys_bad_luck_ejects_nobody(self):
@@ -73,11 +71,9 @@ class Backends(ClusterTest):
         keys = [f"k{i}" for i in range(20)]
         for key in keys:
             clients[0].ask("SET", key, key)
-        dead = [key for key in keys
-                if self.owners(members[0].proxy, [key])[key] == servers[0].address]
+        dead = [key for key in keys if self.owners(members[0].proxy, [key])[key] == servers[0].address]
         servers[0].kill()
-        wait_until(lambda: all(one.state(servers[0].address) == "ejected" for one in members),
-                   "all to eject it")
+        wait_until(lambda: all(one.state(servers[0].address) == "ejected" for one in members), "all to eject it")
         for client in clients:
             for key in keys:
                 reply = client.ask("GET", key)
@@ -87,17 +83,19 @@ class Backends(ClusterTest):
                 else:
                     self.assertEqual(reply, key.encode())
         servers[0].start()
-        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members),
-                   "it to be used again")
+        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members), "it to be used again")
 
     @slow
     def test_a_spare_takes_exactly_the_keys_of_the_ejected_one(self):
         servers = [self.redis() for _ in range(3)]
         spare = self.redis()
-        members = self.found("abc", {
-            "backends": [*({"address": one.address} for one in servers),
-                         {"address": spare.address, "spare": True}],
-            "on_eject": "spare"})
+        members = self.found(
+            "abc",
+            {
+                "backends": [*({"address": one.address} for one in servers), {"address": spare.address, "spare": True}],
+                "on_eject": "spare",
+            },
+        )
         self.leader(members)
         keys = [f"k{i}" for i in range(300)]
         clients = self.clients(members)
@@ -107,21 +105,21 @@ class Backends(ClusterTest):
             for key, address in self.running_owners(members[1], keys).items():
                 found[key] = address
             return found
+
         before = places()
         self.assertNotIn(spare.address, before.values())
         servers[0].kill()
-        wait_until(lambda: all(one.state(servers[0].address) == "ejected" for one in members),
-                   "all to eject it")
+        wait_until(lambda: all(one.state(servers[0].address) == "ejected" for one in members), "all to eject it")
         after = places()
-        self.assertEqual({key: spare.address if address == servers[0].address else address
-                          for key, address in before.items()}, after)
+        self.assertEqual(
+            {key: spare.address if address == servers[0].address else address for key, address in before.items()}, after
+        )
         for client in clients:
             for key in keys[:30]:
                 self.assertEqual(client.ask("SET", key, "v"), b"OK")
         self.assertGreater(int(Resp(spare.address).ask("DBSIZE")), 0)
         servers[0].start()
-        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members),
-                   "it to be used again")
+        wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members), "it to be used again")
         self.assertEqual(places(), before)
 
     def running_owners(self, member, keys):
@@ -131,14 +129,12 @@ class Backends(ClusterTest):
     @slow
     def test_no_more_are_ejected_than_min_up_allows(self):
         servers = [self.redis() for _ in range(3)]
-        members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "on_eject": "rehash", "min_up": 2})
+        members = self.found("abc", {"backends": [one.address for one in servers], "on_eject": "rehash", "min_up": 2})
         self.leader(members)
         servers[0].kill()
         wait_until(lambda: members[0].state(servers[0].address) == "ejected", "the first to go")
         servers[1].kill()
-        wait_until(lambda: any("min_up" in one.proxy.log() for one in members),
-                   "the second to be kept")
+        wait_until(lambda: any("min_up" in one.proxy.log() for one in members), "the second to be kept")
         self.assertNotEqual(members[0].state(servers[1].address), "ejected")
 
 
@@ -154,8 +150,11 @@ class Leaders(ClusterTest):
     def check_everywhere(self, members, load):
         """Checks the outcome of every change with each member as the leader."""
         for one in members:
-            wait_until(lambda: one.cli("member", "transfer-leader", one.name).returncode == 0
-                       or one.member_status()["is_leader"], "it to lead")
+            wait_until(
+                lambda: one.cli("member", "transfer-leader", one.name).returncode == 0
+                or one.member_status()["is_leader"],
+                "it to lead",
+            )
             wait_until(lambda: self.leader(members) is one, "it to lead")
             load.check(self, one.members())
 
@@ -172,8 +171,10 @@ class Leaders(ClusterTest):
                 leader.start()
         finally:
             load.end()
-        print(f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown; a new "
-              f"leader after {min(waits) * 1000:.0f} to {max(waits) * 1000:.0f} ms")
+        print(
+            f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown; a new "
+            f"leader after {min(waits) * 1000:.0f} to {max(waits) * 1000:.0f} ms"
+        )
         self.check_everywhere(members, load)
 
     def test_no_acknowledged_change_is_lost_while_leaders_of_three_are_killed(self):
@@ -221,8 +222,7 @@ class Leaders(ClusterTest):
         self.assertEqual(leader.member_status()["term"], term)
         self.assertEqual(load.unknown, 0)
         stopped.proxy.thaw()
-        wait_until(lambda: stopped.member_status()["applied"] == leader.member_status()["applied"],
-                   "it to catch up")
+        wait_until(lambda: stopped.member_status()["applied"] == leader.member_status()["applied"], "it to catch up")
 
 
 class Observers(ClusterTest):
@@ -249,8 +249,7 @@ class Observers(ClusterTest):
         self.assertEqual(status, 200)
         self.assertIn("[!]cluster", text)
         self.assertEqual(observer.proxy.metric("quorate_cluster_has_leader"), 0)
-        leader, term, _, lag = \
-            observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
+        leader, term, _, lag = observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
         self.assertEqual([leader, term, lag], ["-"] * 3)
         self.assertEqual(observer.epoch(), epoch)
         self.assertEqual(observer.cli("backend", "list").returncode, 5)
@@ -269,8 +268,9 @@ class Observers(ClusterTest):
         observer = self.join("o", members, pool, role="observer", data_dir=self.path("data-o"))
         observer.proxy.wait_until_ready()
         self.ok(observer.cli("backend", "eject", servers[1].address, "--yes"))
-        wait_until(lambda: all(one.state(servers[1].address) == "ejected"
-                               for one in [*members, observer]), "all to know")
+        wait_until(
+            lambda: all(one.state(servers[1].address) == "ejected" for one in [*members, observer]), "all to know"
+        )
         epoch = observer.epoch()
         observer.end()
         members[0].end()
@@ -290,12 +290,14 @@ class Observers(ClusterTest):
         # When the quorum is back, the members continue from their epoch. No epoch decreases.
         epochs = []
         members[1].start()
-        wait_until(lambda: epochs.append(members[0].epoch()) or members[0].member_status()["has_leader"],
-                   "it to have a leader")
+        wait_until(
+            lambda: epochs.append(members[0].epoch()) or members[0].member_status()["has_leader"], "it to have a leader"
+        )
         self.leader(members[:2])
         self.ok(observer.cli("backend", "ready", servers[1].address))
-        wait_until(lambda: all(one.state(servers[1].address) == "up"
-                               for one in [*members[:2], observer]), "all to know")
+        wait_until(
+            lambda: all(one.state(servers[1].address) == "up" for one in [*members[:2], observer]), "all to know"
+        )
         self.assertGreaterEqual(min(epochs), epoch)
 
     def test_an_observer_whose_voter_is_stopped_subscribes_to_another_one(self):
@@ -307,8 +309,10 @@ class Observers(ClusterTest):
         observer.proxy.wait_until_ready()
         voter = next(one for one in members if one.peer == observer.member_status()["voter"])
         voter.proxy.freeze()
-        wait_until(lambda: observer.member_status()["has_leader"]
-                   and observer.member_status()["voter"] != voter.peer, "it to subscribe to another one")
+        wait_until(
+            lambda: observer.member_status()["has_leader"] and observer.member_status()["voter"] != voter.peer,
+            "it to subscribe to another one",
+        )
         rest = [one for one in members if one is not voter]
         self.leader(rest)
         self.ok(rest[0].cli("backend", "eject", server.address, "--force", "--yes"))
@@ -327,7 +331,6 @@ class Observers(ClusterTest):
         wait_until(lambda: "o" not in members[0].members(), "its session to end")
         print(f"      noticed after {(time.monotonic() - began) * 1000:.0f} ms")
 
-
     @slow
     def test_an_observer_needs_no_session_and_may_have_one_that_ends_late(self):
         pool = {"backends": [self.redis().address]}
@@ -339,8 +342,7 @@ class Observers(ClusterTest):
             wait_until(lambda one=one: one.member_status()["has_leader"], "it to follow")
         wait_until(lambda: "l" in members[0].members(), "its session")
         self.assertEqual(sorted(members[0].members()), ["a", "b", "c", "l"])
-        wait_until(lambda: "no session: a member is already named \\\"b\\\"" in namesake.proxy.log(),
-                   "the refusal")
+        wait_until(lambda: 'no session: a member is already named \\"b\\"' in namesake.proxy.log(), "the refusal")
         late.kill()
         began = time.monotonic()
         wait_until(lambda: "l" not in members[0].members(), "its session to end")
@@ -352,14 +354,22 @@ class Alone(harness.Test):
 
     def test_backends_are_added_drained_and_removed_without_a_cluster(self):
         servers = [self.redis() for _ in range(3)]
-        proxy = self.quorate({"p": {"backends": [one.address for one in servers[:2]],
-                                    "on_eject": "rehash", "probe_interval": "50ms",
-                                    "probe_timeout": "50ms"}})
+        proxy = self.quorate(
+            {
+                "p": {
+                    "backends": [one.address for one in servers[:2]],
+                    "on_eject": "rehash",
+                    "probe_interval": "50ms",
+                    "probe_timeout": "50ms",
+                }
+            }
+        )
 
         def cli(*words):
             done = harness.run(harness.QUORATE, *words, "--admin", proxy.admin, env=self.env)
             self.assertEqual(done.returncode, 0, done.stderr)
             return done.stdout
+
         cli("backend", "add", "--yes", servers[2].address)
         wait_until(lambda: proxy.backend_state(servers[2].address) == "up", "it to join the ring")
         for words in (["member", "add", "x", "127.0.0.1:1"], ["pool", "set", "--min-up", "2", "--yes"]):

@@ -12,8 +12,7 @@ from harness.links import Links
 
 class Cuts(ClusterTest):
     # The tests compare terms, so a busy machine must not cause an election.
-    TIMES = {"election_timeout": f"{int(1000 * TIME_FACTOR)}ms",
-             "heartbeat_interval": f"{int(100 * TIME_FACTOR)}ms"}
+    TIMES = {"election_timeout": f"{int(1000 * TIME_FACTOR)}ms", "heartbeat_interval": f"{int(100 * TIME_FACTOR)}ms"}
 
     def setUp(self):
         super().setUp()
@@ -24,8 +23,10 @@ class Cuts(ClusterTest):
         return self.found(names, {"backends": [self.redis().address]}, links=self.links)
 
     def other_leader(self, old, rest):
-        return wait_until(lambda: next((one for one in rest if one.member_status()["is_leader"]), None),
-                          f"another one than {old.name} to lead")
+        return wait_until(
+            lambda: next((one for one in rest if one.member_status()["is_leader"]), None),
+            f"another one than {old.name} to lead",
+        )
 
     def check(self, members, load):
         leader = self.leader(members)
@@ -69,12 +70,14 @@ class Cuts(ClusterTest):
         def deafen(leader, rest):
             for one in rest:
                 self.links.cut(one, leader)
+
         self.lose_leader(deafen)
 
     def test_a_leader_that_nobody_hears_is_replaced(self):
         def mute(leader, rest):
             for one in rest:
                 self.links.cut(leader, one)
+
         self.lose_leader(mute)
 
     @slow
@@ -110,12 +113,13 @@ class Cuts(ClusterTest):
             for one in few:
                 self.links.isolate(one.name, [other.name for other in many])
             self.other_leader(leader, many)
-            wait_until(lambda: not any(one.member_status()["has_leader"] for one in few),
-                       "the two to know that they are too few")
+            wait_until(
+                lambda: not any(one.member_status()["has_leader"] for one in few),
+                "the two to know that they are too few",
+            )
             load.members = many
             wait_until(load.goes_on(), "changes to go on")
-            status, _ = few[1].change(timeout=10, **{"do": "member add", "name": "nobody",
-                                                     "address": "127.0.0.1:1"})
+            status, _ = few[1].change(timeout=10, **{"do": "member add", "name": "nobody", "address": "127.0.0.1:1"})
             self.assertIn(status, (503, 504))
         finally:
             self.links.heal()

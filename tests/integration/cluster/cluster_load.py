@@ -15,9 +15,9 @@ class Client(Background):
         self.load = load
         self.number = number
         self.chance = random.Random(number)
-        self.ids = {}          # name -> id of acknowledged additions
+        self.ids = {}  # name -> id of acknowledged additions
         self.refused = set()
-        self.removed = set()   # names whose removal was acknowledged
+        self.removed = set()  # names whose removal was acknowledged
         self.in_doubt = set()  # names whose last change has an unknown outcome
         self.kept = []
 

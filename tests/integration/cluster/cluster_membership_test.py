@@ -14,12 +14,10 @@ class Founding(ClusterTest):
         servers = [self.redis() for _ in range(2)]
         members = self.found("abc", {"backends": [one.address for one in servers]})
         leader = self.leader(members)
-        wait_until(lambda: all(set(one.members()) == set("abc") for one in members),
-                   "every member to know all names")
+        wait_until(lambda: all(set(one.members()) == set("abc") for one in members), "every member to know all names")
         for one in members:
             rows = one.members()
-            self.assertEqual([name for name, row in rows.items() if row["state"] == "leader"],
-                             [leader.name])
+            self.assertEqual([name for name, row in rows.items() if row["state"] == "leader"], [leader.name])
             self.assertEqual(sorted(row["id"] for row in rows.values()), [1, 2, 3])
             self.assertEqual(one.epoch(), members[0].epoch())
             status, text = one.get("/readyz?verbose")
@@ -29,19 +27,16 @@ class Founding(ClusterTest):
         other = next(one for one in members if one is not leader)
         said = self.ok(other.cli("backend", "eject", servers[1].address, "--yes"))
         self.assertIn("epoch", said)
-        wait_until(lambda: all(one.state(servers[1].address) == "ejected" for one in members),
-                   "all to eject it")
+        wait_until(lambda: all(one.state(servers[1].address) == "ejected" for one in members), "all to eject it")
         self.assertEqual(len({one.epoch() for one in members}), 1)
         lines = self.ok(other.cli("backend", "list")).splitlines()
         self.assertEqual([line.split("\t")[3] for line in lines], ["up", "ejected by operator"])
         self.ok(leader.cli("backend", "ready", servers[1].address))
-        wait_until(lambda: all(one.state(servers[1].address) == "up" for one in members),
-                   "all to use it again")
+        wait_until(lambda: all(one.state(servers[1].address) == "up" for one in members), "all to use it again")
 
     def test_dangerous_changes_show_a_plan_and_wait_for_a_yes(self):
         servers = [self.redis() for _ in range(2)]
-        member, = self.found("a", {"backends": [one.address for one in servers],
-                                   "on_eject": "rehash"})
+        (member,) = self.found("a", {"backends": [one.address for one in servers], "on_eject": "rehash"})
         planned = member.cli("backend", "drain", servers[0].address)
         self.assertEqual(planned.returncode, 2)
         self.assertIn("moves", planned.stderr)
@@ -66,8 +61,7 @@ class Founding(ClusterTest):
             one.kill()
         wait_until(lambda: not alone.member_status()["has_leader"], "it to lose its leader")
         self.assertEqual(alone.cli("member", "list").returncode, 5)
-        self.assertEqual(alone.cli("backend", "eject", server.address, "--force",
-                                   "--yes").returncode, 5)
+        self.assertEqual(alone.cli("backend", "eject", server.address, "--force", "--yes").returncode, 5)
         self.assertEqual(alone.cli("status").returncode, 5)
         status, text = alone.get("/readyz?verbose")
         self.assertEqual(status, 200)
@@ -82,29 +76,29 @@ class Founding(ClusterTest):
     def test_a_stranger_is_not_let_in(self):
         server = self.redis()
         pool = {"backends": [server.address]}
-        founder, = self.found("a", pool)
+        (founder,) = self.found("a", pool)
         stranger = self.join("x", [founder], pool, secret="another secret of good length")
-        wait_until(lambda: "the cluster secrets differ" in founder.proxy.log(),
-                   "the founder to refuse it")
+        wait_until(lambda: "the cluster secrets differ" in founder.proxy.log(), "the founder to refuse it")
         other = self.join("y", [founder], pool, name="elsewhere")
         wait_until(lambda: "belongs to cluster" in founder.proxy.log(), "the founder to refuse it")
         self.assertEqual(set(founder.members()), {"a"})
         self.assertEqual(stranger.get("/readyz")[0], 503)
         self.assertEqual(other.get("/readyz")[0], 503)
 
-
     def test_an_observer_that_is_not_let_in_says_why(self):
         server = self.redis()
         pool = {"backends": [server.address]}
-        founder, = self.found("a", pool)
+        (founder,) = self.found("a", pool)
         for name, why, differs in (
-                ("o", "the cluster secrets differ", {"secret": "another secret of good length"}),
-                ("p", "belongs to cluster", {"name": "elsewhere"})):
+            ("o", "the cluster secrets differ", {"secret": "another secret of good length"}),
+            ("p", "belongs to cluster", {"name": "elsewhere"}),
+        ):
             observer = self.join(name, [founder], pool, role="observer", **differs)
             wait_until(lambda: why in observer.get("/readyz?verbose")[1], "it to say so")
             self.assertIn(founder.peer, observer.get("/readyz?verbose")[1])
-            warnings = [line for line in observer.proxy.log().splitlines()
-                        if "no connection to voter" in line and why in line]
+            warnings = [
+                line for line in observer.proxy.log().splitlines() if "no connection to voter" in line and why in line
+            ]
             self.assertEqual(len(warnings), 1)
 
 
@@ -130,8 +124,7 @@ class Growing(ClusterTest):
         rest = [one for one in members if one not in victims]
         self.leader(rest)
         self.ok(rest[0].cli("backend", "eject", server.address, "--force", "--yes"))
-        wait_until(lambda: all(one.state(server.address) == "ejected" for one in rest),
-                   "the three to agree")
+        wait_until(lambda: all(one.state(server.address) == "ejected" for one in rest), "the three to agree")
         # The member restarts from its disk and catches up.
         victims[0].start()
         wait_until(lambda: victims[0].state(server.address) == "ejected", "it to catch up")
@@ -140,11 +133,12 @@ class Growing(ClusterTest):
         pool = {"backends": [self.redis().address]}
         members = self.found("a", pool)
         learner = self.join("b", members, pool, role="learner")
-        wait_until(lambda: members[0].members().get("b", {}).get("state") == "learner",
-                   "it to be a learner")
+        wait_until(lambda: members[0].members().get("b", {}).get("state") == "learner", "it to be a learner")
         wait_until(lambda: learner.member_status()["role"] == "learner", "it to know")
-        done = wait_until(lambda: (lambda d: d if d.returncode == 0 else None)(
-            learner.cli("member", "promote", "b")), "it to be promoted")
+        done = wait_until(
+            lambda: (lambda d: d if d.returncode == 0 else None)(learner.cli("member", "promote", "b")),
+            "it to be promoted",
+        )
         self.assertIn("promote member b", done.stdout)
         self.wait_for_voters(members, "ab")
 
@@ -154,9 +148,11 @@ class Growing(ClusterTest):
         leader = self.leader(members)
         wait_until(lambda: set(leader.members()) == set("abc"), "all names")
         target = next(one for one in members if one is not leader)
-        wait_until(lambda: target.member_status()["is_leader"] or
-                   members[0].cli("member", "transfer-leader", target.name).returncode == 0,
-                   "the request to be taken")
+        wait_until(
+            lambda: target.member_status()["is_leader"]
+            or members[0].cli("member", "transfer-leader", target.name).returncode == 0,
+            "the request to be taken",
+        )
         wait_until(lambda: self.leader(members) is target, "the target to lead")
 
 
@@ -192,8 +188,7 @@ class Replacing(ClusterTest):
         observer = self.join("o", members, pool, role="observer")
         observer.proxy.wait_until_ready()
         self.ok(leader.cli("backend", "eject", server.address, "--force", "--yes"))
-        wait_until(lambda: all(one.state(server.address) == "ejected"
-                               for one in [*members, observer]), "all to know")
+        wait_until(lambda: all(one.state(server.address) == "ejected" for one in [*members, observer]), "all to know")
         epoch = leader.epoch()
         survivor = members[0]
         for one in members:
@@ -224,19 +219,19 @@ class Replacing(ClusterTest):
 class Disks(ClusterTest):
     def test_two_processes_never_share_a_data_directory(self):
         pool = {"backends": [self.redis().address]}
-        member, = self.found("a", pool)
-        twin = self.member("a", pool, listen=f"{HOST}:{free_port()}", data_dir=member.data_dir,
-                           join=[member.peer])
+        (member,) = self.found("a", pool)
+        twin = self.member("a", pool, listen=f"{HOST}:{free_port()}", data_dir=member.data_dir, join=[member.peer])
         done = run(harness.QUORATE, "run", "--config", twin.config, env=self.env)
         self.assertEqual(done.returncode, 1)
         self.assertIn("in use by another process", done.stderr)
 
     def test_a_damaged_log_refuses_to_start_and_says_where(self):
         pool = {"backends": [self.redis().address]}
-        member, = self.found("a", pool)
+        (member,) = self.found("a", pool)
         for number in range(20):
-            self.assertEqual(member.change(**{"do": "member add", "name": f"n{number}",
-                                              "address": "127.0.0.1:1"})[0], 200)
+            self.assertEqual(
+                member.change(**{"do": "member add", "name": f"n{number}", "address": "127.0.0.1:1"})[0], 200
+            )
         member.kill()
         logs = sorted(name for name in os.listdir(member.data_dir) if name.startswith("log-"))
         path = os.path.join(member.data_dir, logs[-1])
@@ -256,14 +251,12 @@ class Disks(ClusterTest):
         leader = self.leader(members)
         victim = next(one for one in members if one is not leader)
         rest = [one for one in members if one is not victim]
-        largest = max(os.path.getsize(os.path.join(victim.data_dir, name))
-                      for name in os.listdir(victim.data_dir))
+        largest = max(os.path.getsize(os.path.join(victim.data_dir, name)) for name in os.listdir(victim.data_dir))
         # A file size limit simulates a full disk.
         resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (largest + 64, largest + 64))
         acknowledged = []
         for number in range(20):
-            status, answer = leader.change(**{"do": "member add", "name": f"n{number}",
-                                              "address": "127.0.0.1:1"})
+            status, answer = leader.change(**{"do": "member add", "name": f"n{number}", "address": "127.0.0.1:1"})
             if status == 200:
                 acknowledged.append(f"n{number}")
         wait_until(lambda: victim.proxy.metric("quorate_member_stopped") == 1, "it to stop")
@@ -281,7 +274,7 @@ class Disks(ClusterTest):
 
     def test_a_torn_tail_is_cut_and_reported(self):
         pool = {"backends": [self.redis().address]}
-        member, = self.found("a", pool)
+        (member,) = self.found("a", pool)
         member.kill()
         logs = sorted(name for name in os.listdir(member.data_dir) if name.startswith("log-"))
         with open(os.path.join(member.data_dir, logs[-1]), "ab") as file:

@@ -22,9 +22,11 @@ class Mishaps(ShardsTest):
 
     def commit(self, through):
         """Returns once the cluster has agreed on one more change."""
+
         def done():
             self.added += 1
             return through.change(do="member add", name=f"n{self.added}", address="127.0.0.1:1")[0] == 200
+
         wait_until(done, "a change to be agreed")
 
     def wait_until_applied(self, member, leader):
@@ -33,8 +35,9 @@ class Mishaps(ShardsTest):
 
     def wait_for_status(self, member, text):
         """Returns the first output of `quorate status` that has the text."""
-        return wait_until(lambda: text in (status := member.cli("status").stdout) and status,
-                          f"{member.name} to say: {text}")
+        return wait_until(
+            lambda: text in (status := member.cli("status").stdout) and status, f"{member.name} to say: {text}"
+        )
 
     def wait_for_stop(self, member, text):
         wait_until(lambda: text in member.member_status().get("stopped", ""), f"{member.name} to stop")
@@ -64,8 +67,9 @@ class Mishaps(ShardsTest):
 
     @slow
     def test_a_leader_with_a_full_disk_observes_and_then_votes_again(self):
-        self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
-                                  "replicas": 3, "consistency": "quorum"}}
+        self.other_pools = {
+            "q": {"backends": [self.redis().address for _ in range(3)], "replicas": 3, "consistency": "quorum"}
+        }
         members = self.found("abc", self.pool)
         victim = self.leader(members)
         rest = [one for one in members if one is not victim]
@@ -97,6 +101,7 @@ class Mishaps(ShardsTest):
         def writes():
             with contextlib.suppress(EOFError), Resp(victim.proxy.address()) as client:
                 return client.ask("SET", "k", "v") == b"OK"
+
         wait_until(writes, "a write at the new primary")
 
     @slow
@@ -141,6 +146,7 @@ class Mishaps(ShardsTest):
         def mount(folder):
             os.symlink(self.path(folder), self.path("link"))
             os.replace(self.path("link"), self.path("data-c"))
+
         mount("disk")
         a, _, c = members = self.found("abc", self.pool)
         self.wait_for_voters(members, "abc")
@@ -192,10 +198,12 @@ class Mishaps(ShardsTest):
         saved = shutil.copytree(c.data_dir, self.path("saved"))
         c.program = self.path("with-a-full-disk")
         with open(c.program, "w") as file:
-            file.write(f"""#!/bin/sh
+            file.write(
+                f"""#!/bin/sh
                 exec unshare -m sh -c 'mount -t tmpfs -o size=2m small {c.data_dir}; cp {saved}/* {c.data_dir}
                     cat /dev/zero >{c.data_dir}/filler 2>/dev/null; exec "$@"' - {harness.QUORATE} "$@"
-                """)
+                """
+            )
         os.chmod(c.program, 0o755)
         c.start()
         self.commit(c)
@@ -294,7 +302,7 @@ class Mishaps(ShardsTest):
 
     def test_an_observer_tells_that_its_only_voter_was_set_back_at_another_address(self):
         new_peer = f"{HOST}:{free_port()}"
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         observer = self.member("o", self.pool, join=[voter.peer, new_peer], role="observer").start()
         self.set_back_only_voter(voter, observer)
         with open(voter.config) as file:
@@ -304,7 +312,7 @@ class Mishaps(ShardsTest):
         self.wait_for_status(observer, "set back")
 
     def test_an_observer_tells_that_its_only_voter_was_set_back_and_the_hint_works(self):
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         observer = self.join("o", [voter], self.pool, role="observer")
         self.set_back_only_voter(voter, observer)
         for one in (observer, voter.start()):
@@ -355,8 +363,11 @@ class Mishaps(ShardsTest):
 
     def test_a_member_with_an_incident_is_not_listed_as_down(self):
         a, b = self.found("ab", self.pool)
-        b.pools["lost"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                           "backends": [f"{HOST}:{free_port()}"]}
+        b.pools["lost"] = {
+            "protocol": "redis",
+            "listen": f"{HOST}:{free_port()}",
+            "backends": [f"{HOST}:{free_port()}"],
+        }
         b.write_config()
         self.ok(b.proxy.reload())
         self.wait_for_status(a, "reports that lost")
@@ -400,8 +411,9 @@ class Mishaps(ShardsTest):
                 one.start()
             for one in members:
                 self.commit(one)
-                wait_until(lambda: one.members().get(one.name, {}).get("address") == one.peer,
-                           "the new address to be stored")
+                wait_until(
+                    lambda: one.members().get(one.name, {}).get("address") == one.peer, "the new address to be stored"
+                )
             self.wait_until_applied(observer, members[0])
 
 

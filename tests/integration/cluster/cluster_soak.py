@@ -37,8 +37,7 @@ class Soak(ClusterTest):
         servers = [self.redis() for _ in range(3)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}
         voters = self.found("abc", pool)
-        members = voters + [self.join(f"o{i}", voters, pool, role="observer")
-                            for i in range(OBSERVERS)]
+        members = voters + [self.join(f"o{i}", voters, pool, role="observer") for i in range(OBSERVERS)]
         for one in members:
             one.proxy.wait_until_ready()
         watch = Watch(members)
@@ -49,17 +48,16 @@ class Soak(ClusterTest):
             for verb in ("eject", "ready"):
                 leader = self.leader(voters)
                 began = time.monotonic()
-                status, answer = leader.change(**{"do": f"backend {verb}", "force": True,
-                                                  "name": servers[2].address})
+                status, answer = leader.change(**{"do": f"backend {verb}", "force": True, "name": servers[2].address})
                 if status == 200:
                     delays += watch.reach(answer["epoch"], began)
             servers[0].kill()
-            wait_until(lambda: all(one.state(servers[0].address) == "ejected" for one in voters),
-                       "all voters to eject it", 30)
+            wait_until(
+                lambda: all(one.state(servers[0].address) == "ejected" for one in voters), "all voters to eject it", 30
+            )
             watch.reach(voters[0].epoch(), time.monotonic())
             servers[0].start()
-            wait_until(lambda: all(one.state(servers[0].address) == "up" for one in voters),
-                       "it to be back", 90)
+            wait_until(lambda: all(one.state(servers[0].address) == "up" for one in voters), "it to be back", 90)
             watch.reach(voters[0].epoch(), time.monotonic())
             kills += 1
             if kills % 3 == 0:
@@ -71,9 +69,11 @@ class Soak(ClusterTest):
                 leaders += 1
         wait_until(lambda: len({one.epoch() for one in members}) == 1, "all to have one epoch")
         p99 = percentile(delays, 0.99)
-        print(f"      {len(members)} proxies, {kills} backends and {leaders} leaders killed; a change "
-              f"is served with by all after p50 {percentile(delays, 0.5) * 1000:.0f} ms, "
-              f"p99 {p99 * 1000:.0f} ms")
+        print(
+            f"      {len(members)} proxies, {kills} backends and {leaders} leaders killed; a change "
+            f"is served with by all after p50 {percentile(delays, 0.5) * 1000:.0f} ms, "
+            f"p99 {p99 * 1000:.0f} ms"
+        )
         self.assertLess(p99, 0.1 * TIME_FACTOR)
 
     def test_leaders_come_and_go_and_nothing_that_was_acknowledged_is_lost(self):
@@ -124,9 +124,11 @@ class Soak(ClusterTest):
             load.end()
         leader = self.leader(members)
         load.check(self, leader.members())
-        print(f"      {dict(done)}; {load.acknowledged} changes acknowledged, {load.unknown} unknown, "
-              f"none lost; another one leads after p50 {percentile(waits, 0.5) * 1000:.0f} ms, "
-              f"p99 {percentile(waits, 0.99) * 1000:.0f} ms, {len(waits)} kills")
+        print(
+            f"      {dict(done)}; {load.acknowledged} changes acknowledged, {load.unknown} unknown, "
+            f"none lost; another one leads after p50 {percentile(waits, 0.5) * 1000:.0f} ms, "
+            f"p99 {percentile(waits, 0.99) * 1000:.0f} ms, {len(waits)} kills"
+        )
         self.assertLess(percentile(waits, 0.99), 1.0 * TIME_FACTOR)
 
     def test_a_member_that_was_away_for_longer_than_the_log_is_kept_is_sent_a_snapshot(self):
@@ -137,8 +139,9 @@ class Soak(ClusterTest):
         before = leader.member_status()["applied"]
         load = Load([one for one in members if one is not away], clients=24, pause=0)
         try:
-            wait_until(lambda: self.leader(members).member_status()["applied"] > before + 9000,
-                       "the log to be compacted", 300)
+            wait_until(
+                lambda: self.leader(members).member_status()["applied"] > before + 9000, "the log to be compacted", 300
+            )
             self.assertTrue(self.snapshots(leader))
             self.assertFalse(self.snapshots(away))
             away.start()
@@ -146,8 +149,11 @@ class Soak(ClusterTest):
         finally:
             load.end()
         self.assertTrue(self.snapshots(away))
-        wait_until(lambda: away.cli("member", "transfer-leader", away.name).returncode == 0
-                   or away.member_status()["is_leader"], "it to lead")
+        wait_until(
+            lambda: away.cli("member", "transfer-leader", away.name).returncode == 0
+            or away.member_status()["is_leader"],
+            "it to lead",
+        )
         wait_until(lambda: self.leader(members) is away, "it to lead")
         load.check(self, away.members())
         print(f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown")

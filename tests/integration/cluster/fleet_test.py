@@ -12,8 +12,10 @@ class ManyBackends(ClusterTest):
     def proxy_with(self, count):
         address = self.redis().address
         backends = [{"address": address, "name": str(number)} for number in range(count)]
-        return self.quorate({"p": {"backends": backends, "probe_interval": "20s", "probe_timeout": "20s",
-                                   "request_timeout": "20s"}}, workers=1)
+        return self.quorate(
+            {"p": {"backends": backends, "probe_interval": "20s", "probe_timeout": "20s", "request_timeout": "20s"}},
+            workers=1,
+        )
 
     @slow
     def test_the_metrics_of_1000_backends_in_use_are_small_and_have_what_the_alerts_need(self):
@@ -43,7 +45,9 @@ class ManyBackends(ClusterTest):
         before = proxy.peak()
         with Resp(proxy.address()) as client:
             for first in range(0, 16_000, 500):
-                replies = client.ask_all([("EVALSHA", f"{number:040x}", 1, number) for number in range(first, first + 500)])
+                replies = client.ask_all(
+                    [("EVALSHA", f"{number:040x}", 1, number) for number in range(first, first + 500)]
+                )
                 self.assertTrue(all(reply.startswith(b"NOSCRIPT") for reply in replies))
         if not SANITIZED:
             self.assertLess(proxy.peak() - before, 40 * MiB)
@@ -53,7 +57,7 @@ class ChangingBackends(ClusterTest):
     @slow
     def test_the_map_forgets_removed_backends_and_a_reused_id_reaches_its_new_server(self):
         first, *others = (self.redis() for _ in range(4))
-        member, = self.found("a", {"backends": [first.address]})
+        (member,) = self.found("a", {"backends": [first.address]})
 
         def change(what, **fields):
             status, reply = member.change(do=f"backend {what}", force=True, skip_check=True, no_migrate=True, **fields)
@@ -67,7 +71,9 @@ class ChangingBackends(ClusterTest):
                 member.change(do="backend ready", name=name, force=True)  # the health checks may be faster
                 with Resp(server.address) as direct:
                     keys = [word for key in range(40) for word in (f"{number}:{key}", "v")]
-                    wait_until(lambda: client.ask("MSET", *keys) and direct.ask("EXISTS", *keys), "a key at the new server")
+                    wait_until(
+                        lambda: client.ask("MSET", *keys) and direct.ask("EXISTS", *keys), "a key at the new server"
+                    )
                 if number % 50 == 49:
                     self.assertGreater(member.proxy.metric("quorate_backend_requests_total", backend=server.address), 0)
                 change("remove", name=name)
@@ -77,7 +83,9 @@ class ChangingBackends(ClusterTest):
             with open(path, "rb") as file:
                 return set(re.findall(rb"gone-\d+", file.read()))
 
-        wait_until(lambda: len(names_in_map()) == 64 and b"gone-199" in names_in_map(), "the map to forget old backends")
+        wait_until(
+            lambda: len(names_in_map()) == 64 and b"gone-199" in names_in_map(), "the map to forget old backends"
+        )
 
 
 if __name__ == "__main__":

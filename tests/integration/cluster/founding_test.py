@@ -26,8 +26,11 @@ class Founding(FaultsTest):
     def wait_for_new_ids(self, keeper, names, least):
         def have_new_ids():
             rows = keeper.members()
-            return all(name in rows and rows[name]["id"] >= least and rows[name]["state"] in ("voter", "leader")
-                       for name in names)
+            return all(
+                name in rows and rows[name]["id"] >= least and rows[name]["state"] in ("voter", "leader")
+                for name in names
+            )
+
         wait_until(have_new_ids, f"{names} to vote under new ids")
 
     @slow
@@ -67,7 +70,7 @@ class Founding(FaultsTest):
 
     @slow
     def test_all_without_disks_wait_at_marked_servers_until_one_of_them_adopts(self):
-        (primary, _), = shards = self.shard_servers()
+        ((primary, _),) = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         self.through(members[0], "SET", "k", "v")
         self.wipe(*members)
@@ -84,9 +87,11 @@ class Founding(FaultsTest):
 
     @slow
     def test_the_only_founder_joins_the_cluster_that_has_grown(self):
-        founder, = self.found_with_shards(self.shard_servers())
-        b, _ = (self.join(name, [founder], {**founder.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}"})
-                for name in "bc")
+        (founder,) = self.found_with_shards(self.shard_servers())
+        b, _ = (
+            self.join(name, [founder], {**founder.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}"})
+            for name in "bc"
+        )
         self.wait_for_voters([founder], "abc")
         self.wipe(founder)
         founder.start()

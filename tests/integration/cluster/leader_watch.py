@@ -28,6 +28,5 @@ class Watch:
             if time.monotonic() - began > seconds * TIME_FACTOR:
                 raise AssertionError(f"epoch {epoch} did not reach {[one.name for one in waiting]}")
             waiting = [one for one in waiting if self.epoch(one) < epoch]
-            reached += [time.monotonic() - began] * (len(self.members) - len(waiting)
-                                                     - len(reached))
+            reached += [time.monotonic() - began] * (len(self.members) - len(waiting) - len(reached))
         return reached

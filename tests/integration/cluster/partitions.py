@@ -63,8 +63,9 @@ class PartitionsTest(ShardsTest):
     def start_quorum(self, **pool):
         """Sets `servers` of a new `quorum` pool, and `members`: a, which leads, b and c."""
         self.servers = [self.server(f"s{number}") for number in (1, 2, 3)]
-        self.members = self.found("abc", {"consistency": "quorum", "replicas": 3,
-                                          "backends": [one.address for one in self.servers], **pool})
+        self.members = self.found(
+            "abc", {"consistency": "quorum", "replicas": 3, "backends": [one.address for one in self.servers], **pool}
+        )
         self.settle()
 
     def start_observer(self):
@@ -83,6 +84,7 @@ class PartitionsTest(ShardsTest):
         def leads():
             first.cli("member", "transfer-leader", first.name)
             return self.leader(self.members) is first
+
         wait_until(leads, "a to lead")
         self.wait_until_well()
 
@@ -113,8 +115,11 @@ class PartitionsTest(ShardsTest):
             time.sleep(0.1)
 
     def headlines(self):
-        return "\n".join(f"--- {one.name}: ready={is_ready(one)}: {headline(one)}\n{one.proxy.log()[-1500:]}"
-                         for one in self.members if one.runs())
+        return "\n".join(
+            f"--- {one.name}: ready={is_ready(one)}: {headline(one)}\n{one.proxy.log()[-1500:]}"
+            for one in self.members
+            if one.runs()
+        )
 
     def wait_until_served(self, members, after):
         """Prints the pause until each of `members` has served. Attempts overlap, so that an attempt
@@ -131,6 +136,7 @@ class PartitionsTest(ShardsTest):
                     threads.submit(attempt, member)
             time.sleep(0.15 * TIME_FACTOR)
             return len(pauses) == len(members)
+
         with ThreadPoolExecutor(16 * len(members)) as threads:
             self.wait_for(all_have_served, f"{[one.name for one in members]} to serve after {after}")
         print(f"      pause after {after}: " + ", ".join(f"{name} {pauses[name]:.2f} s" for name in sorted(pauses)))
@@ -139,4 +145,5 @@ class PartitionsTest(ShardsTest):
         def well():
             self.readmit(self.members[0], self.servers)
             return all(headline(one) == WELL and is_ready(one) and serves(one, 5) for one in self.members)
+
         self.wait_for(well, f'every proxy to serve, be ready and say "{WELL}"', 60)

@@ -22,8 +22,9 @@ class Soak(PartitionsTest):
         print(f"      SEED={SEED}")
         draw = random.Random(SEED)
         links = [*itertools.combinations(self.members, 2), *itertools.product(self.members, self.servers)]
-        load = Record([one.proxy.address() for one in self.members], seed=SEED,
-                      refusals=(*CERTAINLY_NOT, b"ERR backend"))
+        load = Record(
+            [one.proxy.address() for one in self.members], seed=SEED, refusals=(*CERTAINLY_NOT, b"ERR backend")
+        )
         self.addCleanup(load.stop)
         end = time.monotonic() + SECONDS / 2
         while time.monotonic() < end and not load.failures:

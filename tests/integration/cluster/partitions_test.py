@@ -13,10 +13,13 @@ from harness.resp import Resp
 
 class CutTest(PartitionsTest):
     def check_signals(self, ready, unready=()):
-        seconds = self.wait_for(lambda: all(map(is_ready, ready)) and not any(map(is_ready, unready)),
-                                f"only {[one.name for one in ready]} to be ready")
-        seconds += self.wait_for(lambda: all(headline(one) != WELL for one in self.members),
-                                 f'no proxy to say "{WELL}"')
+        seconds = self.wait_for(
+            lambda: all(map(is_ready, ready)) and not any(map(is_ready, unready)),
+            f"only {[one.name for one in ready]} to be ready",
+        )
+        seconds += self.wait_for(
+            lambda: all(headline(one) != WELL for one in self.members), f'no proxy to say "{WELL}"'
+        )
         print(f"      the signals were true {seconds:.2f} s later")
 
     def heal(self):
@@ -73,7 +76,7 @@ class All(CutTest):
 
     def test_the_leader_is_a_voter_that_reaches_the_shard_that_needs_it(self):
         self.servers = [self.server(f"s{number}") for number in range(6)]
-        shards = [self.servers[first:first + 2] for first in (0, 2, 4)]
+        shards = [self.servers[first : first + 2] for first in (0, 2, 4)]
         self.members = self.found_with_shards(shards, names="abc")
         self.settle()
         self.cut(*zip(self.members, (self.primary_of(self.members[0], servers) for servers in shards)))
@@ -149,8 +152,10 @@ class All(CutTest):
         self.cut((primary, replica))
         self.wait_for(lambda: not serves(c, 5) and not is_ready(c), "c to be unready")
         with Resp(replica.address) as client:
-            ports = wait_until(lambda: re.findall(rb" addr=\S+:(\d+)", client.ask("CLIENT", "LIST", "TYPE", "pubsub")),
-                               "the connections that bring the acks")
+            ports = wait_until(
+                lambda: re.findall(rb" addr=\S+:(\d+)", client.ask("CLIENT", "LIST", "TYPE", "pubsub")),
+                "the connections that bring the acks",
+            )
         self.firewall.dropped.clear()
         self.cut((c, replica), only=from_ports(map(int, ports)))
         self.wait_for(lambda: is_ready(c), "c to be ready", 60)
@@ -212,8 +217,9 @@ class Quorum(CutTest):
         self.start_quorum()
         for server in self.servers[:2]:
             server.kill()
-        self.wait_for(lambda: all("cannot be written" in one.get("/readyz?verbose")[1] for one in self.members),
-                      "the loss")
+        self.wait_for(
+            lambda: all("cannot be written" in one.get("/readyz?verbose")[1] for one in self.members), "the loss"
+        )
         self.check_signals(self.members)
 
     def test_one_of_two_voters_without_a_link_stays_ready_if_the_third_dies(self):

@@ -16,8 +16,14 @@ from migration.migrations import CheckedLoad, MigrationTest
 from shards.losses import LossesTest
 
 BOTH = {**encrypting(), "compress_prefixes": ["z:"]}
-VALUES = {"s:small": SECRET, "s:large": LARGE * 50, "s:magic": MAGIC + b"\2", "z:large": b"z" * 500_000,
-          "z:magic": MAGIC + b"\1", "other": MAGIC + b"\2"}
+VALUES = {
+    "s:small": SECRET,
+    "s:large": LARGE * 50,
+    "s:magic": MAGIC + b"\2",
+    "z:large": b"z" * 500_000,
+    "z:magic": MAGIC + b"\1",
+    "other": MAGIC + b"\2",
+}
 
 
 class StoredValues(PoliciesTest):
@@ -40,8 +46,12 @@ class StoredValues(PoliciesTest):
     def pools(self, **pools):
         """Returns a proxy whose pools have one server each, and a client for each pool."""
         self.servers = {name: self.redis() for name in pools}
-        proxy = self.quorate({name: {"backends": [self.servers[name].address], **settings} for name, settings in pools.items()})
-        return proxy, *(self.client(proxy.address(name)) for name, settings in pools.items() if "listen" not in settings)
+        proxy = self.quorate(
+            {name: {"backends": [self.servers[name].address], **settings} for name, settings in pools.items()}
+        )
+        return proxy, *(
+            self.client(proxy.address(name)) for name, settings in pools.items() if "listen" not in settings
+        )
 
     def fill(self, client):
         must(client, [*[("SET", key, value, "PXAT", LATER) for key, value in VALUES.items()], ("HSET", "z:hash", 1, 2)])
@@ -51,8 +61,12 @@ class StoredValues(PoliciesTest):
 class Backups(StoredValues):
     def test_no_file_has_plaintext_or_the_key_and_a_restore_needs_the_key_and_the_prefixes(self):
         proxy, source, target, *_ = self.pools(
-            p=BOTH, target={**encrypting(keys=[NEW, OLD], prefixes=[""])}, keyless={**BOTH, "encrypt_keys": [NEW]},
-            uncompressed=encrypting(), plain={})
+            p=BOTH,
+            target={**encrypting(keys=[NEW, OLD], prefixes=[""])},
+            keyless={**BOTH, "encrypt_keys": [NEW]},
+            uncompressed=encrypting(),
+            plain={},
+        )
         direct = self.client(self.servers["p"].address)
         must(direct, [("CONFIG", "SET", "rdbcompression", "no", "appendonly", "yes")])
         wait_until(lambda: b"aof_rewrite_in_progress:0" in direct.ask("INFO"), "the append-only file")
@@ -71,7 +85,11 @@ class Backups(StoredValues):
             self.assertIn(b"s:small", content)
             self.assert_no_secret(content)
 
-        for pool, text in ("keyless", key_id(OLD).hex()), ("uncompressed", "compress_prefixes"), ("plain", "do not cover it"):
+        for pool, text in (
+            ("keyless", key_id(OLD).hex()),
+            ("uncompressed", "compress_prefixes"),
+            ("plain", "do not cover it"),
+        ):
             self.refused(self.cli(proxy, "restore", "-p", pool, self.file), text, "nothing was written")
         self.ok(self.cli(proxy, "restore", "-p", "target", self.file))
         self.same(picture(target), wanted)
@@ -81,7 +99,9 @@ class Backups(StoredValues):
         self.same(picture(source), wanted)
 
     def test_plaintext_is_saved_only_on_request_and_a_damaged_value_stops_no_restore(self):
-        proxy, client = self.pools(p={"rule": [{"prefix": "s:", "pool": "inner"}]}, inner={**encrypting("write"), "listen": []})
+        proxy, client = self.pools(
+            p={"rule": [{"prefix": "s:", "pool": "inner"}]}, inner={**encrypting("write"), "listen": []}
+        )
         direct = self.client(self.servers["inner"].address)
         client.ask("SET", "s:good", SECRET)
         must(direct, [("SET", "s:plain", SECRET), ("COPY", "s:good", "s:copied")])
@@ -102,13 +122,18 @@ class Backups(StoredValues):
         self.pipe(self.servers["plain"].address, self.commands())
         self.same(picture(plain), wanted)
         direct = self.client(self.servers["target"].address)
-        commands = [("restore", self.file), ("import", "redis", self.servers["plain"].address, "--once"),
-                    ("import", "redis", proxy.address(), "--once")]
+        commands = [
+            ("restore", self.file),
+            ("import", "redis", self.servers["plain"].address, "--once"),
+            ("import", "redis", proxy.address(), "--once"),
+        ]
         for command in commands:
             direct.ask("FLUSHALL")
             self.ok(self.cli(proxy, *command, "-p", "target"))
             self.same(picture(target), wanted)
-            self.assertEqual([direct.ask("GETRANGE", key, 0, 4) for key in ("s:small", "z:large")], [MAGIC + b"\2", MAGIC + b"\1"])
+            self.assertEqual(
+                [direct.ask("GETRANGE", key, 0, 4) for key in ("s:small", "z:large")], [MAGIC + b"\2", MAGIC + b"\1"]
+            )
         for client in source, plain:
             client.ask("HSET", "s:hash", 1, SECRET)
         self.ok(self.cli(proxy, "backup", "-p", "p", self.file))
@@ -116,8 +141,9 @@ class Backups(StoredValues):
             self.refused(self.cli(proxy, *command, "-p", "target", "--replace"), 'key "s:hash" is not a string')
 
     def test_a_backup_has_the_keys_with_leases_and_a_restore_or_an_import_leaves_them_out(self):
-        proxy, source, plain, target = self.pools(p={"compress_prefixes": ["z:"], "lease_prefixes": [""]}, plain={},
-                                                  target={"lease_prefixes": ["z:"]})
+        proxy, source, plain, target = self.pools(
+            p={"compress_prefixes": ["z:"], "lease_prefixes": [""]}, plain={}, target={"lease_prefixes": ["z:"]}
+        )
         for key, value in VALUES.items():
             source.ask_all([("MGET", key), ("SET", key, value, "PXAT", LATER)])
         wanted = self.fill(plain)
@@ -130,31 +156,47 @@ class Backups(StoredValues):
         self.pipe(self.servers["plain"].address, self.commands())
         self.same(picture(plain), wanted)
 
-        for command, left in (("restore", self.file), b"cached"), (("import", "redis", self.servers["plain"].address, "--once"), None):
+        for command, left in (("restore", self.file), b"cached"), (
+            ("import", "redis", self.servers["plain"].address, "--once"),
+            None,
+        ):
             target.ask_all([("FLUSHALL",), ("MGET", "z:magic"), ("SET", "z:magic", "cached")])
-            self.assertRegex(self.ok(self.cli(proxy, *command, "-p", "target", "--replace")),
-                             r" 4 keys .*\nleft out 3 keys under lease_prefixes")
+            self.assertRegex(
+                self.ok(self.cli(proxy, *command, "-p", "target", "--replace")),
+                r" 4 keys .*\nleft out 3 keys under lease_prefixes",
+            )
             self.assertEqual(target.ask("MGET", "s:small", "z:large", "z:magic"), [SECRET, None, left])
         self.assertEqual(proxy.metric("quorate_lease_fills_total", outcome="unleased"), 0)
 
     def test_items_of_memcached_are_saved_encrypted(self):
-        pools = {name: {"protocol": "memcached", "backends": [self.memcached().address], **settings}
-                 for name, settings in {"p": BOTH, "target": {**BOTH, "encrypt_keys": [NEW, OLD]}, "plain": {}}.items()}
+        pools = {
+            name: {"protocol": "memcached", "backends": [self.memcached().address], **settings}
+            for name, settings in {"p": BOTH, "target": {**BOTH, "encrypt_keys": [NEW, OLD]}, "plain": {}}.items()
+        }
         proxy = self.quorate(pools)
         values = {key.encode(): value for key, value in VALUES.items()}
-        self.meta(proxy.address(), b"".join(b"ms %s %d F5\r\n%s\r\n" % (key, len(value), value) for key, value in values.items()))
+        self.meta(
+            proxy.address(),
+            b"".join(b"ms %s %d F5\r\n%s\r\n" % (key, len(value), value) for key, value in values.items()),
+        )
         self.meta(pools["p"]["backends"][0], b"ms s:damaged 60\r\n%s\r\n" % (header(OLD) + bytes(51)))
         self.assertIn("saved 7 keys", self.ok(self.cli(proxy, "backup", "-p", "p", self.file)))
         self.assert_no_secret(self.commands())
         self.refused(self.cli(proxy, "restore", "-p", "plain", self.file), "do not cover it", "nothing was written")
         self.refused(self.cli(proxy, "restore", "-p", "target", self.file), '"s:damaged": SERVER_ERROR cannot decrypt')
         for key, value in values.items():
-            self.assertTrue(self.meta(proxy.address("target"), b"mg %s v f\r\n" % key) == b"VA %d f5\r\n%s\r\n" % (len(value), value), key)
+            self.assertTrue(
+                self.meta(proxy.address("target"), b"mg %s v f\r\n" % key)
+                == b"VA %d f5\r\n%s\r\n" % (len(value), value),
+                key,
+            )
 
     @slow
     def test_a_quorum_pool_is_saved_and_restored_and_a_pool_with_policies_is_not_released(self):
-        self.other_pools = {"all": {"consistency": "all", "backends": [[one.address for one in self.shard_servers()[0]]], **BOTH}}
-        member, = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), **BOTH})
+        self.other_pools = {
+            "all": {"consistency": "all", "backends": [[one.address for one in self.shard_servers()[0]]], **BOTH}
+        }
+        (member,) = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), **BOTH})
         proxy = member.proxy
         client = self.client(proxy.address())
         wanted = self.fill(client)
@@ -164,7 +206,9 @@ class Backups(StoredValues):
             client.ask("DEL", *wanted)
             self.ok(self.cli(proxy, "restore", "-p", target, self.file))
             self.same(picture(self.client(proxy.address(target))), wanted)
-        self.refused(member.cli("pool", "release", "-p", "all", "--yes", "--force"), "only a proxy can read such values")
+        self.refused(
+            member.cli("pool", "release", "-p", "all", "--yes", "--force"), "only a proxy can read such values"
+        )
 
 
 @slow
@@ -196,7 +240,7 @@ class Operations(StoredValues, UpgradeTest, MigrationTest, DrillCommandTest):
 
     def test_values_stay_readable_in_a_migration(self):
         nodes = self.nodes(2)
-        member, = self.found_with_nodes(nodes[:1], **BOTH, **self.PATIENT)
+        (member,) = self.found_with_nodes(nodes[:1], **BOTH, **self.PATIENT)
         client = self.client(member.proxy.address())
         keys = [f"{prefix}{i}" for prefix in ("s:", "z:") for i in range(50)]
         must(client, [("SET", key, LARGE) for key in keys])
@@ -206,7 +250,9 @@ class Operations(StoredValues, UpgradeTest, MigrationTest, DrillCommandTest):
 
     def test_the_canaries_of_a_drill_work_in_a_pool_that_lists_all_keys(self):
         proxy, _ = self.pools(p={**encrypting(prefixes=[""]), "lease_prefixes": [""], "near_cache_prefixes": [""]})
-        report = self.report("backend", self.servers["p"].address, "--slow", "1ms", "--for", "500ms", *LENIENT, *admins(proxy))
+        report = self.report(
+            "backend", self.servers["p"].address, "--slow", "1ms", "--for", "500ms", *LENIENT, *admins(proxy)
+        )
         self.assertGreater(report["pools"][0]["canaries"]["acknowledged"], 0)
 
 

@@ -6,8 +6,7 @@ import json
 KEY = bytes(range(32))
 MAGIC = b"\xf5QV\x01"
 SECRET = b"the-known-plaintext"
-POLICIES = {"compress_prefixes": ["z:"], "encrypt_prefixes": ["s:"],
-            "encrypt_keys": [base64.b64encode(KEY).decode()]}
+POLICIES = {"compress_prefixes": ["z:"], "encrypt_prefixes": ["s:"], "encrypt_keys": [base64.b64encode(KEY).decode()]}
 
 
 def document(size, seed=0):

@@ -44,18 +44,25 @@ class Commands:
 
     def command(self):
         key, value, choice = self.key, self.value, self.random.choice
-        return choice([
-            lambda: ("SET", key(), value()),
-            lambda: ("SET", key(), value(), *choice([["NX"], ["XX"], ["GET"], ["KEEPTTL"], ["ex", 9999, "get"]])),
-            lambda: (choice(["SETNX", "GETSET"]), key(), value()),
-            lambda: (choice(["SETEX", "PSETEX"]), key(), 9_999_999, value()),
-            lambda: (choice(["MSET", "MSETNX"]), key(), value(), key(), value()),
-            lambda: (choice(["GET", "GET", "STRLEN", "GETDEL", "GETEX", "TYPE", "EXISTS", "DEL", "PERSIST"]), key()),
-            lambda: ("GETEX", key(), "EX", 9999),
-            lambda: ("MGET", *(key() for _ in range(self.random.randint(1, 5)))),
-            lambda: (choice(["INCR", "DECR"]), key(["z:", "p:"])),
-            lambda: ("LPUSH", key(["z:", "p:"]), "x") if self.random.random() < 0.2 else choice([("PING",), ("CLIENT", "GETNAME")]),
-        ])()
+        return choice(
+            [
+                lambda: ("SET", key(), value()),
+                lambda: ("SET", key(), value(), *choice([["NX"], ["XX"], ["GET"], ["KEEPTTL"], ["ex", 9999, "get"]])),
+                lambda: (choice(["SETNX", "GETSET"]), key(), value()),
+                lambda: (choice(["SETEX", "PSETEX"]), key(), 9_999_999, value()),
+                lambda: (choice(["MSET", "MSETNX"]), key(), value(), key(), value()),
+                lambda: (
+                    choice(["GET", "GET", "STRLEN", "GETDEL", "GETEX", "TYPE", "EXISTS", "DEL", "PERSIST"]),
+                    key(),
+                ),
+                lambda: ("GETEX", key(), "EX", 9999),
+                lambda: ("MGET", *(key() for _ in range(self.random.randint(1, 5)))),
+                lambda: (choice(["INCR", "DECR"]), key(["z:", "p:"])),
+                lambda: ("LPUSH", key(["z:", "p:"]), "x")
+                if self.random.random() < 0.2
+                else choice([("PING",), ("CLIENT", "GETNAME")]),
+            ]
+        )()
 
     def pipeline(self):
         """Returns some commands, or a transaction. The keys of one command or transaction share a tag."""
@@ -95,13 +102,21 @@ class CodecTest(ShardsTest):
                     client.send_raw(b"".join(encode(*words) for words in pipeline))
                 for words in pipeline:
                     ours, theirs = (client.read_raw() for client in clients)
-                    self.assertTrue(ours == theirs, f"{[str(word)[:20] for word in words]}: {ours[:200]} != {theirs[:200]}")
+                    self.assertTrue(
+                        ours == theirs, f"{[str(word)[:20] for word in words]}: {ours[:200]} != {theirs[:200]}"
+                    )
         self.assertEqual(clients[0].ask("MSET", "s:{0}0", SECRET, "z:{0}0", document(4096)), b"OK")
         direct = [self.client(server.address) for server in servers]
-        stored = wait_until(lambda: [value for one in direct if (value := one.ask("GET", "s:{0}0"))
-                                     and decrypt(b"s:{0}0", value) == SECRET], "the ciphertext")
+        stored = wait_until(
+            lambda: [
+                value for one in direct if (value := one.ask("GET", "s:{0}0")) and decrypt(b"s:{0}0", value) == SECRET
+            ],
+            "the ciphertext",
+        )
         self.assertEqual(len(stored[0]), len(SECRET) + 49)
-        wait_until(lambda: any(0 < len(one.ask("DUMP", "z:{0}0") or b"") < 4096 / 3 for one in direct), "a compressed value")
+        wait_until(
+            lambda: any(0 < len(one.ask("DUMP", "z:{0}0") or b"") < 4096 / 3 for one in direct), "a compressed value"
+        )
 
 
 class TheRepliesAreThoseOfAPlainServer(CodecTest):
@@ -111,8 +126,12 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
 
     def test_with_prefix_rules_the_lists_of_the_key_s_pool_apply(self):
         servers = [self.redis() for _ in range(2)]
-        proxy = self.quorate({"p": {"backends": [servers[0].address], "rule": [{"prefix": "s:", "pool": "vault"}]},
-                              "vault": {"backends": [servers[1].address], **POLICIES}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [servers[0].address], "rule": [{"prefix": "s:", "pool": "vault"}]},
+                "vault": {"backends": [servers[1].address], **POLICIES},
+            }
+        )
         client = self.client(proxy.address())
         large = document(300_000)
         self.assertEqual(client.ask("MSET", "s:1", SECRET, "z:1", MAGIC), b"OK")
@@ -132,7 +151,9 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
         for client in (near, far, own):
             self.assertEqual(client.ask_all([("MULTI",), ("SET", "z:1", "x")]), [b"OK", b"QUEUED"])
         config = Path(proxy.config)
-        config.write_text(config.read_text().replace("[pool.changed]\n", '[pool.changed]\ncompress_prefixes = ["z:"]\n'))
+        config.write_text(
+            config.read_text().replace("[pool.changed]\n", '[pool.changed]\ncompress_prefixes = ["z:"]\n')
+        )
         self.assertEqual(proxy.reload().returncode, 0)
         other = self.client(proxy.address("changed"))
         wait_until(lambda: isinstance(other.ask("APPEND", "z:2", "x"), Error), "the worker to have the lists")
@@ -142,7 +163,7 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
 
     def with_shards(self, consistency, **settings):
         shards = self.shard_servers(2)
-        member, = self.found_with_shards(shards, consistency, **POLICIES, **settings)
+        (member,) = self.found_with_shards(shards, consistency, **POLICIES, **settings)
         self.compare_with_a_server(member.proxy.address(), [servers[0] for servers in shards])
 
     @slow
@@ -158,7 +179,9 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
         servers = [self.redis() for _ in range(3)]
         members = self.found("ab", {"consistency": "quorum", "backends": [one.address for one in servers], **POLICIES})
         with Resp(members[0].proxy.address()) as client:
-            wait_until(lambda: client.ask_all([("DEL", f"{{{tag}}}") for tag in range(4)]) == [0] * 4, "the pool to serve")
+            wait_until(
+                lambda: client.ask_all([("DEL", f"{{{tag}}}") for tag in range(4)]) == [0] * 4, "the pool to serve"
+            )
         self.compare_with_a_server(members[0].proxy.address(), servers, is_quorum=True)
 
 
@@ -173,7 +196,7 @@ class StoredValues(CodecTest):
         client.ask("SET", "s:1", SECRET)
         stored = server.ask("GET", "s:1")
         for place in range(len(stored)):
-            server.ask("SET", "s:1", stored[:place] + bytes([stored[place] ^ 1]) + stored[place + 1:])
+            server.ask("SET", "s:1", stored[:place] + bytes([stored[place] ^ 1]) + stored[place + 1 :])
             self.assert_error(client.ask("GET", "s:1"), b"cannot decrypt the stored value")
         server.ask("MSET", "s:1", stored, "s:2", stored)
         good, copied = client.ask("MGET", "s:1", "s:2")
@@ -184,11 +207,19 @@ class StoredValues(CodecTest):
     def test_no_command_brings_a_secret_to_the_server(self):
         _, client, server = self.pool()
         server.ask("CONFIG", "SET", "appendonly", "yes", "aof-use-rdb-preamble", "no", "appendfsync", "always")
-        wait_until(lambda: b"aof_rewrite_in_progress:0" in (info := server.ask("INFO")) and b"aof_rewrite_scheduled:0" in info, "the AOF")
+        wait_until(
+            lambda: b"aof_rewrite_in_progress:0" in (info := server.ask("INFO")) and b"aof_rewrite_scheduled:0" in info,
+            "the AOF",
+        )
         names = [one[0] for one in server.ask("COMMAND") if b"write" in one[2] and one[3:5] == [1, 1]]
         self.assertGreater(len(names), 60)
-        client.ask_all([(name, "s:1", *words) for name in names for words in (
-            [SECRET], [1000, SECRET], [SECRET, SECRET], ["*", SECRET, SECRET], [1, 1, SECRET])])
+        client.ask_all(
+            [
+                (name, "s:1", *words)
+                for name in names
+                for words in ([SECRET], [1000, SECRET], [SECRET, SECRET], ["*", SECRET, SECRET], [1, 1, SECRET])
+            ]
+        )
         client.ask_all([("MSET", "p", 1, "s:2", SECRET), ("MSETNX", "s:3", SECRET)])
         files = b"".join(path.read_bytes() for path in Path(self.folder).glob("appendonlydir/*"))
         self.assertIn(b"s:2", files)
@@ -248,9 +279,18 @@ class StoredValues(CodecTest):
 
     def test_with_all_keys_listed_the_commands_without_keys_still_work(self):
         server = self.redis(program=harness.newer_redis("8.8"))
-        proxy = self.quorate({"p": {"backends": [server.address], **POLICIES, "compress_prefixes": [], "encrypt_prefixes": [""]}})
+        proxy = self.quorate(
+            {"p": {"backends": [server.address], **POLICIES, "compress_prefixes": [], "encrypt_prefixes": [""]}}
+        )
         client = self.client(proxy.address())
-        for words in ("CLIENT SETINFO LIB-NAME x", "WAITAOF 0 0 0", "SCAN 0 MATCH *", "SPUBLISH news x", "COMMAND DOCS get", "SELECT 1"):
+        for words in (
+            "CLIENT SETINFO LIB-NAME x",
+            "WAITAOF 0 0 0",
+            "SCAN 0 MATCH *",
+            "SPUBLISH news x",
+            "COMMAND DOCS get",
+            "SELECT 1",
+        ):
             self.assertNotIsInstance(client.ask(*words.split()), Error, words)
         for words in ("MSETEX 1 k v", "SET k v IFEQ old", "DELEX k IFEQ old", "HSETEX k FIELDS 1 f v"):
             self.assert_error(client.ask(*words.split()), b"encrypt_prefixes")

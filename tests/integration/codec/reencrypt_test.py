@@ -21,19 +21,40 @@ class Reencrypt(PoliciesTest):
     def test_values_are_encrypted_rotated_and_decrypted_in_all_databases_and_keep_their_expiry(self):
         proxy, servers = self.redis_pool(2, **encrypting("read", [OLD, NEW]), compress_prefixes=["z:"], compress="read")
         client = self.client(proxy.address())
-        values = {**{f"s:{i}": SECRET + b"%d" % i for i in range(40)}, "s:empty": b"", "s:large": LARGE * 100,
-                  "z:large": LARGE, "z:small": SECRET, "z:random": os.urandom(2000), "other": LARGE}
-        must(client, [*[("SET", key, value, "PXAT", LATER) for key, value in values.items()], ("HSET", "z:hash", 1, 2),
-                      ("SELECT", 3), ("SET", "s:3", SECRET), ("SELECT", 0)])
+        values = {
+            **{f"s:{i}": SECRET + b"%d" % i for i in range(40)},
+            "s:empty": b"",
+            "s:large": LARGE * 100,
+            "z:large": LARGE,
+            "z:small": SECRET,
+            "z:random": os.urandom(2000),
+            "other": LARGE,
+        }
+        must(
+            client,
+            [
+                *[("SET", key, value, "PXAT", LATER) for key, value in values.items()],
+                ("HSET", "z:hash", 1, 2),
+                ("SELECT", 3),
+                ("SET", "s:3", SECRET),
+                ("SELECT", 0),
+            ],
+        )
         for settings, count, start, compressed in [
-                ({"encrypt": "write", "compress": "on"}, 44, header(OLD), MAGIC + b"\1"),
-                ({"encrypt": "strict", "encrypt_keys": [NEW, OLD]}, 43, header(NEW), MAGIC + b"\1"),
-                ({"encrypt": "read", "compress": "read"}, 44, SECRET, LARGE)]:
+            ({"encrypt": "write", "compress": "on"}, 44, header(OLD), MAGIC + b"\1"),
+            ({"encrypt": "strict", "encrypt_keys": [NEW, OLD]}, 43, header(NEW), MAGIC + b"\1"),
+            ({"encrypt": "read", "compress": "read"}, 44, SECRET, LARGE),
+        ]:
             self.reload_with(proxy, **settings)
             report = self.reencrypt(proxy)
             self.assertEqual((report["rewritten"], report["checked"], report["failed"]), (count, 47, 0))
             self.assertIn("rewrote 0 values of pool p", self.ok(self.cli(proxy, "pool", "reencrypt")))
-            for key, database, wanted in ("s:7", 0, start), ("s:3", 3, start), ("z:large", 0, compressed), ("other", 0, LARGE):
+            for key, database, wanted in (
+                ("s:7", 0, start),
+                ("s:3", 3, start),
+                ("z:large", 0, compressed),
+                ("other", 0, LARGE),
+            ):
                 self.assertTrue(self.stored(servers, key, database).startswith(wanted), key)
             self.assertEqual(client.ask("MGET", *values), list(values.values()))
             self.assertEqual(set(client.ask_all([("PEXPIRETIME", key) for key in values])), {LATER})
@@ -45,7 +66,11 @@ class Reencrypt(PoliciesTest):
         must(direct, [("HSET", "s:hash", 1, 2), ("SET", "s:plain", SECRET), ("SET", "s:lost", header(NEW) + bytes(50))])
         done = self.cli(proxy, "pool", "reencrypt")
         self.refused(done, "3 keys could not be rewritten")
-        for line in 'key "s:hash": it is not a string', 'key "s:plain": it is not encrypted', 'key "s:lost": cannot decrypt':
+        for line in (
+            'key "s:hash": it is not a string',
+            'key "s:plain": it is not encrypted',
+            'key "s:lost": cannot decrypt',
+        ):
             self.assertIn(line, done.stdout)
         self.assertEqual(direct.ask("GET", "s:plain"), SECRET)
         self.assertEqual(self.policies(proxy)["rollout_state"], "complete")
@@ -56,10 +81,18 @@ class Reencrypt(PoliciesTest):
 
     def test_a_pool_behind_a_prefix_rule_is_reached_with_a_user_and_tls(self):
         ca, inner = Authority(self.folder), self.redis()
-        proxy = self.quorate({"p": {"backends": self.addresses(1), "listen": [tls_listener("t")],
-                                    "users": "user default off\nuser admin on >word ~* +@all", "rule": [{"prefix": "s:", "pool": "inner"}]},
-                              "inner": {"backends": [inner.address], "listen": [], **encrypting("write", prefixes=[""])}},
-                             tls={"t": ca.issue().profile()})
+        proxy = self.quorate(
+            {
+                "p": {
+                    "backends": self.addresses(1),
+                    "listen": [tls_listener("t")],
+                    "users": "user default off\nuser admin on >word ~* +@all",
+                    "rule": [{"prefix": "s:", "pool": "inner"}],
+                },
+                "inner": {"backends": [inner.address], "listen": [], **encrypting("write", prefixes=[""])},
+            },
+            tls={"t": ca.issue().profile()},
+        )
         self.client(inner.address).ask("SET", "s:1", SECRET)
         report = self.reencrypt(proxy, "-p", "inner", "--user", "admin", QUORATE_PASSWORD="word", QUORATE_CACERT=ca.ca)
         self.assertEqual(report["rewritten"], 1)
@@ -68,7 +101,9 @@ class Reencrypt(PoliciesTest):
     @slow
     def test_an_ejected_backend_is_not_passed_over(self):
         servers = [self.redis(), self.redis()]
-        member, = self.found("a", {"backends": [one.address for one in servers], "on_eject": "rehash", **encrypting()})
+        (member,) = self.found(
+            "a", {"backends": [one.address for one in servers], "on_eject": "rehash", **encrypting()}
+        )
         self.ok(member.cli("backend", "drain", servers[0].address, "--yes"))
         self.assertIn("is draining", self.reencrypt(member.proxy, "--retry-for", "1ms", code=1)["text"])
         self.ok(member.cli("backend", "ready", servers[0].address))
@@ -83,14 +118,21 @@ class Reencrypt(PoliciesTest):
         must(direct, [("MSET", "s:written", "old", "s:deleted", "old", "s:expiring", "old")])
         # The server lets the reads pass. Afterwards it executes the writes in the order of their arrival.
         must(direct, [("CLIENT", "PAUSE", 100_000, "WRITE")])
-        blocked = lambda: direct.ask("CLIENT", "LIST").count(b"flags=b") + direct.ask("CLIENT", "LIST").count(b"flags=xb")
-        late.send("EVAL", "redis.call('SET', 's:written', 'new'); redis.call('DEL', 's:deleted');"
-                          f"redis.call('PEXPIREAT', 's:expiring', '{LATER}')", 0)
+        blocked = lambda: direct.ask("CLIENT", "LIST").count(b"flags=b") + direct.ask("CLIENT", "LIST").count(
+            b"flags=xb"
+        )
+        late.send(
+            "EVAL",
+            "redis.call('SET', 's:written', 'new'); redis.call('DEL', 's:deleted');"
+            f"redis.call('PEXPIREAT', 's:expiring', '{LATER}')",
+            0,
+        )
         wait_until(lambda: blocked() == 1, "the client's writes to wait")
 
         def unpause():
             wait_until(lambda: blocked() == 4, "the rewrites to wait")
             direct.ask("CLIENT", "UNPAUSE")
+
         thread = threading.Thread(target=unpause)
         thread.start()
         self.assertEqual(self.reencrypt(proxy)["rewritten"], 2)
@@ -103,16 +145,26 @@ class Reencrypt(PoliciesTest):
         proxy, (server,) = self.memcached_pool(1, **encrypting("write", [OLD, NEW]))
         binary = base64.b64encode(b"s: \r\n") + b" b"
         stores = [b"ms s:%d %d F%d T1000\r\n%s\r\n" % (i, len(SECRET), i, SECRET) for i in range(40)]
-        self.meta(server.address, b"".join(stores) + b"ms %s 1 b F7\r\nx\r\nms other 1\r\nx\r\n" % binary[:-2]
-                  + b"ms s:stale 1\r\nx\r\nmd s:stale I\r\nms s:lost 60\r\n%s\r\n" % (header(NEW) + bytes(51)))
+        self.meta(
+            server.address,
+            b"".join(stores)
+            + b"ms %s 1 b F7\r\nx\r\nms other 1\r\nx\r\n" % binary[:-2]
+            + b"ms s:stale 1\r\nx\r\nmd s:stale I\r\nms s:lost 60\r\n%s\r\n" % (header(NEW) + bytes(51)),
+        )
         report = self.reencrypt(proxy, code=1)
-        self.assertEqual((report["rewritten"], {one["key"] for one in report["failed_keys"]}), (41, {"s:stale", "s:lost"}))
-        self.assertRegex(self.meta(server.address, b"md s:lost\r\nmg s:stale\r\nmd s:stale\r\n"), rb"^HD\r\nHD( [WX]){2}\r\nHD")
+        self.assertEqual(
+            (report["rewritten"], {one["key"] for one in report["failed_keys"]}), (41, {"s:stale", "s:lost"})
+        )
+        self.assertRegex(
+            self.meta(server.address, b"md s:lost\r\nmg s:stale\r\nmd s:stale\r\n"), rb"^HD\r\nHD( [WX]){2}\r\nHD"
+        )
         self.reload_with(proxy, encrypt="strict", encrypt_keys=[NEW, OLD])
         self.assertEqual([self.reencrypt(proxy)["rewritten"] for _ in range(2)], [41, 0])
         self.assertIn(header(NEW), self.meta(server.address, b"mg s:7 v\r\n"))
-        self.assertRegex(self.meta(proxy.address(), b"mg s:7 v f t\r\nmg %s v f t\r\n" % binary),
-                         rb"^VA 19 f7 t(9..|10..)\r\n%s\r\nVA 1 f7 t-1\r\nx\r\n$" % SECRET)
+        self.assertRegex(
+            self.meta(proxy.address(), b"mg s:7 v f t\r\nmg %s v f t\r\n" % binary),
+            rb"^VA 19 f7 t(9..|10..)\r\n%s\r\nVA 1 f7 t-1\r\nx\r\n$" % SECRET,
+        )
 
 
 @slow
@@ -128,9 +180,11 @@ class Modes(PoliciesTest, RedisNodes):
 
     def test_pools_with_replicas_are_encrypted_after_their_rollout(self):
         shard = lambda: [[server.address for server in self.shard_servers()[0]]]
-        self.other_pools = {"async": {"consistency": "async", "backends": shard(), "reads": "replica", **encrypting("read")},
-                            "all": {"consistency": "all", "backends": shard(), **encrypting("read")}}
-        member, = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), **encrypting("read")})
+        self.other_pools = {
+            "async": {"consistency": "async", "backends": shard(), "reads": "replica", **encrypting("read")},
+            "all": {"consistency": "all", "backends": shard(), **encrypting("read")},
+        }
+        (member,) = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), **encrypting("read")})
         keys = [f"s:{i}" for i in range(24)]
         for pool in "p", "async", "all":
             client = self.client(member.proxy.address(pool))
@@ -141,7 +195,9 @@ class Modes(PoliciesTest, RedisNodes):
             self.assertEqual(client.ask("MGET", *keys), [key.encode() for key in keys])
             self.assertEqual(set(client.ask_all([("PEXPIRETIME", key) for key in keys])), {LATER})
             client.ask("QUORATE", "RAW")
-            wait_until(lambda: all(value.startswith(header(OLD)) for value in client.ask("MGET", *keys)), "the stored values")
+            wait_until(
+                lambda: all(value.startswith(header(OLD)) for value in client.ask("MGET", *keys)), "the stored values"
+            )
 
 
 if __name__ == "__main__":

@@ -33,16 +33,24 @@ class Policies(ApplyTest):
     def test_the_lists_of_leases_and_of_the_near_cache_live_in_the_map(self):
         a, b = members = self.found("ab", {"backends": [self.shard_server().address], "near_cache_prefixes": ["n:"]})
         self.fill(a.proxy)
-        self.assertIn('near_cache_prefixes of pool p needs consistency "none" or "async"',
-                      a.cli("pool", "set", "--consistency", "all", "--yes").stderr)
+        self.assertIn(
+            'near_cache_prefixes of pool p needs consistency "none" or "async"',
+            a.cli("pool", "set", "--consistency", "all", "--yes").stderr,
+        )
         self.edit(members, lease_prefixes=["l:"], near_cache_prefixes=[], lease_wait="50ms")
         lines = self.ok(b.proxy.reload())
         self.assertIn('lease_prefixes: [] -> ["l:"]  (not applied: run quorate apply)', lines)
         self.assertIn("lease_wait: 100ms -> 50ms\n", lines)
         self.assertIn('lease_prefixes: + "l:"', wait_until(lambda: self.drift(b.proxy), "the drift")["why"])
         self.assertIn("STORES NOTHING", self.ok(b.cli("pool", "rollout", "--leases", "on", "--dry-run")))
-        self.assertEqual(self.applied(a), ["reload", "pool rollout --pool p --prefix l: --leases on",
-                                           "pool rollout --pool p --prefix n: --near-cache off"])
+        self.assertEqual(
+            self.applied(a),
+            [
+                "reload",
+                "pool rollout --pool p --prefix l: --leases on",
+                "pool rollout --pool p --prefix n: --near-cache off",
+            ],
+        )
         self.assertIn('lease_prefixes = ["l:"]', self.definitions(b))
         with Resp(b.proxy.address()) as client:
             self.assertEqual(client.ask_all([("SET", "l:1", 1), ("EXISTS", "l:1")]), [b"OK", 0])
@@ -59,8 +67,10 @@ class Policies(ApplyTest):
         self.assertIn('encrypt_prefixes: [] -> ["key:"]  (not applied: run quorate apply)', self.ok(b.proxy.reload()))
         self.assertIn('encrypt_prefixes: + "key:"', wait_until(lambda: self.drift(b.proxy), "the drift")["why"])
         stage = "pool rollout --pool p --prefix key: --encrypt "
-        self.assertEqual(self.applied(a), ["reload", f"{stage}read --keys {OLD_ID}", stage + "write",
-                                           "pool reencrypt --pool p", stage + "strict"])
+        self.assertEqual(
+            self.applied(a),
+            ["reload", f"{stage}read --keys {OLD_ID}", stage + "write", "pool reencrypt --pool p", stage + "strict"],
+        )
         self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({OLD_ID}, len(KEYS)))
 
         self.key_file("key", NEW)
@@ -69,8 +79,11 @@ class Policies(ApplyTest):
         self.assertEqual(self.found_keys(b.proxy), len(KEYS))
         self.assertEqual(self.applied(a)[-2:], ["pool reencrypt --pool p", f"pool rollout --pool p --keys {NEW_ID}"])
         self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({NEW_ID}, len(KEYS)))
-        wait_until(lambda: f"lack the key {OLD_ID}" in a.cli("pool", "rollout", "--keys", f"{NEW_ID},{OLD_ID}", "--dry-run").stderr,
-                   "the old key to be retired")
+        wait_until(
+            lambda: f"lack the key {OLD_ID}"
+            in a.cli("pool", "rollout", "--keys", f"{NEW_ID},{OLD_ID}", "--dry-run").stderr,
+            "the old key to be retired",
+        )
 
         self.edit(members, encrypt_prefixes=[], encrypt_keys=[])
         self.assertIn("still ask for this encryption in pool p: b", self.refused(a))
@@ -81,20 +94,35 @@ class Policies(ApplyTest):
 
     @slow
     def test_the_export_has_ids_and_the_highest_stage_and_nothing_shows_a_key(self):
-        member, = self.found("a", {"backends": [self.redis().address], "encrypt_prefixes": ["s:"], "encrypt": "write",
-                                   "encrypt_keys": [OLD], "password": "of the pool"})
+        (member,) = self.found(
+            "a",
+            {
+                "backends": [self.redis().address],
+                "encrypt_prefixes": ["s:"],
+                "encrypt": "write",
+                "encrypt_keys": [OLD],
+                "password": "of the pool",
+            },
+        )
         self.ok(member.cli("pool", "rollout", "--prefix", "", "--prefix", "[a,b]", "--encrypt", "read", "--yes"))
         exported = Path(self.folder, "pools.toml")
         exported.write_text(self.ok(member.cli("pool", "export")))
         self.assertIn('# "" is in the stage "read"', exported.read_text())
-        self.assertIn("--prefix '' --prefix '[a,b]' --encrypt write", self.ok(member.cli("apply", str(exported), "--yes")))
+        self.assertIn(
+            "--prefix '' --prefix '[a,b]' --encrypt write", self.ok(member.cli("apply", str(exported), "--yes"))
+        )
         self.ok(member.cli("diff", str(exported)))
         self.assertIn("needs the key itself", run(QUORATE, "check", str(exported)).stderr)
 
         self.edit([member], encrypt_prefixes=["", "[a,b]", "s:"], encrypt_keys=[NEW, OLD])
         bundle = Path(self.folder, "debug.zip")
-        outputs = [run(QUORATE, "check", "--print", member.config), member.cli("diff"), member.cli("apply", "--dry-run"),
-                   member.cli("apply", "--yes"), member.cli("debug", "zip", str(bundle))]
+        outputs = [
+            run(QUORATE, "check", "--print", member.config),
+            member.cli("diff"),
+            member.cli("apply", "--dry-run"),
+            member.cli("apply", "--yes"),
+            member.cli("debug", "zip", str(bundle)),
+        ]
         self.assertEqual([done.returncode for done in outputs], [0, 1, 0, 0, 0], outputs)
         texts = [done.stdout + done.stderr for done in outputs[:4]] + [member.proxy.log()]
         with zipfile.ZipFile(bundle) as files:
@@ -108,7 +136,12 @@ class Policies(ApplyTest):
         member, _, _ = self.found_at_version_1({"backends": [self.redis().address]})
         self.edit([member], **policies)
         self.assertIn("needs cluster version 3", self.refused(member))
-        member.pools["q"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [server.address], **policies}
+        member.pools["q"] = {
+            "protocol": "redis",
+            "listen": f"{HOST}:{free_port()}",
+            "backends": [server.address],
+            **policies,
+        }
         member.write_config()
         self.assertIn("pool q: not served, because its settings need cluster version 3", member.proxy.reload().stderr)
         with Resp(member.pools["q"]["listen"]) as client, Resp(server.address) as direct:
@@ -124,6 +157,7 @@ class Policies(ApplyTest):
             lines = f'encrypt_prefixes = ["key:"]\nencrypt_keys = {harness.toml(keys)}\nencrypt = "{stage}"\n'
             self.write(proxy.config, plain + (lines if keys else ""))
             return run(QUORATE, "apply", proxy.config, "--yes", *flags, env=self.env)
+
         self.assertIn('set encrypt = "write"', apply([OLD], "strict").stderr)
         self.assertIn('set encrypt = "write"', proxy.reload().stderr)
         self.ok(apply([OLD], "write"))

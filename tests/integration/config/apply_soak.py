@@ -14,7 +14,9 @@ class Soak(applying.RandomFiles):
 
 
 for number in range(FIRST, FIRST + int(os.environ.get("QUORATE_SEEDS", "20"))):
-    setattr(Soak, f"test_ten_files_of_seed_{number}", lambda self, seed=number: print(dict(self.run_seed(seed, 10, "abc"))))
+    setattr(
+        Soak, f"test_ten_files_of_seed_{number}", lambda self, seed=number: print(dict(self.run_seed(seed, 10, "abc")))
+    )
 
 if __name__ == "__main__":
     harness.main()

@@ -21,7 +21,7 @@ def store(server, keys=KEYS, first=("PING",)):
 class InCluster(ApplyTest):
     def one_server(self, **pool):
         server = self.shard_server()
-        member, = self.found("a", {"backends": [server.address], **pool})
+        (member,) = self.found("a", {"backends": [server.address], **pool})
         self.fill(member.proxy)
         return member, server
 
@@ -31,8 +31,10 @@ class InCluster(ApplyTest):
         replica = self.shard_server()
         self.edit([member], consistency="all", backends=[[primary.address, replica.address]], max_pipeline=77, min_up=0)
         lines = self.ok(member.proxy.reload()).splitlines()
-        self.assertEqual({line.split(":")[0]: "(not applied" in line for line in lines},
-                         {"pool.p.consistency": True, "pool.p.backends": True, "pool.p.min_up": True, "pool.p.max_pipeline": False})
+        self.assertEqual(
+            {line.split(":")[0]: "(not applied" in line for line in lines},
+            {"pool.p.consistency": True, "pool.p.backends": True, "pool.p.min_up": True, "pool.p.max_pipeline": False},
+        )
         status = member.cli("status", "--strict")
         self.assertEqual((status.returncode, "All is well" in status.stdout), (1, False))
         self.assertEqual(member.proxy.metric("quorate_cluster_incidents", kind="drift"), 1)
@@ -41,9 +43,14 @@ class InCluster(ApplyTest):
         self.assertIn(f"pool.p.backends: + {replica.address} (shard s-", diff.stdout)
         self.assertEqual(member.cli("apply").returncode, 2)
         self.assertIn("--consistency all", self.ok(member.cli("apply", "--dry-run")))
-        self.assertEqual(self.applied(member), [
-            "pool set --min-up 0 --pool p", "pool set --pool p --consistency all",
-            f"backend add {replica.address} --pool p --shard {primary.address}"])
+        self.assertEqual(
+            self.applied(member),
+            [
+                "pool set --min-up 0 --pool p",
+                "pool set --pool p --consistency all",
+                f"backend add {replica.address} --pool p --shard {primary.address}",
+            ],
+        )
         self.assertEqual(self.counting(member), {primary.address, replica.address})
 
         self.ok(member.cli("backend", "drain", primary.address, "--yes"))
@@ -62,14 +69,20 @@ class InCluster(ApplyTest):
 
     def test_a_listener_goes_to_another_pool_only_with_a_flag(self):
         member, _ = self.one_server()
-        member.pools["q"] = {"protocol": "redis", "listen": member.pools["p"]["listen"], "backends": [self.redis().address]}
+        member.pools["q"] = {
+            "protocol": "redis",
+            "listen": member.pools["p"]["listen"],
+            "backends": [self.redis().address],
+        }
         self.edit([member], listen=f"{HOST}:{free_port()}")
         self.assertIn("--allow-hidden-keys", self.refused(member))
         self.assertEqual(self.applied(member, "--allow-hidden-keys"), ["reload"])
 
     def test_a_released_pool_may_stay_in_the_file(self):
-        self.other_pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}}
-        member, = self.found_with_shards(self.shard_servers())
+        self.other_pools = {
+            "q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}
+        }
+        (member,) = self.found_with_shards(self.shard_servers())
         wait_until(lambda: member.cli("pool", "release", "-p", "p", "--yes").returncode == 0, "the release")
         self.edit([member], "q", readmit_after=7)
         self.assertEqual(self.applied(member), ["reload", "pool set --readmit-after 7 --pool q"])
@@ -83,8 +96,14 @@ class InCluster(ApplyTest):
         ours, its = pty.openpty()
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, its)
-        with subprocess.Popen([QUORATE, "apply", member.config], stdin=its, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              env=self.env, text=True) as asking:
+        with subprocess.Popen(
+            [QUORATE, "apply", member.config],
+            stdin=its,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env=self.env,
+            text=True,
+        ) as asking:
             self.assertEqual(asking.stdout.readline(), f"plan {plan}:\n")
             self.ok(member.cli("pool", "set", "--readmit-after", "5", "--yes"))
             os.write(ours, b"y\n")
@@ -106,7 +125,9 @@ class InCluster(ApplyTest):
         member.pools["q"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}
         self.edit([member], rule=[{"prefix": "key:1", "pool": "q"}])
         self.assertIn("--allow-hidden-keys", self.refused(member))
-        self.assertEqual(self.applied(member, "--allow-hidden-keys"), ["reload", "pool rule add key:1 --pool p --to-pool q"])
+        self.assertEqual(
+            self.applied(member, "--allow-hidden-keys"), ["reload", "pool rule add key:1 --pool p --to-pool q"]
+        )
         del member.pools["q"]
         self.edit([member], rule=[])
         self.assertIn("--prune", self.refused(member, "--allow-hidden-keys"))
@@ -128,7 +149,7 @@ class InCluster(ApplyTest):
     def test_a_backend_that_has_left_the_file_keeps_its_database(self):
         address = self.redis().address
         entries = [{"address": address, "name": "a"}, {"address": address, "name": "b", "db": 1}]
-        member, = self.found("a", {"backends": entries})
+        (member,) = self.found("a", {"backends": entries})
         self.fill(member.proxy)
         self.edit([member], backends=entries[:1])
         for _ in range(2):
@@ -136,9 +157,14 @@ class InCluster(ApplyTest):
             self.assertEqual(self.found_keys(member.proxy), len(KEYS))
 
     def test_the_hint_for_the_probes_of_one_pool_ends_the_drift(self):
-        self.other_pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}}
+        self.other_pools = {
+            "q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}
+        }
         member, _ = self.one_server()
-        wait_until(lambda: member.cli("pool", "set", "--pool", "q", "--probe-interval", "70ms", "--yes").returncode == 0, "pool q")
+        wait_until(
+            lambda: member.cli("pool", "set", "--pool", "q", "--probe-interval", "70ms", "--yes").returncode == 0,
+            "pool q",
+        )
         self.assertIn("one value for all pools", wait_until(lambda: self.drift(member.proxy), "the drift")["next"])
         self.assertEqual(self.applied(member), ["pool set --probe-interval 20ms --pool q"])
 
@@ -153,7 +179,7 @@ class InCluster(ApplyTest):
     @slow
     def test_apply_takes_what_export_prints(self):
         shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         exported = self.ok(member.cli("pool", "export"))
         self.assertIn(f'backends = [["{shards[0][0].address}", "{shards[0][1].address}"]]\n', exported)
         self.ok(member.cli("diff", self.write("pools.toml", exported)))
@@ -162,8 +188,8 @@ class InCluster(ApplyTest):
 
     @slow
     def test_an_interrupted_apply_keeps_the_old_replica_until_the_new_one_is_in_sync(self):
-        (primary, old), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, old),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.fill(member.proxy)
         new = self.shard_server()
         with Resp(primary.address) as client:
@@ -178,8 +204,11 @@ class InCluster(ApplyTest):
             ended = not second.runs()
             self.assertGreaterEqual(len(self.counting(member)), 2)
             return ended
+
         wait_until(has_ended, "the second apply", 60)
-        self.assertEqual((second.process.returncode, self.counting(member)), (0, {primary.address, new.address}), second.log())
+        self.assertEqual(
+            (second.process.returncode, self.counting(member)), (0, {primary.address, new.address}), second.log()
+        )
 
     @slow
     def test_an_apply_that_is_killed_in_a_migration_goes_on(self):
@@ -200,6 +229,7 @@ class WithoutCluster(ApplyTest):
 
         def cli(*words):
             return run(QUORATE, *words, proxy.config, env=self.env)
+
         with open(proxy.config) as file:
             text = file.read()
         self.write(proxy.config, text + "max_pipeline = 77\n")
@@ -228,7 +258,10 @@ class WithoutCluster(ApplyTest):
 class FirstStart(ApplyTest):
     def refusal(self, proxy):
         def found():
-            return next((one["why"] for one in proxy.status()["incidents"]["active"] if one["id"] == "not_served:p"), None)
+            return next(
+                (one["why"] for one in proxy.status()["incidents"]["active"] if one["id"] == "not_served:p"), None
+            )
+
         why = wait_until(found, "the pool to be refused")
         self.assertEqual(proxy.get("/readyz")[0], 503)
         return why
@@ -239,10 +272,12 @@ class FirstStart(ApplyTest):
 
     @slow
     def test_a_replica_that_is_listed_as_a_shard_is_corrected_in_the_file(self):
-        (full, empty), = self.shard_servers()
+        ((full, empty),) = self.shard_servers()
         store(full)
         member = self.lone_member(consistency="all", backends=[full.address, empty.address])
-        self.assertRegex(self.refusal(member.proxy), rf"hide 1\d\d of the 300 keys that were sampled on {full.address}.*\[\[A, B\]\]")
+        self.assertRegex(
+            self.refusal(member.proxy), rf"hide 1\d\d of the 300 keys that were sampled on {full.address}.*\[\[A, B\]\]"
+        )
         self.assertIn("is new, it would hide", harness.run(harness.QUORATE, "check", "--online", member.config).stderr)
         self.leader([member])
         reload = member.proxy.reload()
@@ -257,10 +292,10 @@ class FirstStart(ApplyTest):
 
     @slow
     def test_a_pool_that_was_forced_to_start_gets_its_keys_back(self):
-        (full, empty), = self.shard_servers()
+        ((full, empty),) = self.shard_servers()
         store(full)
         self.run_flags = ["--allow-hidden-keys"]
-        member, = self.found("a", {"consistency": "all", "backends": [full.address, empty.address]})
+        (member,) = self.found("a", {"consistency": "all", "backends": [full.address, empty.address]})
         newer = [f"new:{number}" for number in range(100)]
         self.fill(member.proxy, keys=newer)
         self.assertLess(self.found_keys(member.proxy), len(KEYS))
@@ -270,7 +305,7 @@ class FirstStart(ApplyTest):
         self.assertEqual((self.found_keys(member.proxy, keys=KEYS + newer), len(self.counting(member))), (400, 2))
 
     def test_a_shard_that_is_listed_as_a_replica_does_not_start(self):
-        (one, other), = self.shard_servers()
+        ((one, other),) = self.shard_servers()
         store(one, KEYS[:50])
         store(other, KEYS[50:100])
         member = self.lone_member(consistency="async", backends=[[one.address, other.address]])
@@ -324,7 +359,7 @@ class FirstStart(ApplyTest):
     def test_a_member_serves_each_pool_of_its_cluster(self):
         full, empty = self.redis(), self.redis()
         pool = {"backends": [full.address, empty.address]}
-        member, = self.found("a", pool)
+        (member,) = self.found("a", pool)
         store(full)
         member.proxy.end()
         for one in (member.start(), self.join("l", [member], pool, role="learner")):

@@ -24,11 +24,14 @@ class ApplyTest(ShardsTest):
         def works():
             with Resp(proxy.address(pool)) as client:
                 return set(client.ask_all([("SET", key, key) for key in keys])) == {b"OK"}
+
         wait_until(works, "the keys to be written")
 
     def found_keys(self, proxy, pool="p", keys=KEYS):
         with Resp(proxy.address(pool)) as client:
-            return sum(value == key.encode() for key, value in zip(keys, client.ask_all([("GET", key) for key in keys])))
+            return sum(
+                value == key.encode() for key, value in zip(keys, client.ask_all([("GET", key) for key in keys]))
+            )
 
     def edit(self, members, pool="p", **keys):
         for member in members:
@@ -86,23 +89,35 @@ class RandomFiles(ApplyTest):
             if copies > 1 and dropped and draw.random() < 0.5:
                 servers.append(dropped.pop()[1][0])
             draw.shuffle(servers)
-            servers = servers[:draw.randint(1, copies)]
+            servers = servers[: draw.randint(1, copies)]
             servers += [self.new_server() for _ in range(copies - len(servers))]
             shards[i] = (draw.randint(1, 3) if draw.random() < 0.3 else weight, servers)
         draw.shuffle(shards)
-        rules = [{"prefix": prefix, "consistency": draw.choice(["async", "all"])} for prefix in ("key:1", "count-")
-                 if consistency in ("async", "all") and draw.random() < 0.3]
-        return {"consistency": consistency, "shards": shards, "rule": rules, "readmit_after": draw.randint(1, 3),
-                "min_up": draw.randint(1, count), "zone": draw.choice(["", "", "z"]),
-                "points": 160 if is_quorum or draw.random() < 0.8 else 100}
+        rules = [
+            {"prefix": prefix, "consistency": draw.choice(["async", "all"])}
+            for prefix in ("key:1", "count-")
+            if consistency in ("async", "all") and draw.random() < 0.3
+        ]
+        return {
+            "consistency": consistency,
+            "shards": shards,
+            "rule": rules,
+            "readmit_after": draw.randint(1, 3),
+            "min_up": draw.randint(1, count),
+            "zone": draw.choice(["", "", "z"]),
+            "points": 160 if is_quorum or draw.random() < 0.8 else 100,
+        }
 
     @staticmethod
     def settings_of(pool):
         def entry(address, weight):
             return {"address": address, "password": PASSWORD, "weight": weight, "zone": pool["zone"]}
+
         lists = [[entry(address, weight) for address in servers] for weight, servers in pool["shards"]]
-        return {"backends": [one if len(one) > 1 else one[0] for one in lists],
-                **{key: value for key, value in pool.items() if key not in ("shards", "zone")}}
+        return {
+            "backends": [one if len(one) > 1 else one[0] for one in lists],
+            **{key: value for key, value in pool.items() if key not in ("shards", "zone")},
+        }
 
     def stop_unused_servers(self, pool):
         used = {address for _, servers in pool["shards"] for address in servers}
@@ -121,7 +136,9 @@ class RandomFiles(ApplyTest):
         pool = self.random_pool(None)
         members = self.found(names, {**self.settings_of(pool), "connect_timeout": "2s", "request_timeout": "20s"})
         self.fill(members[0].proxy)
-        wait_until(lambda: all(one["healthy"] for one in members[0].proxy.status()["pools"]), "the pool to be whole", 60)
+        wait_until(
+            lambda: all(one["healthy"] for one in members[0].proxy.status()["pools"]), "the pool to be whole", 60
+        )
         counters = [Counter(member.proxy.address(), False) for member in members]
         self.addCleanup(stop_all, counters)
         outcomes = Tally()
@@ -141,7 +158,9 @@ class RandomFiles(ApplyTest):
                 pool = wanted
                 self.assertEqual(pool["consistency"] == "quorum", 'consistency = "quorum"' in before, story)
             else:
-                self.assertRegex(done.stderr, r'(to or from "quorum"|to another shard, with a copy).*\n.*nothing was changed', story)
+                self.assertRegex(
+                    done.stderr, r'(to or from "quorum"|to another shard, with a copy).*\n.*nothing was changed', story
+                )
                 self.assertEqual(self.definitions(members[0]), before, story)
                 self.put(members, pool)
             outcomes["applied" if done.returncode == 0 else "refused"] += 1

@@ -36,8 +36,12 @@ class PrefixesTest(ShardsTest):
     def alone(self, own=2, other=2, **settings):
         """Returns (proxy, servers of pool "p", servers of pool "ledger")."""
         own, other = [self.redis() for _ in range(own)], [self.redis() for _ in range(other)]
-        proxy = self.quorate({"p": {"backends": [s.address for s in own], "rule": [MONEY], **settings},
-                              "ledger": {"backends": [s.address for s in other]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [s.address for s in own], "rule": [MONEY], **settings},
+                "ledger": {"backends": [s.address for s in other]},
+            }
+        )
         return proxy, own, other
 
     def keys_on(self, servers):
@@ -106,18 +110,26 @@ class OtherPool(PrefixesTest):
         self.assertEqual(route[b"pool"], b"ledger")
         self.assertEqual(self.client(route[b"address"].decode()).ask("EXISTS", "money:3"), 1)
         for source in (("--config", proxy.config), ("--admin", proxy.admin)):
-            where, = json.loads(self.ok(run(QUORATE, "ring", "where", "money:3", "-p", "p", "-o", "json", *source)))
+            (where,) = json.loads(self.ok(run(QUORATE, "ring", "where", "money:3", "-p", "p", "-o", "json", *source)))
             self.assertEqual((where["pool"], where["address"]), ("ledger", route[b"address"].decode()))
 
         self.assertEqual(client.ask("MSET", "a", 1, "money:a", 2), b"OK")
-        self.assertEqual(client.ask_all([("FLUSHALL",), ("DBSIZE",), ("MGET", "a", "money:a")]),
-                         [b"OK", 0, [None, b"2"]])
-        self.assertEqual(client.ask_all([("SELECT", 2), ("SET", "money:a", 3), ("KEYS", "*"),
-                                         ("SELECT", 0), ("GET", "money:a")])[2::2], [[b"money:a"], b"2"])
+        self.assertEqual(
+            client.ask_all([("FLUSHALL",), ("DBSIZE",), ("MGET", "a", "money:a")]), [b"OK", 0, [None, b"2"]]
+        )
+        self.assertEqual(
+            client.ask_all([("SELECT", 2), ("SET", "money:a", 3), ("KEYS", "*"), ("SELECT", 0), ("GET", "money:a")])[
+                2::2
+            ],
+            [[b"money:a"], b"2"],
+        )
 
     def test_the_other_pool_needs_no_address(self):
         own, other = self.redis(), self.redis()
-        proxy = self.quorate_with(self.write("rules.toml", f"""
+        proxy = self.quorate_with(
+            self.write(
+                "rules.toml",
+                f"""
             [admin]
             listen = "{HOST}:{free_port()}"
             [pool.p]
@@ -130,7 +142,9 @@ class OtherPool(PrefixesTest):
             [pool.ledger]
             protocol = "redis"
             backends = ["{other.address}"]
-            """))
+            """,
+            )
+        )
         self.assertEqual(self.client(proxy.address()).ask("INCR", "money:1"), 1)
         self.assertEqual(self.keys_on([other]), {b"money:1"})
         self.assertIn("ledger", self.ok(run(QUORATE, "status", "--admin", proxy.admin)))
@@ -139,13 +153,28 @@ class OtherPool(PrefixesTest):
     def test_check_warns_if_an_open_pool_leads_into_a_closed_one(self):
         closed, limited = "user default off", "user default on nopass ~money:* +@read"
         memcached = {"protocol": "memcached"}
-        for own, other, warns in (({}, {"password": "p"}, True), ({}, {"users": closed}, True), ({}, {"users": limited}, True),
-                                  ({"users": limited}, {"password": "p"}, True), ({}, {}, False),
-                                  (memcached, {**memcached, "users": "user app on >p"}, True), (memcached, memcached, False),
-                                  ({"password": "q"}, {"password": "p"}, False), ({"users": limited}, {"users": limited}, False),
-                                  ({"users": "user default on nopass ~app:* +@all"}, {"password": "p"}, False)):
-            done = run(QUORATE, "check", self.config({"p": {"backends": ["127.0.0.1:1"], "rule": [MONEY], **own},
-                                                      "ledger": {"backends": ["127.0.0.1:2"], **other}}))
+        for own, other, warns in (
+            ({}, {"password": "p"}, True),
+            ({}, {"users": closed}, True),
+            ({}, {"users": limited}, True),
+            ({"users": limited}, {"password": "p"}, True),
+            ({}, {}, False),
+            (memcached, {**memcached, "users": "user app on >p"}, True),
+            (memcached, memcached, False),
+            ({"password": "q"}, {"password": "p"}, False),
+            ({"users": limited}, {"users": limited}, False),
+            ({"users": "user default on nopass ~app:* +@all"}, {"password": "p"}, False),
+        ):
+            done = run(
+                QUORATE,
+                "check",
+                self.config(
+                    {
+                        "p": {"backends": ["127.0.0.1:1"], "rule": [MONEY], **own},
+                        "ledger": {"backends": ["127.0.0.1:2"], **other},
+                    }
+                ),
+            )
             self.assertEqual((done.returncode, "needs no login" in done.stderr), (0, warns), (own, other, done.stderr))
 
     def test_a_value_above_max_split_streams_to_the_other_pool(self):
@@ -165,8 +194,12 @@ class OtherPool(PrefixesTest):
 
     def test_a_consumer_that_is_called_streams_hides_no_key(self):
         ledger = self.redis(program=harness.newer_redis("8.8"))
-        proxy = self.quorate({"p": {"backends": [self.redis().address], "rule": [{"prefix": "s", "pool": "ledger"}]},
-                              "ledger": {"backends": [ledger.address]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [self.redis().address], "rule": [{"prefix": "s", "pool": "ledger"}]},
+                "ledger": {"backends": [ledger.address]},
+            }
+        )
         direct, client = self.client(ledger.address), self.client(proxy.address())
         direct.ask_all([("XADD", "other", "1-1", "f", "gold"), ("XGROUP", "CREATE", "other", "g", 0)])
         for option in (("COUNT", 1), ("CLAIM", 0)):
@@ -188,16 +221,26 @@ class OtherPool(PrefixesTest):
 
     def test_memcached_pools_have_rules_too(self):
         own, other = self.memcached(), self.memcached()
-        proxy = self.quorate({"p": {"protocol": "memcached", "backends": [own.address], "rule": [MONEY]},
-                              "ledger": {"protocol": "memcached", "backends": [other.address]}})
+        proxy = self.quorate(
+            {
+                "p": {"protocol": "memcached", "backends": [own.address], "rule": [MONEY]},
+                "ledger": {"protocol": "memcached", "backends": [other.address]},
+            }
+        )
 
         def ask(address, request):
             with connect(address) as socket, socket.makefile("rb") as lines:
                 socket.sendall(request + b"mn\r\n")
                 return b"".join(iter(lambda: lines.readline() or b"MN\r\n", b"MN\r\n"))
+
         large = b"x" * 200_000
-        self.assertEqual(ask(proxy.address(), b"set a 0 0 1\r\n1\r\nms money:1 1\r\n2\r\n"
-                             b"set money:2 0 0 200000\r\n" + large + b"\r\n"), b"STORED\r\nHD\r\nSTORED\r\n")
+        self.assertEqual(
+            ask(
+                proxy.address(),
+                b"set a 0 0 1\r\n1\r\nms money:1 1\r\n2\r\nset money:2 0 0 200000\r\n" + large + b"\r\n",
+            ),
+            b"STORED\r\nHD\r\nSTORED\r\n",
+        )
         one, two = b"VALUE a 0 1\r\n1\r\n", b"VALUE money:1 0 1\r\n2\r\n"
         self.assertEqual(ask(proxy.address(), b"get money:1 a\r\n"), two + one + b"END\r\n")
         self.assertEqual(ask(own.address, b"get money:1 money:2 a\r\n"), one + b"END\r\n")
@@ -209,11 +252,13 @@ class OtherPool(PrefixesTest):
 
     def with_quorum(self, quorum_pool):
         """Returns a client's address in a cluster where one of the two pools is a quorum pool."""
-        pools = {"p": {"backends": [self.redis().address], "rule": [MONEY]},
-                 "ledger": {"backends": [self.redis().address]}}
+        pools = {
+            "p": {"backends": [self.redis().address], "rule": [MONEY]},
+            "ledger": {"backends": [self.redis().address]},
+        }
         pools[quorum_pool].update(consistency="quorum", backends=[self.redis().address for _ in range(3)])
         self.other_pools = {"ledger": pools["ledger"]}
-        member, = self.found("a", pools["p"])
+        (member,) = self.found("a", pools["p"])
         client = self.client(member.proxy.address(quorum_pool))
         wait_until(lambda: all(client.ask("SET", f"warm{i}", 1) == b"OK" for i in range(20)), "the pool to serve", 40)
         return member.proxy.address()
@@ -236,26 +281,31 @@ class OtherPool(PrefixesTest):
 
     @slow
     def test_the_other_pool_may_be_a_redis_cluster(self):
-        node = self.shard_server("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
-                                 "--cluster-announce-ip", HOST)
+        node = self.shard_server(
+            "--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST
+        )
         direct = self.client(node.address)
         direct.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         wait_until(lambda: b"cluster_state:ok" in direct.ask("CLUSTER", "INFO"), "the cluster")
-        proxy = self.quorate({"p": {"backends": [self.redis().address], "rule": [MONEY]},
-                              "ledger": {"backends": [node.address], "discovery": "cluster"}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [self.redis().address], "rule": [MONEY]},
+                "ledger": {"backends": [node.address], "discovery": "cluster"},
+            }
+        )
         self.use_both_pools(proxy.address())
 
     def test_the_other_pool_may_have_replicas(self):
         shards = self.shard_servers()
         self.other_pools = {"ledger": {"consistency": "all", "backends": [[s.address for s in shards[0]]]}}
-        member, = self.found("a", {"backends": [self.redis().address], "rule": [MONEY]})
+        (member,) = self.found("a", {"backends": [self.redis().address], "rule": [MONEY]})
         self.wait_for_copies(member, shards, "ledger")
         self.use_both_pools(member.proxy.address())
 
     def test_an_operator_changes_the_rules_of_a_cluster(self):
         own = {"backends": [self.redis().address]}
         self.other_pools = {"ledger": {"backends": [self.redis().address]}}
-        a, = self.found("a", own)
+        (a,) = self.found("a", own)
         self.other_pools = {}
         lacking = self.join("b", [a], own, role="observer")
         lacking.proxy.wait_until_ready()
@@ -285,8 +335,7 @@ class OtherPool(PrefixesTest):
 class OtherConsistency(PrefixesTest):
     def check_frozen_replica(self, consistency, rule, waiting, prompt):
         shards = self.shard_servers()
-        a, b = self.found_with_shards(shards, consistency, "ab", rule=[rule],
-                                      request_timeout="60s", busy_timeout="60s")
+        a, b = self.found_with_shards(shards, consistency, "ab", rule=[rule], request_timeout="60s", busy_timeout="60s")
 
         def freeze_the_group():
             """Without a majority, the group cannot drop the replica."""
@@ -295,6 +344,7 @@ class OtherConsistency(PrefixesTest):
             b.proxy.freeze()
             wait_until(lambda: not a.member_status()["has_leader"], "the majority to be gone")
             return len(self.counting(a)) == 2
+
         wait_until(freeze_the_group, "a replica that is in sync", 60)
         replica = next(s for s in shards[0] if s is not self.primary_of(a, shards[0]))
         replica.freeze()

@@ -98,14 +98,20 @@ class Alone(harness.Test):
 
     @staticmethod
     def pool(*servers, **settings):
-        return {"protocol": "redis", "listen": free_address(), "connect_timeout": "10s",
-                "backends": [server.address for server in servers], **settings}
+        return {
+            "protocol": "redis",
+            "listen": free_address(),
+            "connect_timeout": "10s",
+            "backends": [server.address for server in servers],
+            **settings,
+        }
 
     def write_file(self):
         tables = {"admin": {"listen": self.admin}, **{f"pool.{name}": pool for name, pool in self.pools.items()}}
         lines = lambda table: "".join(f"{key} = {toml(value)}\n" for key, value in table.items() if value is not None)
-        return self.write("quorate.toml", lines(self.top) + "".join(f"[{name}]\n{lines(table)}"
-                                                                    for name, table in tables.items()))
+        return self.write(
+            "quorate.toml", lines(self.top) + "".join(f"[{name}]\n{lines(table)}" for name, table in tables.items())
+        )
 
     def command(self, *options):
         self.write_file()
@@ -115,8 +121,11 @@ class Alone(harness.Test):
         """Returns the lines of changes. A pool that is None is removed."""
         self.pools = {name: pool for name, pool in {**self.pools, **pools}.items() if pool is not None}
         self.write_file()
-        request = urllib.request.Request(f"http://{self.proxy.admin}/api/v1/reload", data=b"",
-                                         headers={"Authorization": f"Bearer {self.proxy.token()}"})
+        request = urllib.request.Request(
+            f"http://{self.proxy.admin}/api/v1/reload",
+            data=b"",
+            headers={"Authorization": f"Bearer {self.proxy.token()}"},
+        )
         with urllib.request.urlopen(request, timeout=30 * TIME_FACTOR) as page:
             return json.load(page)["changes"]
 
@@ -129,8 +138,13 @@ class Alone(harness.Test):
         self.assertEqual(len(sockets), 2)
         with Bystanders(self, self.address):
             new, mc = self.pool(server, emulate_cluster=True), self.pool(cache, protocol="memcached")
-            self.assertEqual(self.reload(new=new, mc=mc), [f"pool.new: + redis on {new['listen']}, 1 backend",
-                                                           f"pool.mc: + memcached on {mc['listen']}, 1 backend"])
+            self.assertEqual(
+                self.reload(new=new, mc=mc),
+                [
+                    f"pool.new: + redis on {new['listen']}, 1 backend",
+                    f"pool.mc: + memcached on {mc['listen']}, 1 backend",
+                ],
+            )
             with Resp(new["listen"]) as client:
                 self.assertEqual(client.ask("SET", "k", "new"), b"OK")
                 self.assertEqual(client.ask("CLUSTER", "SLOTS")[0][:2], [0, 16383])
@@ -197,8 +211,10 @@ class Alone(harness.Test):
         sockets = sockets_of(self.proxy, tcp), os.stat(path).st_ino
         with Bystanders(self, self.address), Resp(tcp) as early:
             early.ask("SET", "where", "p")
-            self.reload(p={**self.pools["p"], "listen": self.address},
-                        q={**self.pools["q"], "listen": moving, "unix_mode": "0600", "backlog": 77})
+            self.reload(
+                p={**self.pools["p"], "listen": self.address},
+                q={**self.pools["q"], "listen": moving, "unix_mode": "0600", "backlog": 77},
+            )
             self.assertEqual((sockets_of(self.proxy, tcp), os.stat(path).st_ino), sockets)
             self.assertEqual(stat.S_IMODE(os.stat(path).st_mode), 0o600)
             for address in moving:
@@ -225,12 +241,16 @@ class Alone(harness.Test):
         done = self.command("--dry-run")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("pool.good: + redis on", done.stdout)
-        self.assertIn("workers: 2 -> 3  (not applied: needs quorate upgrade, or a restart: each worker owns", done.stdout)
+        self.assertIn(
+            "workers: 2 -> 3  (not applied: needs quorate upgrade, or a restart: each worker owns", done.stdout
+        )
         is_unchanged()
 
         taken = self.memcached().address
-        for self.admin, more, whose in ((admin, {"bad": self.pool(self.home, listen=taken)}, "pool bad"),
-                                        (taken, {}, "admin.listen")):
+        for self.admin, more, whose in (
+            (admin, {"bad": self.pool(self.home, listen=taken)}, "pool bad"),
+            (taken, {}, "admin.listen"),
+        ):
             self.pools = {"good": good, "p": self.pools["p"], **more}
             for options in (["--dry-run"], []):
                 done = self.command(*options)
@@ -251,8 +271,9 @@ class Alone(harness.Test):
             self.refused(f"cannot listen on {address}: Address already in use (pool p)")
             self.pools["p"]["listen"], self.admin = self.address, admin
             self.refused(f"cannot listen on {admin}: Address already in use (admin.listen)")
-        self.pools = {name: self.pool(self.home, listen=respelled(self.address, zeros))
-                      for name, zeros in (("p", 0), ("q", 1))}
+        self.pools = {
+            name: self.pool(self.home, listen=respelled(self.address, zeros)) for name, zeros in (("p", 0), ("q", 1))
+        }
         self.refused("Address already in use (pool q)")
 
     def test_another_name_for_an_address_keeps_its_sockets(self):
@@ -328,8 +349,9 @@ class Alone(harness.Test):
         ledger = self.redis()
         plain = self.pools["p"]
         with Bystanders(self, self.address), Resp(self.address) as client, Resp(ledger.address) as direct:
-            self.reload(p={**plain, "rule": [{"prefix": "money:", "pool": "ledger"}]},
-                        ledger=self.pool(ledger, listen=None))
+            self.reload(
+                p={**plain, "rule": [{"prefix": "money:", "pool": "ledger"}]}, ledger=self.pool(ledger, listen=None)
+            )
             self.assertEqual(client.ask("SET", "money:a", "1"), b"OK")
             self.assertEqual(direct.ask("GET", "money:a"), b"1")
             self.assertEqual(client.ask_all([("MULTI",), ("INCR", "money:a")]), [b"OK", b"QUEUED"])
@@ -341,9 +363,12 @@ class Alone(harness.Test):
     def test_a_pool_with_discovery_comes_changes_and_goes(self):
         primary, other = self.redis(), self.redis()
         address = free_address()
-        config = self.write("sentinel.conf", f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\nrequirepass one\n"
-                            f"sentinel monitor main {HOST} {primary.port} 1\n"
-                            f"sentinel monitor other {HOST} {other.port} 1\n")
+        config = self.write(
+            "sentinel.conf",
+            f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\nrequirepass one\n"
+            f"sentinel monitor main {HOST} {primary.port} 1\n"
+            f"sentinel monitor other {HOST} {other.port} 1\n",
+        )
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], address).start()
         pool = self.pool(sentinel, discovery="sentinel", sentinel_name="main", sentinel_password="wrong")
         self.reload(found=pool)
@@ -369,8 +394,10 @@ class Alone(harness.Test):
         address = free_address()
         with Resp(replica.address) as copy:
             wait_until(lambda: b"master_link_status:up" in copy.ask("INFO", "replication"), "the copy")
-            config = self.write("sentinel.conf", f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\n"
-                                f"sentinel monitor main {HOST} {primary.port} 1\n")
+            config = self.write(
+                "sentinel.conf",
+                f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\nsentinel monitor main {HOST} {primary.port} 1\n",
+            )
             sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], address).start()
             pool = self.pool(sentinel, discovery="sentinel", sentinel_name="main", discovery_interval="50ms")
             self.reload(found=pool)
@@ -391,7 +418,9 @@ class Alone(harness.Test):
         request = encode("SET", "k", b"n" * 1_500_000)
         client.send_raw(request[:700_000])
         wait_until(lambda: self.proxy.metric("quorate_client_received_bytes_total") > 600_000, "half of the value")
-        self.reload(p={**self.pools["p"], "backends": [{"address": self.home.address, "user": "other", "password": "secret"}]})
+        self.reload(
+            p={**self.pools["p"], "backends": [{"address": self.home.address, "user": "other", "password": "secret"}]}
+        )
         direct.ask("CLIENT", "PAUSE", 500, "WRITE")  # only the SET has to wait
         client.send_raw(request[700_000:] + encode("STRLEN", "k"))
         self.assertEqual([client.read(), client.read()], [b"OK", 1_500_000])
@@ -405,9 +434,14 @@ class Alone(harness.Test):
             for turn in range(207):  # 1,035 pools, and the proxy has 1,024 ids
                 is_redis = turn % 2 == 0
                 self.pools = {"p": self.pools["p"]}
-                self.reload(**{f"n{turn}-{i}": self.pool(servers[turn % 2], listen=address,
-                                                         protocol="redis" if is_redis else "memcached")
-                               for i, address in enumerate(listen)})
+                self.reload(
+                    **{
+                        f"n{turn}-{i}": self.pool(
+                            servers[turn % 2], listen=address, protocol="redis" if is_redis else "memcached"
+                        )
+                        for i, address in enumerate(listen)
+                    }
+                )
                 if is_redis:
                     with Resp(listen[0]) as client:
                         self.assertEqual(client.ask("INCR", "turns"), turn // 2 + 1)
@@ -446,7 +480,9 @@ class InCluster(ShardsTest):
     def test_a_quorum_pool_comes_and_goes_one_proxy_at_a_time(self):
         servers = [self.redis() for _ in range(3)]
         pool = {"consistency": "quorum", "backends": [server.address for server in servers]}
-        observer = self.join("o", self.members, self.members[0].pools["p"] | {"listen": free_address()}, role="observer")
+        observer = self.join(
+            "o", self.members, self.members[0].pools["p"] | {"listen": free_address()}, role="observer"
+        )
         first, *others = self.members
         with Bystanders(self, first.proxy.address()):
             for member in [*self.members, observer]:  # the first one serves before the others have the pool
@@ -494,15 +530,20 @@ class InCluster(ShardsTest):
         wait_until(lambda: self.fill(first, "ledger", "v") == {b"OK"}, "the pool to serve")
         status, reply = first.change(**{"do": "pool rule add", "pool": "p", "prefix": "money:", "to_pool": "ledger"})
         self.assertEqual(status, 200, reply)
-        wait_until(lambda: "run quorate pool rule remove first" in first.cli("pool", "remove", "-p", "ledger", "--dry-run").stderr,
-                   "the refusal")
+        wait_until(
+            lambda: "run quorate pool rule remove first"
+            in first.cli("pool", "remove", "-p", "ledger", "--dry-run").stderr,
+            "the refusal",
+        )
 
     @slow
     def test_pools_with_replicas_come_and_go(self):
         shards = {mode: self.shard_servers() for mode in ("all", "async")}
         caches = [self.memcached(), self.memcached()]
-        pools = {mode: {"consistency": mode, "backends": [[server.address for server in one[0]]]}
-                 for mode, one in shards.items()}
+        pools = {
+            mode: {"consistency": mode, "backends": [[server.address for server in one[0]]]}
+            for mode, one in shards.items()
+        }
         pools["mc"] = {"protocol": "memcached", "consistency": "async", "backends": [[one.address for one in caches]]}
         first = self.members[0]
         with Bystanders(self, first.proxy.address()):
@@ -515,7 +556,9 @@ class InCluster(ShardsTest):
                     with Resp(servers[0][1].address) as replica:
                         wait_until(lambda: replica.ask("GET", "k59") == b"%d" % turn, "the copy")
                 self.wait_for_copies(first, [caches], "mc")
-                self.assertEqual(memcached_says(first.pools["mc"]["listen"], b"set k%d 0 0 1\r\nv\r\n" % turn), b"STORED\r\n")
+                self.assertEqual(
+                    memcached_says(first.pools["mc"]["listen"], b"set k%d 0 0 1\r\nv\r\n" % turn), b"STORED\r\n"
+                )
                 wait_until(lambda: memcached_says(caches[1].address, b"get k%d\r\n" % turn) != b"END\r\n", "the copy")
                 for member in self.members:
                     self.ok(self.reload(member, **dict.fromkeys(pools)))

@@ -18,9 +18,20 @@ class Load(Background):
         try:
             with Resp(self.address) as client:
                 while not self.stopping.wait(0.005):
-                    key, value = f"{self.prefix}{self.rounds % 5}", b"%d" % self.rounds * (50_000 if self.rounds % 7 == 0 else 1)
-                    replies = client.ask_all([("SET", key, value), ("GET", key), ("SET", "other", value),
-                                              ("MULTI",), ("SET", key, value), ("GET", key), ("EXEC",)])
+                    key, value = f"{self.prefix}{self.rounds % 5}", b"%d" % self.rounds * (
+                        50_000 if self.rounds % 7 == 0 else 1
+                    )
+                    replies = client.ask_all(
+                        [
+                            ("SET", key, value),
+                            ("GET", key),
+                            ("SET", "other", value),
+                            ("MULTI",),
+                            ("SET", key, value),
+                            ("GET", key),
+                            ("EXEC",),
+                        ]
+                    )
                     if replies != [b"OK", value, b"OK", b"OK", b"QUEUED", b"QUEUED", [b"OK", value]]:
                         self.wrong.append([str(reply)[:200] for reply in replies])
                     self.rounds += 1

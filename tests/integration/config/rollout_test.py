@@ -88,9 +88,11 @@ class RolloutTest(ShardsTest):
 
     def roll_out(self, member, *words):
         """The map learns a moment later that a proxy has a key, or that its session has ended."""
+
         def is_accepted():
             done = member.cli("pool", "rollout", "--yes", *words)
             return "lack the key" not in done.stderr and [self.ok(done)]
+
         wait_until(is_accepted, "each proxy to have the key")
 
     def reencrypt(self, member):
@@ -105,9 +107,11 @@ class Rotation(RolloutTest):
     @slow
     def test_a_key_is_replaced_under_load_while_a_proxy_is_killed(self):
         servers = [self.redis() for _ in range(2)]
-        members = self.found("abc", {"backends": [server.address for server in servers],
-                                     "encrypt_prefixes": ["s:"], "encrypt_keys": [OLD]},
-                             election_timeout=f"{int(1000 * harness.TIME_FACTOR)}ms")
+        members = self.found(
+            "abc",
+            {"backends": [server.address for server in servers], "encrypt_prefixes": ["s:"], "encrypt_keys": [OLD]},
+            election_timeout=f"{int(1000 * harness.TIME_FACTOR)}ms",
+        )
         victim = next(one for one in members if one is not self.leader(members))
         others = [one for one in members if one is not victim]
         client = self.connect(others[0].proxy.address())
@@ -139,12 +143,15 @@ class Rotation(RolloutTest):
     def test_a_server_that_is_down_stops_the_rollout_until_the_operator_forces_it(self):
         servers = [self.redis() for _ in range(2)]
         pool, secret = {"backends": [server.address for server in servers]}, "a secret that only observers have"
-        a, = self.found("a", pool, observer_secret=secret)
+        (a,) = self.found("a", pool, observer_secret=secret)
         # The rollout gets as far as the servers only if this proxy can note the change.
         self.join("web", [a], pool, role="observer", secret=None, observer_secret=secret).proxy.wait_until_ready()
         servers[1].kill()
-        waiting = self.spawn([harness.QUORATE, "pool", "rollout", "--prefix", "z:", "--compress", "read", "--yes",
-                              "--admin", a.admin], self.path("rollout.log"), env=self.env)
+        waiting = self.spawn(
+            [harness.QUORATE, "pool", "rollout", "--prefix", "z:", "--compress", "read", "--yes", "--admin", a.admin],
+            self.path("rollout.log"),
+            env=self.env,
+        )
         wait_until(lambda: servers[1].address in waiting.log(), "the command to name the server")
         self.assertIn(servers[1].address, a.cli("pool", "rollout", "--compress", "on", "--yes").stderr)
         self.ok(a.cli("pool", "rollout", "--force", "--yes"))
@@ -194,18 +201,21 @@ class AProxyThatMissesTheRollout(RolloutTest):
         links.heal()
         check()  # the new map races with the commands; the file lacks the key
         self.reload([late], encrypt_prefixes=["s:"], encrypt_keys=[OLD])
-        wait_until(lambda: all(self.get(late.proxy.address(), key) == b"old" for key in keys), "the proxy to serve again")
+        wait_until(
+            lambda: all(self.get(late.proxy.address(), key) == b"old" for key in keys), "the proxy to serve again"
+        )
 
     @slow
     def test_in_a_pool_with_replicas(self):
-        servers, = self.shard_servers()
+        (servers,) = self.shard_servers()
         self.does_no_harm({"consistency": "all", "backends": [[server.address for server in servers]]}, servers)
 
     @slow
     def test_in_a_quorum_pool_of_which_a_majority_is_fenced(self):
         servers = [self.redis() for _ in range(3)]
-        self.does_no_harm({"consistency": "quorum", "backends": [server.address for server in servers]},
-                          servers[1:], dies=servers[0])
+        self.does_no_harm(
+            {"consistency": "quorum", "backends": [server.address for server in servers]}, servers[1:], dies=servers[0]
+        )
 
     @slow
     def test_in_a_memcached_pool(self):

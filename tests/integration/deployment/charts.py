@@ -56,8 +56,12 @@ class ChartTest(PackageTest):
     tls = None  # the ssl context of clients
 
     def helm(self, *words):
-        return run(kubernetes_program("helm"), *words, timeout=700,
-                   env={"HOME": self.folder, "KUBECONFIG": self.path("kubeconfig"), "GOGC": "400"})
+        return run(
+            kubernetes_program("helm"),
+            *words,
+            timeout=700,
+            env={"HOME": self.folder, "KUBECONFIG": self.path("kubeconfig"), "GOGC": "400"},
+        )
 
     def must_helm(self, *words):
         done = self.helm(*words, "--timeout=10m")
@@ -72,10 +76,19 @@ class ChartTest(PackageTest):
         others = Image(self.path("others"), ["sleep", "infinity"])
         for program in newer_redis("7.4"), *map(shutil.which, ["redis-cli", "memcached", "sleep"]):
             others.add(program)
-        self.nodes = Nodes(self, self.api, {
-            "quorate": Image(f"{context}/root", json.loads(lines["ENTRYPOINT"]), json.loads(lines["CMD"]),
-                             dict(one.split("=") for one in lines["ENV"].split())),
-            **dict.fromkeys(["redis", "memcached", "your-application"], others)})
+        self.nodes = Nodes(
+            self,
+            self.api,
+            {
+                "quorate": Image(
+                    f"{context}/root",
+                    json.loads(lines["ENTRYPOINT"]),
+                    json.loads(lines["CMD"]),
+                    dict(one.split("=") for one in lines["ENV"].split()),
+                ),
+                **dict.fromkeys(["redis", "memcached", "your-application"], others),
+            },
+        )
 
     def wait(self, condition, what):
         try:
@@ -106,8 +119,11 @@ class ChartTest(PackageTest):
         def is_complete(one):
             counts = {one["status"].get(key) for key in ("replicas", "updatedReplicas", "readyReplicas")}
             pods = [self.nodes.pods.get(f"{one['metadata']['name']}-{n}") for n in range(one["spec"]["replicas"])]
-            return (one["status"].get("observedGeneration") == one["metadata"]["generation"] and counts == {len(pods)}
-                    and all(pod and pod.current() and pod.is_ready for pod in pods))
+            return (
+                one["status"].get("observedGeneration") == one["metadata"]["generation"]
+                and counts == {len(pods)}
+                and all(pod and pod.current() and pod.is_ready for pod in pods)
+            )
 
         self.wait(lambda: all(map(is_complete, self.api.get("statefulsets")["items"])), "all pods to be ready")
 
@@ -172,8 +188,11 @@ class ChartTest(PackageTest):
 
     def start_sidecars(self):
         """Returns the names of their pods."""
+
         def ready():
-            return [name for name, pod in self.nodes.pods.copy().items() if name.startswith("application") and pod.is_ready]
+            return [
+                name for name, pod in self.nodes.pods.copy().items() if name.startswith("application") and pod.is_ready
+            ]
 
         self.api.create(*manifests(read(FOLDER, "sidecar.yaml")))
         self.wait(lambda: len(ready()) == 2, "the sidecars")

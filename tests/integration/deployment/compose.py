@@ -27,10 +27,15 @@ class Compose:
         self.test = test
         model = test.must(docker_compose(), "-f", file, "config", "--format", "json", env={"HOME": test.folder})
         self.services = json.loads(model.replace("$$", "$"))["services"]
-        self.context, = test.pack("container/image")
+        (self.context,) = test.pack("container/image")
         self.addresses, self.children, self.numbers = {}, {}, itertools.count(128)
-        test.must("ip", "-batch", "-", stdin=f"link add name hub up type bridge\naddr add {GATEWAY}/24 dev hub\n"
-                                              "link set hub address 02:00:00:00:00:01\n")
+        test.must(
+            "ip",
+            "-batch",
+            "-",
+            stdin=f"link add name hub up type bridge\naddr add {GATEWAY}/24 dev hub\n"
+            "link set hub address 02:00:00:00:00:01\n",
+        )
         self.resolv_conf = test.write("resolv.conf", f"nameserver {GATEWAY}\n")
         server = socket.socket(type=socket.SOCK_DGRAM)
         server.bind((GATEWAY, 53))
@@ -39,7 +44,7 @@ class Compose:
     def _answer_dns(self, server):
         while True:
             query, sender = server.recvfrom(4096)
-            question = query[12:query.index(0, 12) + 5]
+            question = query[12 : query.index(0, 12) + 5]
             address = self.addresses.get(question[1:-5].decode())
             has_answer = bool(address) and question[-3] == 1  # of the type A
             answer = bytes.fromhex("c00c 0001 0001 00000258 0004") + socket.inet_aton(address) if has_answer else b""
@@ -51,8 +56,12 @@ class Compose:
         image = self.services[name]["image"]
         if image.startswith("quorate:"):
             lines = dict(re.findall(r"^([A-Z]+) (.*)", read(self.context, "Containerfile"), re.M))
-            return (f"{self.context}/root", json.loads(lines["ENTRYPOINT"]), json.loads(lines["CMD"]),
-                    dict(one.split("=") for one in lines["ENV"].split()))
+            return (
+                f"{self.context}/root",
+                json.loads(lines["ENTRYPOINT"]),
+                json.loads(lines["CMD"]),
+                dict(one.split("=") for one in lines["ENV"].split()),
+            )
         entrypoint = ["/usr/bin/prometheus" if "prometheus" in image else "/usr/bin/env"]
         return self.test.path(f"root-{name}"), entrypoint, [], {"PATH": "/usr/sbin:/usr/bin"}
 
@@ -80,8 +89,20 @@ class Compose:
 
     def exec(self, name, *command):
         """Works like `docker compose exec`."""
-        return run("/usr/bin/nsenter", "-t", self.children[name].pid, "-m", "-n", "-r", "-S", self._user(name),
-                   "-G", self._user(name), *command, env=self._environment(name))
+        return run(
+            "/usr/bin/nsenter",
+            "-t",
+            self.children[name].pid,
+            "-m",
+            "-n",
+            "-r",
+            "-S",
+            self._user(name),
+            "-G",
+            self._user(name),
+            *command,
+            env=self._environment(name),
+        )
 
     def up(self, *names):
         """Works like `docker compose up --wait`."""
@@ -110,8 +131,11 @@ class Compose:
         script = f"""ip link add name eth0 type veth peer name v{number} netns {os.getpid()}
             nsenter -t {os.getpid()} -n ip link set v{number} master hub up
             ip addr add {self.addresses[name]}/24 dev eth0; ip link set eth0 up; ip link set lo up; exec "$@" """
-        self.children[name] = self.test.spawn(["/usr/bin/unshare", "-n", "sh", "-ec", script, "sh", *self._jailed(name, ())],
-                                              self.test.path(f"{name}.log"), env=self._environment(name))
+        self.children[name] = self.test.spawn(
+            ["/usr/bin/unshare", "-n", "sh", "-ec", script, "sh", *self._jailed(name, ())],
+            self.test.path(f"{name}.log"),
+            env=self._environment(name),
+        )
 
     def stop(self, *names, number=signal.SIGTERM):
         for name in names:

@@ -27,30 +27,38 @@ class Services(PackageTest):
     def prometheus(self, path):
         try:
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-                    f"http://{self.compose.addresses['prometheus']}:9090/api/v1/{path}", timeout=30) as page:
+                f"http://{self.compose.addresses['prometheus']}:9090/api/v1/{path}", timeout=30
+            ) as page:
                 return json.load(page)["data"]
         except OSError:
             return {}
 
     def wait_for_replicas(self):
-        wait_until(lambda: self.compose.exec("quorate-2", "quorate", "backend", "list").stdout.count("in-sync") == 2,
-                   "both replicas", 60)
+        wait_until(
+            lambda: self.compose.exec("quorate-2", "quorate", "backend", "list").stdout.count("in-sync") == 2,
+            "both replicas",
+            60,
+        )
 
     def check_grafana(self, service):
         files = {one["target"]: read(one["source"]) for one in service["volumes"] if one["type"] == "bind"}
-        source, = yaml.safe_load(files["/etc/grafana/provisioning/datasources/quorate.yml"])["datasources"]
+        (source,) = yaml.safe_load(files["/etc/grafana/provisioning/datasources/quorate.yml"])["datasources"]
         host, port = source["url"].removeprefix("http://").split(":")
         self.assertTrue(listens(f"{self.compose.addresses[host]}:{port}"))
-        provider, = yaml.safe_load(files["/etc/grafana/provisioning/dashboards/quorate.yml"])["providers"]
+        (provider,) = yaml.safe_load(files["/etc/grafana/provisioning/dashboards/quorate.yml"])["providers"]
         home = service["environment"]["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"]
-        self.assertEqual((os.path.dirname(home), json.loads(files[home])["uid"]), (provider["options"]["path"], "quorate"))
+        self.assertEqual(
+            (os.path.dirname(home), json.loads(files[home])["uid"]), (provider["options"]["path"], "quorate")
+        )
         self.assertTrue(self.compose.run("secrets", "cat", service["environment"]["GF_SECURITY_ADMIN_PASSWORD__FILE"]))
 
     @slow
     def test_the_keys_survive_a_primary_and_a_proxy_and_then_all_containers(self):
         compose = self.compose = Compose(self, f"{SOURCE}/conf/compose/compose.yaml")
         self.assertEqual(compose.services["quorate-1"]["image"], f"quorate:{self.version()}")
-        self.assertEqual({port["host_ip"] for one in compose.services.values() for port in one.get("ports", ())}, {"127.0.0.1"})
+        self.assertEqual(
+            {port["host_ip"] for one in compose.services.values() for port in one.get("ports", ())}, {"127.0.0.1"}
+        )
         compose.up("prometheus")
         compose.up("redis")
         self.password = "wrong"
@@ -67,8 +75,11 @@ class Services(PackageTest):
         wait_until(lambda: self.ask("MSET", *[word for key in KEYS for word in (key, "new")]) == b"OK", "a write")
         compose.up("quorate-1")
         self.wait_for_replicas()
-        wait_until(lambda: len(self.prometheus("query?query=count_over_time(quorate_build_info[1h])").get("result", ())) == 3,
-                   "the metrics", 60)
+        wait_until(
+            lambda: len(self.prometheus("query?query=count_over_time(quorate_build_info[1h])").get("result", ())) == 3,
+            "the metrics",
+            60,
+        )
         self.assertTrue(self.prometheus("rules")["groups"])
         self.check_grafana(compose.services["grafana"])
 

@@ -10,10 +10,19 @@ import time
 from harness import HOST, free_port, kubernetes_program, listens, wait_until
 
 NAMESPACE = "test"
-GROUPS = {"statefulsets": "apps/v1", "deployments": "apps/v1", "poddisruptionbudgets": "policy/v1",
-          "networkpolicies": "networking.k8s.io/v1", "certificates": "cert-manager.io/v1"}
-CUSTOM_KINDS = {"Certificate": "cert-manager.io", "Issuer": "cert-manager.io",
-                "ServiceMonitor": "monitoring.coreos.com", "PrometheusRule": "monitoring.coreos.com"}
+GROUPS = {
+    "statefulsets": "apps/v1",
+    "deployments": "apps/v1",
+    "poddisruptionbudgets": "policy/v1",
+    "networkpolicies": "networking.k8s.io/v1",
+    "certificates": "cert-manager.io/v1",
+}
+CUSTOM_KINDS = {
+    "Certificate": "cert-manager.io",
+    "Issuer": "cert-manager.io",
+    "ServiceMonitor": "monitoring.coreos.com",
+    "PrometheusRule": "monitoring.coreos.com",
+}
 WITHOUT_NAMESPACE = ("namespaces", "nodes", "persistentvolumes", "customresourcedefinitions")
 
 
@@ -35,32 +44,78 @@ class ControlPlane:
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
         store, peers = f"http://{HOST}:{free_port()}", f"http://{HOST}:{free_port()}"
-        self.start("etcd", "--data-dir", test.path("etcd"), "--unsafe-no-fsync", "--listen-client-urls", store,
-                   "--advertise-client-urls", store, "--listen-peer-urls", peers,
-                   "--initial-advertise-peer-urls", peers, f"--initial-cluster=default={peers}")
+        self.start(
+            "etcd",
+            "--data-dir",
+            test.path("etcd"),
+            "--unsafe-no-fsync",
+            "--listen-client-urls",
+            store,
+            "--advertise-client-urls",
+            store,
+            "--listen-peer-urls",
+            peers,
+            "--initial-advertise-peer-urls",
+            peers,
+            f"--initial-cluster=default={peers}",
+        )
         key = test.write("key", test.must("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout"))
         self.server = self.start(
-            "kube-apiserver", "--etcd-servers", store, "--cert-dir", test.path("certs"), "--bind-address", HOST,
-            "--advertise-address", HOST, f"--secure-port={self.port}", "--endpoint-reconciler-type=none",
-            "--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=test",
-            "--service-account-key-file", key, "--service-account-signing-key-file", key,
+            "kube-apiserver",
+            "--etcd-servers",
+            store,
+            "--cert-dir",
+            test.path("certs"),
+            "--bind-address",
+            HOST,
+            "--advertise-address",
+            HOST,
+            f"--secure-port={self.port}",
+            "--endpoint-reconciler-type=none",
+            "--service-cluster-ip-range=10.0.0.0/24",
+            "--service-account-issuer=test",
+            "--service-account-key-file",
+            key,
+            "--service-account-signing-key-file",
+            key,
             "--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection,TaintNodesByCondition",
-            "--token-auth-file", test.write("tokens", "token,test,1,system:masters\n"))
-        self.kubeconfig = test.write("kubeconfig", json.dumps({
-            "apiVersion": "v1", "kind": "Config", "current-context": "test",
-            "clusters": [{"name": "test", "cluster": {"server": f"https://{HOST}:{self.port}",
-                                                      "insecure-skip-tls-verify": True}}],
-            "users": [{"name": "test", "user": {"token": "token"}}],
-            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": NAMESPACE}}]}))
+            "--token-auth-file",
+            test.write("tokens", "token,test,1,system:masters\n"),
+        )
+        self.kubeconfig = test.write(
+            "kubeconfig",
+            json.dumps(
+                {
+                    "apiVersion": "v1",
+                    "kind": "Config",
+                    "current-context": "test",
+                    "clusters": [
+                        {
+                            "name": "test",
+                            "cluster": {"server": f"https://{HOST}:{self.port}", "insecure-skip-tls-verify": True},
+                        }
+                    ],
+                    "users": [{"name": "test", "user": {"token": "token"}}],
+                    "contexts": [
+                        {"name": "test", "context": {"cluster": "test", "user": "test", "namespace": NAMESPACE}}
+                    ],
+                }
+            ),
+        )
         wait_until(self.is_ready, "the API server", 180)
-        self.create({"kind": "Namespace", "metadata": {
-            "name": NAMESPACE, "labels": {"pod-security.kubernetes.io/warn": "restricted"}}})
+        self.create(
+            {
+                "kind": "Namespace",
+                "metadata": {"name": NAMESPACE, "labels": {"pod-security.kubernetes.io/warn": "restricted"}},
+            }
+        )
         for kind, group in CUSTOM_KINDS.items():
             self.define(kind, group)
 
     def start(self, program, *options):
-        return self.test.spawn([kubernetes_program(program), *options], self.test.path(f"{program}.log"),
-                               env={"GOGC": "400"})
+        return self.test.spawn(
+            [kubernetes_program(program), *options], self.test.path(f"{program}.log"), env={"GOGC": "400"}
+        )
 
     def is_ready(self):
         time.sleep(0.3)
@@ -70,23 +125,42 @@ class ControlPlane:
     def define(self, kind, group):
         """The schemas of these kinds are not at hand, so the API server checks only their metadata."""
         schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-        self.create({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-                     "metadata": {"name": f"{kind.lower()}s.{group}"},
-                     "spec": {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": f"{kind.lower()}s"},
-                              "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
+        self.create(
+            {
+                "apiVersion": "apiextensions.k8s.io/v1",
+                "kind": "CustomResourceDefinition",
+                "metadata": {"name": f"{kind.lower()}s.{group}"},
+                "spec": {
+                    "group": group,
+                    "scope": "Namespaced",
+                    "names": {"kind": kind, "plural": f"{kind.lower()}s"},
+                    "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+                },
+            }
+        )
 
     def start_controllers(self):
         common = ["--kubeconfig", self.kubeconfig, "--leader-elect=false", "--secure-port=0"]
-        self.start("kube-controller-manager", *common,
-                   "--controllers=statefulset,job,deployment,replicaset,disruption,garbagecollector")
+        self.start(
+            "kube-controller-manager",
+            *common,
+            "--controllers=statefulset,job,deployment,replicaset,disruption,garbagecollector",
+        )
         # The scheduler can miss that a claim was bound, and would try its pod again only after five minutes.
         self.start("kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=1s")
 
     def open(self, method, url, body=None):
         connection = http.client.HTTPSConnection(HOST, self.port, context=self.tls)
-        connection.request(method, url, body and json.dumps(body), {
-            "Authorization": "Bearer token", "Connection": "close",
-            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"})
+        connection.request(
+            method,
+            url,
+            body and json.dumps(body),
+            {
+                "Authorization": "Bearer token",
+                "Connection": "close",
+                "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
+            },
+        )
         return connection.getresponse()
 
     def ask(self, method, url, body=None):

@@ -20,10 +20,19 @@ class Debian(PackageTest):
         """Returns the root of a new system that has the dependencies of the package, and Redis."""
         kept = os.environ.get("DEBIAN_ROOT", self.path("kept"))
         if not os.path.exists(kept):
-            self.must("debootstrap", "--variant=minbase", "--include=systemd,systemd-sysv,dbus,redis-server",
-                      "bookworm", kept, MIRROR, timeout=1800)
+            self.must(
+                "debootstrap",
+                "--variant=minbase",
+                "--include=systemd,systemd-sysv,dbus,redis-server",
+                "bookworm",
+                kept,
+                MIRROR,
+                timeout=1800,
+            )
         self.must("chroot", kept, "apt-get", "update", "-qq")
-        self.must("chroot", kept, "apt-get", "satisfy", "-y", self.must("dpkg-deb", "--field", package, "Depends").strip())
+        self.must(
+            "chroot", kept, "apt-get", "satisfy", "-y", self.must("dpkg-deb", "--field", package, "Depends").strip()
+        )
         self.must("cp", "-a", kept, self.path("root"))
         return self.path("root")
 
@@ -36,8 +45,21 @@ class Debian(PackageTest):
         return group
 
     def boot(self, root):
-        command = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', self.own_control_group(),
-                   "unshare", "--cgroup", "--pid", "--mount-proc", "--kill-child", "sh", "-c", BOOT, root]
+        command = [
+            "sh",
+            "-c",
+            'echo $$ > "$0/cgroup.procs" && exec "$@"',
+            self.own_control_group(),
+            "unshare",
+            "--cgroup",
+            "--pid",
+            "--mount-proc",
+            "--kill-child",
+            "sh",
+            "-c",
+            BOOT,
+            root,
+        ]
         machine = self.spawn(command, self.path("boot.log"))
         self.addCleanup(machine.kill)
 
@@ -47,8 +69,12 @@ class Debian(PackageTest):
             return run("pgrep", "-P", nspawn, "-x", "systemd").stdout.strip()
 
         self.init = wait_until(init, "systemd to start", 60)
-        wait_until(lambda: self.attempt("systemctl is-active multi-user.target redis-server | grep -cx active")
-                   .stdout == "2\n", "the system to boot", 120)
+        wait_until(
+            lambda: self.attempt("systemctl is-active multi-user.target redis-server | grep -cx active").stdout
+            == "2\n",
+            "the system to boot",
+            120,
+        )
 
     def attempt(self, line):
         return run("nsenter", "-a", "-t", self.init, "sh", "-ec", line, env={"PATH": "/usr/sbin:/usr/bin"}, timeout=180)
@@ -71,8 +97,15 @@ class Debian(PackageTest):
         shutil.copy(package, f"{root}/root/quorate.deb")
         shutil.copy(f"{SOURCE}/conf/systemd/quorate.socket", f"{root}/root")
         self.boot(root)
-        for step in (self.install, self.reload, self.install_again_and_upgrade, self.hang, self.hold_the_socket,
-                     self.found_a_cluster, self.purge):
+        for step in (
+            self.install,
+            self.reload,
+            self.install_again_and_upgrade,
+            self.hang,
+            self.hold_the_socket,
+            self.found_a_cluster,
+            self.purge,
+        ):
             step()
             print("     ", step.__name__.replace("_", " "), flush=True)
 
@@ -119,8 +152,10 @@ class Debian(PackageTest):
         self.check_inside_serves()
 
     def hold_the_socket(self):
-        self.inside("cp /root/quorate.socket /etc/systemd/system; systemctl stop quorate\n"
-                    "systemctl enable --now quorate.socket")
+        self.inside(
+            "cp /root/quorate.socket /etc/systemd/system; systemctl stop quorate\n"
+            "systemctl enable --now quorate.socket"
+        )
         self.assertEqual(self.unit("SubState"), "dead")
         self.check_inside_serves()
         self.upgrade()
@@ -128,9 +163,11 @@ class Debian(PackageTest):
         self.assertEqual((self.unit("SubState"), self.unit("Result")), ("dead", "success"))
 
     def found_a_cluster(self):
-        self.inside("""printf '%s\\n' '[cluster]' 'member = "a"' 'listen = "127.0.0.1:7400"' \
+        self.inside(
+            """printf '%s\\n' '[cluster]' 'member = "a"' 'listen = "127.0.0.1:7400"' \
             'data_dir = "/var/lib/quorate"' 'bootstrap = ["a=127.0.0.1:7400"]' >> /etc/quorate/quorate.toml
-            systemctl restart quorate""")
+            systemctl restart quorate"""
+        )
         self.check_inside_serves()
         self.upgrade()
         wait_until(lambda: self.attempt("quorate status --strict").returncode == 0, "all to be well")

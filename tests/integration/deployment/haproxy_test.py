@@ -21,10 +21,18 @@ class HAProxy(ShardsTest):
         self.address = f"{HOST}:{free_port()}"
         text = read(RECIPE).replace(" :6379", " " + self.address).replace("/run/haproxy", self.folder)
         text = re.sub(r"(?m)^ *(user|group|maxconn) .*", "", text).replace("/dev/log", "stderr")
-        text = text.replace("inter 1s", "inter 100ms").replace(" 1m\n", " 1s\n").replace("30s send-proxy-v2", f"30s send-proxy-v2 source {SOURCE_IP}")
+        text = (
+            text.replace("inter 1s", "inter 100ms")
+            .replace(" 1m\n", " 1s\n")
+            .replace("30s send-proxy-v2", f"30s send-proxy-v2 source {SOURCE_IP}")
+        )
         for member in members:
-            text = re.sub(r"10[.\d]+:6380 port 9180", f"{member.proxy.address()} port {member.admin.split(':')[1]}", text, count=1)
-        child = self.spawn(["/usr/sbin/haproxy", "-n", "100", "-f", self.write("haproxy.cfg", text)], self.path("haproxy.log"))
+            text = re.sub(
+                r"10[.\d]+:6380 port 9180", f"{member.proxy.address()} port {member.admin.split(':')[1]}", text, count=1
+            )
+        child = self.spawn(
+            ["/usr/sbin/haproxy", "-n", "100", "-f", self.write("haproxy.cfg", text)], self.path("haproxy.log")
+        )
         wait_until(lambda: listens(self.address), "HAProxy")
         return child
 
@@ -40,7 +48,10 @@ class HAProxy(ShardsTest):
         members = self.found_with_shards(self.shard_servers(), names="abc", proxy_protocol_from=[SOURCE_IP])
         haproxy = self.start_haproxy(members)
         with Resp(self.address) as subscriber, Resp(self.address) as blocked, Resp(self.address) as other:
-            self.assertIn(b" addr=%s:%d " % (other.socket.getsockname()[0].encode(), other.socket.getsockname()[1]), other.ask("CLIENT", "INFO"))
+            self.assertIn(
+                b" addr=%s:%d " % (other.socket.getsockname()[0].encode(), other.socket.getsockname()[1]),
+                other.ask("CLIENT", "INFO"),
+            )
             subscriber.ask("SUBSCRIBE", "news")
             blocked.send("BLPOP", "jobs", 0)
             self.assertIsNone(other.ask("BLPOP", "nothing", 1.5))  # longer than `timeout client`
@@ -56,6 +67,7 @@ class HAProxy(ShardsTest):
                         replies.append(client.ask("INCR", "n"))
                 except (OSError, EOFError) as error:
                     replies.append(error)
+
         threads = [threading.Thread(target=load) for _ in range(3)]
         for thread in threads:
             thread.start()

@@ -17,6 +17,7 @@ def jailed(root, *command, binds=None, user=USER):
     machine does not permit a jail."""
     if subprocess.call(["unshare", "-m", "true"], stderr=subprocess.DEVNULL) != 0:
         import unittest  # at the top, it would slow the start of each jail
+
         raise unittest.SkipTest("needs the rights of root")
     pairs = [f"{outside}:{inside}" for inside, outside in (binds or {}).items()]
     for inside, outside in {"/proc": "/", "/dev/shm": "/", "/dev/null": "/dev/null", **(binds or {})}.items():
@@ -54,4 +55,4 @@ def enter(root, user, pairs, command):
 
 if __name__ == "__main__":
     end = sys.argv.index("--")
-    enter(sys.argv[1], int(sys.argv[2]), sys.argv[3:end], sys.argv[end + 1:])
+    enter(sys.argv[1], int(sys.argv[2]), sys.argv[3:end], sys.argv[end + 1 :])

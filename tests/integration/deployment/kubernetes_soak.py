@@ -50,8 +50,12 @@ class Variants(ChartTest):
         self.check_refused("protocol=memcached", "cannot change")
         self.check_refused("tls.enabled=true", "cannot change")
         self.check_refused("pool.busy_timout=1s", "did you mean")
-        for values, copies in (("consistency=async,replicasPerShard=2", 3), (f"consistency=all,replicasPerShard=1,{ROLL}", 2),
-                               ("consistency=none", 1), ("consistency=all", 2)):
+        for values, copies in (
+            ("consistency=async,replicasPerShard=2", 3),
+            (f"consistency=all,replicasPerShard=1,{ROLL}", 2),
+            ("consistency=none", 1),
+            ("consistency=all", 2),
+        ):
             self.upgrade(values)
             self.assertEqual(self.copies(), [copies] * 2)
             self.check_keys()
@@ -101,7 +105,9 @@ class Variants(ChartTest):
                 self.assertIn("kubectl delete pvc data-quorate-3", refused.stderr)
                 for number in 3, 4:
                     self.api.delete(f"persistentvolumeclaims/data-quorate-{number}")
-                self.wait(lambda: not {"data-quorate-3", "data-quorate-4"} & set(self.nodes.claims), "the volumes to go")
+                self.wait(
+                    lambda: not {"data-quorate-3", "data-quorate-4"} & set(self.nodes.claims), "the volumes to go"
+                )
         self.must_helm("uninstall", "quorate")
         self.wait(lambda: not self.nodes.pod_objects, "all pods to stop")
         self.install("shards=1")
@@ -110,8 +116,18 @@ class Variants(ChartTest):
     def test_a_rollback_ends_an_upgrade_whose_pods_cannot_start(self):
         self.install("shards=1")
         self.start_writer()
-        self.assertNotEqual(self.helm("upgrade", "quorate", CHART, "--reuse-values", "--timeout=30s",
-                                      "--set", "shards=2,servers.resources.requests.cpu=100").returncode, 0)
+        self.assertNotEqual(
+            self.helm(
+                "upgrade",
+                "quorate",
+                CHART,
+                "--reuse-values",
+                "--timeout=30s",
+                "--set",
+                "shards=2,servers.resources.requests.cpu=100",
+            ).returncode,
+            0,
+        )
         self.assertNotEqual(self.helm("test", "quorate").returncode, 0)
         self.must_helm("rollback", "quorate", 1)
         self.assertEqual(self.copies(), [2])
@@ -140,7 +156,9 @@ class Variants(ChartTest):
         for values in ROLL, *(f"quorumServers={count + more}" for more in (1, 0, 1)):
             self.upgrade(values)
             # On a busy machine, a proxy may give another up, and with it the writes that it has forwarded.
-            self.check_keys(allows_errors=any(words in self.nodes.log(f"{pod}.quorate") for pod in PROXIES for words in STALLS))
+            self.check_keys(
+                allows_errors=any(words in self.nodes.log(f"{pod}.quorate") for pod in PROXIES for words in STALLS)
+            )
         self.check_sidecars(self.start_sidecars())
         self.must_helm("test", "quorate")
 
@@ -188,7 +206,10 @@ class Variants(ChartTest):
             if not (spec := wanted["spec"]).get("isCA"):
                 one = authority.issue(spec["commonName"], spec["dnsNames"])
                 issued[spec["secretName"]] = ssl.PEM_cert_to_DER_cert(read(one.certificate))
-                self.secret(spec["secretName"], {"tls.crt": read(one.certificate), "tls.key": read(one.key), "ca.crt": read(one.ca)})
+                self.secret(
+                    spec["secretName"],
+                    {"tls.crt": read(one.certificate), "tls.key": read(one.key), "ca.crt": read(one.ca)},
+                )
 
         def shown_by(pod):
             with connect(f"{self.nodes.pods[pod].address}:{port}", tls=self.tls) as client:
@@ -220,12 +241,30 @@ class Variants(ChartTest):
 
     def test_another_pod_reaches_only_the_port_of_the_clients(self):
         self.install("shards=1")
-        self.api.create({"kind": "Pod", "metadata": {"name": "other"},
-                         "spec": {"containers": [{"name": "other", "image": "your-application"}]}})
+        self.api.create(
+            {
+                "kind": "Pod",
+                "metadata": {"name": "other"},
+                "spec": {"containers": [{"name": "other", "image": "your-application"}]},
+            }
+        )
         self.wait(lambda: "other" in self.nodes.pods and self.nodes.pods["other"].is_ready, "the pod")
-        codes = [run(*self.nodes.pods["other"].in_network, "timeout", "5", "bash", "-c",
-                     f": < /dev/tcp/{self.nodes.pods[pod].address}/{port}").returncode
-                 for pod, port in (("quorate-0", 6379), ("quorate-0", 7400), ("quorate-0", 9180), ("quorate-shard-0-0", 6379))]
+        codes = [
+            run(
+                *self.nodes.pods["other"].in_network,
+                "timeout",
+                "5",
+                "bash",
+                "-c",
+                f": < /dev/tcp/{self.nodes.pods[pod].address}/{port}",
+            ).returncode
+            for pod, port in (
+                ("quorate-0", 6379),
+                ("quorate-0", 7400),
+                ("quorate-0", 9180),
+                ("quorate-shard-0-0", 6379),
+            )
+        ]
         self.assertEqual(codes, [0, 124, 124, 124])
 
     def test_the_manifest_without_helm_founds_a_cluster_that_a_pod_with_a_new_volume_joins(self):

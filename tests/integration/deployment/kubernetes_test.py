@@ -13,9 +13,11 @@ from deployment.packages import read
 from harness import QUORATE, SOURCE, main, run, slow
 from harness.certificates import Authority
 
-SCHEDULING = ("{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
-              "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
-              "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2")
+SCHEDULING = (
+    "{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
+    "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
+    "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2"
+)
 VARIANTS = [
     "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
     "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
@@ -24,7 +26,8 @@ VARIANTS = [
     "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
     "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
     f"{SCHEDULING.format('proxies')},{SCHEDULING.format('servers')},imagePullSecrets[0].name=registry,"
-    "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.prometheusRule.labels.a=b"]
+    "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.prometheusRule.labels.a=b",
+]
 
 
 class Manifests(ChartTest):
@@ -41,17 +44,27 @@ class Manifests(ChartTest):
 
     @slow
     def test_wrong_values_are_refused(self):
-        for values, word in {"shard=3": "shard", "proxies.count=2": "count", "pool.discovery=sentinel": "discovery",
-                             "protocol=memcached,consistency=all": "none or async",
-                             "existingServers.backends={a:1,b:1}": "a list for each shard"}.items():
+        for values, word in {
+            "shard=3": "shard",
+            "proxies.count=2": "count",
+            "pool.discovery=sentinel": "discovery",
+            "protocol=memcached,consistency=all": "none or async",
+            "existingServers.backends={a:1,b:1}": "a list for each shard",
+        }.items():
             self.assertRegex(self.helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{word}")
 
     @slow
     def test_the_api_server_and_the_program_accept_each_variant(self):
         api = ControlPlane(self)
-        certificate = Authority(self.folder).issue(names=[f"shop-quorate-{one}" for one in (0, "job", "agent", "sidecar")])
-        files = {"tls.crt": certificate.certificate, "tls.key": certificate.key,
-                 "ca.crt": certificate.ca, "server-ca.crt": certificate.ca}
+        certificate = Authority(self.folder).issue(
+            names=[f"shop-quorate-{one}" for one in (0, "job", "agent", "sidecar")]
+        )
+        files = {
+            "tls.crt": certificate.certificate,
+            "tls.key": certificate.key,
+            "ca.crt": certificate.ca,
+            "server-ca.crt": certificate.ca,
+        }
         for name in "secret", "observer-secret", "server-password", "password", "mac-key":
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
@@ -72,10 +85,12 @@ class Manifests(ChartTest):
             return [one["spec"] for one in objects if one["kind"] == kind and has_labels(one, labels or {})]
 
         for spec in specs("StatefulSet"):
-            self.assertLess({"tolerations", "nodeSelector", "affinity", "imagePullSecrets"}, set(spec["template"]["spec"]))
+            self.assertLess(
+                {"tolerations", "nodeSelector", "affinity", "imagePullSecrets"}, set(spec["template"]["spec"])
+            )
             self.assertEqual(spec["volumeClaimTemplates"][0]["spec"]["storageClassName"], "fast")
-        monitor, = specs("ServiceMonitor")
-        service, = specs("Service", monitor["selector"]["matchLabels"])
+        (monitor,) = specs("ServiceMonitor")
+        (service,) = specs("Service", monitor["selector"]["matchLabels"])
         self.assertIn({"name": monitor["endpoints"][0]["port"], "port": 9180}, service["ports"])
         self.assertEqual(specs("PrometheusRule"), manifests(read(CHART, "files/alerts.yml")))
 
@@ -87,11 +102,15 @@ class LifeCycle(ChartTest):
         self.install()
         self.assertEqual([shard["copies"] for shard in self.pool()["shards"]], [2, 2])
         for prefix, count in ("quorate", 3), ("quorate-shard-0", 2), ("quorate-shard-1", 2):
-            self.assertEqual(len({self.nodes.pod_objects[f"{prefix}-{n}"]["spec"]["nodeName"] for n in range(count)}), count)
+            self.assertEqual(
+                len({self.nodes.pod_objects[f"{prefix}-{n}"]["spec"]["nodeName"] for n in range(count)}), count
+            )
         self.assertIn("NOAUTH", run("redis-cli", "-h", self.nodes.pods["quorate-0"].address, "GET", "k").stdout)
         self.start_writer()
         sidecars = self.start_sidecars()
-        self.assertNotEqual(self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0)
+        self.assertNotEqual(
+            self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0
+        )
 
         self.nodes.renews_files = False  # a kubelet takes up to a minute
         self.upgrade("shards=3")

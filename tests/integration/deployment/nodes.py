@@ -47,14 +47,19 @@ class Container:
         self.env = {"PATH": "/usr/bin", **image.env}
         for one in spec.get("env", []):
             self.env[one["name"]] = self.expand(one["value"]) if "value" in one else self.value_from(one["valueFrom"])
-        program, *words = map(self.expand, [*spec.get("command", image.entrypoint),
-                                            *spec.get("args", [] if "command" in spec else image.arguments)])
+        program, *words = map(
+            self.expand,
+            [*spec.get("command", image.entrypoint), *spec.get("args", [] if "command" in spec else image.arguments)],
+        )
         binds = {one["mountPath"]: pod.volumes[one["name"]] for one in spec.get("volumeMounts", [])}
         binds.update({"/etc/names": nodes.test.path("names"), "/dev/urandom": "/dev/urandom"})
         with self.preparing:
             command = jailed(image.root, os.path.join("/usr/bin", program), *words, binds=binds)
-        self.child = nodes.test.spawn([*pod.in_network, "unshare", "--pid", "--kill-child", *command],
-                                      nodes.test.path(f"logs/{pod.name}.{spec['name']}"), env=self.env)
+        self.child = nodes.test.spawn(
+            [*pod.in_network, "unshare", "--pid", "--kill-child", *command],
+            nodes.test.path(f"logs/{pod.name}.{spec['name']}"),
+            env=self.env,
+        )
 
     def expand(self, text):
         return re.sub(r"\$\((\w+)\)", lambda found: self.env[found[1]], text)
@@ -73,15 +78,22 @@ class Container:
         return bool(self.pid) and os.path.isdir(f"/proc/{self.pid}/root/etc/names")
 
     def exec(self, *command):
-        return subprocess.run([*self.pod.in_network, *map(str, in_jail_of(self, *command))], env=self.env,
-                              capture_output=True, text=True, check=False)
+        return subprocess.run(
+            [*self.pod.in_network, *map(str, in_jail_of(self, *command))],
+            env=self.env,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
 
     def passes(self, kind):
         """A probe that fails is repeated sooner than its period says, to save time."""
         probe = self.spec.get(kind)
         if probe and self.probed.get(kind, (0,))[0] < time.monotonic():
             began, passed = time.monotonic(), self.try_probe(probe)
-            pause = probe["periodSeconds"] if passed else min(0.3 + 5 * (time.monotonic() - began), probe["periodSeconds"])
+            pause = (
+                probe["periodSeconds"] if passed else min(0.3 + 5 * (time.monotonic() - began), probe["periodSeconds"])
+            )
             self.probed[kind] = time.monotonic() + pause, passed
         return not probe or self.probed[kind][1]
 
@@ -105,8 +117,11 @@ class Container:
         if self.child.runs():
             time.sleep(self.spec.get("lifecycle", {}).get("preStop", {}).get("sleep", {}).get("seconds", 0))
             os.kill(int(self.pid), signal.SIGTERM)
-            wait_until(lambda: time.sleep(0.05) or not self.child.runs(), f"{self.pod.name} to stop",
-                       self.pod.spec["terminationGracePeriodSeconds"])
+            wait_until(
+                lambda: time.sleep(0.05) or not self.child.runs(),
+                f"{self.pod.name} to stop",
+                self.pod.spec["terminationGracePeriodSeconds"],
+            )
 
 
 class Pod(threading.Thread):
@@ -145,7 +160,9 @@ class Pod(threading.Thread):
                 del self.nodes.network.pods[self.address]
                 holder.kill()
                 if self.spec["restartPolicy"] == "Never":
-                    self.report("Failed" if any(one.child.process.returncode for one in self.containers) else "Succeeded")
+                    self.report(
+                        "Failed" if any(one.child.process.returncode for one in self.containers) else "Succeeded"
+                    )
                 self.wait(lambda: False)
             self.nodes.api.delete(f"pods/{self.name}", gracePeriodSeconds=0, preconditions={"uid": self.uid})
         except Exception:  # the test's thread reports it
@@ -169,7 +186,9 @@ class Pod(threading.Thread):
             return not any(one.child.runs() for one in self.containers)
         self.is_ready = all(one.has_started() and one.passes("readinessProbe") for one in self.containers)
         self.report("Running")
-        is_alive = all(one.child.runs() and (not self.is_ready or one.passes("livenessProbe")) for one in self.containers)
+        is_alive = all(
+            one.child.runs() and (not self.is_ready or one.passes("livenessProbe")) for one in self.containers
+        )
         if not is_alive and not self.has_crashed:
             self.nodes.problems.append(f"a container of {self.name} has ended, or has failed its liveness probe")
         return not is_alive
@@ -177,10 +196,18 @@ class Pod(threading.Thread):
     def report(self, phase):
         if self.reported != (phase, self.is_ready):
             self.reported = phase, self.is_ready
-            ready = {"type": "Ready", "status": str(self.is_ready),
-                     "lastTransitionTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())}
-            self.nodes.api.patch(f"pods/{self.name}/status", {
-                "metadata": {"uid": self.uid}, "status": {"phase": phase, "podIP": self.address, "conditions": [ready]}})
+            ready = {
+                "type": "Ready",
+                "status": str(self.is_ready),
+                "lastTransitionTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+            }
+            self.nodes.api.patch(
+                f"pods/{self.name}/status",
+                {
+                    "metadata": {"uid": self.uid},
+                    "status": {"phase": phase, "podIP": self.address, "conditions": [ready]},
+                },
+            )
 
     def mount_volumes(self):
         """Also renews their files. Returns False while a source is missing."""
@@ -232,8 +259,13 @@ class Nodes:
         os.mkdir(test.path("logs"))
         for zone in "abc":
             labels = {"kubernetes.io/hostname": zone, "topology.kubernetes.io/zone": zone}
-            api.create({"kind": "Node", "metadata": {"name": zone, "labels": labels},
-                        "status": {"allocatable": {"cpu": "64", "memory": "256Gi", "pods": "110"}}})
+            api.create(
+                {
+                    "kind": "Node",
+                    "metadata": {"name": zone, "labels": labels},
+                    "status": {"allocatable": {"cpu": "64", "memory": "256Gi", "pods": "110"}},
+                }
+            )
         self.network = PodNetwork(test, api)
         self.config_maps, self.secrets = api.watch("configmaps"), api.watch("secrets")
         self.claims = api.watch("persistentvolumeclaims", self.provision)
@@ -241,18 +273,32 @@ class Nodes:
 
     def provision(self, claim):
         name = claim["metadata"]["uid"]
-        self.api.create({"kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
-            "capacity": claim["spec"]["resources"]["requests"], "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/"}}})
-        self.api.patch(f"persistentvolumeclaims/{claim['metadata']['name']}", {
-            "metadata": {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}, "spec": {"volumeName": name}})
+        self.api.create(
+            {
+                "kind": "PersistentVolume",
+                "metadata": {"name": name},
+                "spec": {
+                    "capacity": claim["spec"]["resources"]["requests"],
+                    "accessModes": ["ReadWriteOnce"],
+                    "hostPath": {"path": "/"},
+                },
+            }
+        )
+        self.api.patch(
+            f"persistentvolumeclaims/{claim['metadata']['name']}",
+            {"metadata": {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}, "spec": {"volumeName": name}},
+        )
         self.api.patch(f"persistentvolumeclaims/{claim['metadata']['name']}/status", {"status": {"phase": "Bound"}})
 
     def files_of(self, volume):
         """Returns {name: bytes}. Raises KeyError if the volume names something that does not exist."""
         if "projected" in volume:
             return dict(file for one in volume["projected"]["sources"] for file in self.files_of(one).items())
-        source, objects, decode = ((volume["secret"], self.secrets, base64.b64decode) if "secret" in volume
-                                   else (volume["configMap"], self.config_maps, str.encode))
+        source, objects, decode = (
+            (volume["secret"], self.secrets, base64.b64decode)
+            if "secret" in volume
+            else (volume["configMap"], self.config_maps, str.encode)
+        )
         name = source.get("name") or source["secretName"]
         data = {} if source.get("optional") and name not in objects else objects[name]["data"]
         paths = {one["path"]: one["key"] for one in source.get("items", [])} or {key: key for key in data}

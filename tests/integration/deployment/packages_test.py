@@ -40,28 +40,40 @@ def on_loopback(text, backend):
 def make_dist():
     folder = tempfile.TemporaryDirectory(prefix="quorate dist ")
     unittest.addModuleCleanup(folder.cleanup)
-    done = run("make", "-C", SOURCE, "dist", env={"PATH": os.environ["PATH"], "PROGRAM": QUORATE, "DIST": folder.name}, timeout=600)
+    done = run(
+        "make",
+        "-C",
+        SOURCE,
+        "dist",
+        env={"PATH": os.environ["PATH"], "PROGRAM": QUORATE, "DIST": folder.name},
+        timeout=600,
+    )
     assert done.returncode == 0, done.stderr
     return folder.name
 
 
 def released(pattern):
     """Returns the path of a file of `make dist`."""
-    path, = glob.glob(os.path.join(make_dist(), pattern))
+    (path,) = glob.glob(os.path.join(make_dist(), pattern))
     return path
 
 
 class Packages(PackageTest):
     def install(self, *variables):
-        self.must("make", "-C", SOURCE, "install", f"PROGRAM={QUORATE}", *variables,
-                  env={"PATH": os.environ["PATH"]})
+        self.must("make", "-C", SOURCE, "install", f"PROGRAM={QUORATE}", *variables, env={"PATH": os.environ["PATH"]})
 
     @slow
     @unittest.skipUnless(is_optimized(), "needs an optimized build, because only that is hardened")
     def test_the_program_is_hardened(self):
         headers = self.must("readelf", "-W", "--segments", "--dynamic", "--dyn-syms", QUORATE)
-        for sign in ("GNU_RELRO", "Flags: NOW PIE", r"GNU_STACK .* RW ", "__stack_chk_fail", "printf_chk",
-                     "__glibcxx_assert_fail"):
+        for sign in (
+            "GNU_RELRO",
+            "Flags: NOW PIE",
+            r"GNU_STACK .* RW ",
+            "__stack_chk_fail",
+            "printf_chk",
+            "__glibcxx_assert_fail",
+        ):
             self.assertTrue(re.search(sign, headers), sign)
 
     @unittest.skipUnless(os.path.exists(f"{SOURCE}/.git"), "needs a git checkout")
@@ -73,13 +85,21 @@ class Packages(PackageTest):
     def test_make_install_lays_out_a_proxy_that_starts_and_keeps_the_operators_file(self):
         self.install(f"DESTDIR={self.path('root')}")
         prefix = self.path("root/usr/local")
-        for name in ("share/man/man1/quorate.1", "share/man/man1/quorate-backend.1",
-                     "share/bash-completion/completions/quorate", "share/zsh/site-functions/_quorate",
-                     "share/fish/vendor_completions.d/quorate.fish", "share/doc/quorate/LICENSE",
-                     "share/doc/quorate/docs/operating/install.md", "lib/sysusers.d/quorate.conf"):
+        for name in (
+            "share/man/man1/quorate.1",
+            "share/man/man1/quorate-backend.1",
+            "share/bash-completion/completions/quorate",
+            "share/zsh/site-functions/_quorate",
+            "share/fish/vendor_completions.d/quorate.fish",
+            "share/doc/quorate/LICENSE",
+            "share/doc/quorate/docs/operating/install.md",
+            "lib/sysusers.d/quorate.conf",
+        ):
             self.assertTrue(read(prefix, name), name)
-        self.assertIn("ExecStart=/usr/local/bin/quorate run --config /etc/quorate/quorate.toml\n",
-                      read(prefix, "lib/systemd/system/quorate.service"))
+        self.assertIn(
+            "ExecStart=/usr/local/bin/quorate run --config /etc/quorate/quorate.toml\n",
+            read(prefix, "lib/systemd/system/quorate.service"),
+        )
         self.assertNotIn(".symtab", self.must("readelf", "-S", f"{prefix}/bin/quorate"))
 
         text, address = on_loopback(read(self.folder, "root/etc/quorate/quorate.toml"), self.redis())
@@ -116,16 +136,26 @@ class Packages(PackageTest):
 
     @slow
     def test_a_release_has_checksums_and_the_tutorials_and_names_each_library_that_the_code_includes(self):
-        self.assertEqual(self.must("sha256sum", "-c", "SHA256SUMS", cwd=make_dist()).count(": OK"), len(os.listdir(make_dist())) - 1)
-        headers = self.must("grep", "-rhoP", r"^#include <\K.*\.h(pp)?(?=>)", "proxy", "backends", "consensus", cwd=SOURCE).split()
-        paths = [path for one in set(headers) if os.path.exists(path := f"/usr/include/{one}") and not one.startswith("linux/")]
+        self.assertEqual(
+            self.must("sha256sum", "-c", "SHA256SUMS", cwd=make_dist()).count(": OK"), len(os.listdir(make_dist())) - 1
+        )
+        headers = self.must(
+            "grep", "-rhoP", r"^#include <\K.*\.h(pp)?(?=>)", "proxy", "backends", "consensus", cwd=SOURCE
+        ).split()
+        paths = [
+            path
+            for one in set(headers)
+            if os.path.exists(path := f"/usr/include/{one}") and not one.startswith("linux/")
+        ]
         packages = {line.split(": ")[0] for line in self.must("dpkg-query", "-S", *paths).splitlines()}
         for source in self.must("dpkg-query", "-W", "-f", "${source:Package} ", *packages).split():
             self.assertRegex(read(released("LIBRARIES.md")), rf"\| {re.escape(source)} \| .* \| \w[^|]+ \|\n")
         self.must("dpkg-deb", "-x", released("quorate_*.deb"), self.folder)
         self.assertTrue(read(self.folder, "usr/share/doc/quorate/SECURITY.md"))
         for name in os.listdir(f"{SOURCE}/docs/tutorials"):  # which tutorials_test.py follows
-            self.assertEqual(read(self.folder, "usr/share/doc/quorate/docs/tutorials", name), Guide("tutorials", name).text)
+            self.assertEqual(
+                read(self.folder, "usr/share/doc/quorate/docs/tutorials", name), Guide("tutorials", name).text
+            )
 
     @slow
     def test_the_debian_package_passes_lintian_and_has_its_symbols_apart(self):
@@ -133,18 +163,21 @@ class Packages(PackageTest):
         self.must("lintian", "--allow-root", "--fail-on", "error,warning", package)
         self.assertRegex(self.must("dpkg-deb", "--field", package, "Depends"), r"libc6 \(>= .*libuv1 \(>= ")
         build_id = re.search(r"Build ID: (\w\w)(\w+)", self.must("readelf", "-n", QUORATE))
-        self.assertIn(f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug",
-                      self.must("dpkg-deb", "--contents", symbols))
+        self.assertIn(
+            f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug", self.must("dpkg-deb", "--contents", symbols)
+        )
 
     @slow
     def test_the_image_is_small_and_serves_without_root_on_a_read_only_root(self):
-        context, = self.pack("container/image")
+        (context,) = self.pack("container/image")
         jailed(self.path("probe"))
         buildah = ["buildah", "--root", self.path("store"), "--runroot", self.path("run"), "--storage-driver=vfs"]
         self.must(*buildah, "build", "--isolation=chroot", "--format=docker", "-t", "quorate", context)
         self.must(*buildah, "pull", "docker-archive:" + released("*-image-*"))
         name = f"quorate:{self.version()}"
-        built, image = (json.loads(self.must(*buildah, "inspect", one))["Docker"]["config"] for one in ("quorate", name))
+        built, image = (
+            json.loads(self.must(*buildah, "inspect", one))["Docker"]["config"] for one in ("quorate", name)
+        )
         built["Labels"].pop("io.buildah.version")
         for key in "User", "Env", "ExposedPorts", "Labels", "Entrypoint", "Cmd", "Healthcheck", "Volumes", "WorkingDir":
             self.assertEqual(image[key] or None, built[key] or None)
@@ -156,8 +189,10 @@ class Packages(PackageTest):
 
         server = self.redis()
         text, address = on_loopback(read(root, "etc/quorate/quorate.toml"), server)
-        binds = {"/etc/quorate/quorate.toml": self.write("quorate.toml", text),
-                 "/etc/hosts": self.write("hosts", f"{HOST} redis\n")}
+        binds = {
+            "/etc/quorate/quorate.toml": self.write("quorate.toml", text),
+            "/etc/hosts": self.write("hosts", f"{HOST} redis\n"),
+        }
         env = dict((one.split("=", 1) for one in image["Env"]), QUORATE_BACKEND=f"redis:{server.port}")
         admin = ["--admin", re.search(r'\[admin\]\nlisten = "(.*)"', text)[1]]
         check = jailed(root, *image["Healthcheck"]["Test"][1:], *admin, binds=binds)
@@ -193,8 +228,11 @@ class Tarball(UpgradeTest, PackageTest):
 
         text, address = on_loopback(read(root, "old/etc/quorate/quorate.toml"), server)
         self.write("root/quorate.toml", text)
-        alone = self.spawn(jailed(root, "/old/bin/quorate", "run", "--config", "/quorate.toml"), self.path("log"),
-                           env={"XDG_RUNTIME_DIR": "/dev/shm"})
+        alone = self.spawn(
+            jailed(root, "/old/bin/quorate", "run", "--config", "/quorate.toml"),
+            self.path("log"),
+            env={"XDG_RUNTIME_DIR": "/dev/shm"},
+        )
         self.check_serves(alone, address)
 
 

@@ -40,11 +40,21 @@ class PodNetwork:
         number = next(self.numbers)
         address = f"10.9.{number // 256}.{number % 256}"
         holder = self.test.spawn(["unshare", "-n", "sleep", "infinity"], os.devnull)
-        wait_until(lambda: not os.path.samefile(f"/proc/{holder.pid}/ns/net", "/proc/thread-self/ns/net"), "a namespace")
-        configure("ip -batch -", f"link add name pod{number} up type veth peer name eth0 netns {holder.pid}",
-                  f"route add {address} dev pod{number} src {GATEWAY}")
-        configure(f"nsenter -t {holder.pid} -n ip -batch -", "link set lo up", "link set eth0 up",
-                  f"address add {address} peer {GATEWAY} dev eth0", f"route add default via {GATEWAY}")
+        wait_until(
+            lambda: not os.path.samefile(f"/proc/{holder.pid}/ns/net", "/proc/thread-self/ns/net"), "a namespace"
+        )
+        configure(
+            "ip -batch -",
+            f"link add name pod{number} up type veth peer name eth0 netns {holder.pid}",
+            f"route add {address} dev pod{number} src {GATEWAY}",
+        )
+        configure(
+            f"nsenter -t {holder.pid} -n ip -batch -",
+            "link set lo up",
+            "link set eth0 up",
+            f"address add {address} peer {GATEWAY} dev eth0",
+            f"route add default via {GATEWAY}",
+        )
         self.pods[address] = pod
         self.enforce_policies()
         return address, holder
@@ -65,14 +75,20 @@ class PodNetwork:
                 for rule in policy["spec"]["ingress"]:
                     sources = addresses(*(one["podSelector"] for one in rule["from"] if "namespaceSelector" not in one))
                     accepted += [f"{target} ip saddr {sources} tcp dport {one['port']} accept" for one in rule["ports"]]
-            configure("nft -f -", "flush chain ip pods policies",
-                      *(f"add rule ip pods policies {rule}" for rule in accepted + dropped))
+            configure(
+                "nft -f -",
+                "flush chain ip pods policies",
+                *(f"add rule ip pods policies {rule}" for rule in accepted + dropped),
+            )
 
     def resolve(self, service):
         """Returns the addresses of a Service's pods."""
         spec = self.services.get(service, {}).get("spec")
-        return [address for address, pod in (self.selected(spec["selector"]) if spec else {}).items()
-                if pod.is_ready or spec.get("publishNotReadyAddresses")]
+        return [
+            address
+            for address, pod in (self.selected(spec["selector"]) if spec else {}).items()
+            if pod.is_ready or spec.get("publishNotReadyAddresses")
+        ]
 
     def hosts(self):
         names = []

@@ -40,8 +40,7 @@ class Cluster(RedisNodes):
         client.ask_all([["SADD", "{t}a", "1", "2"], ["SADD", "{t}b", "2", "3"]])
         self.assertEqual(client.ask("SINTER", "{t}a", "{t}b"), [b"2"])
         self.assertTrue(client.ask("SINTER", "a", "b").startswith(b"CROSSSLOT"))
-        self.assertEqual(client.ask_all([["MULTI"], ["SET", "{t}x", "1"], ["INCR", "{t}x"], ["EXEC"]])[-1],
-                         [b"OK", 2])
+        self.assertEqual(client.ask_all([["MULTI"], ["SET", "{t}x", "1"], ["INCR", "{t}x"], ["EXEC"]])[-1], [b"OK", 2])
         self.assertEqual(client.ask("EVAL", "return redis.call('get', KEYS[1])", "1", "{t}x"), b"2")
         client.ask("RPUSH", "q{2}", "x")
         self.assertEqual(client.ask("BLPOP", "q{1}", "q{2}", "q{3}", "5"), [b"q{2}", b"x"])
@@ -71,9 +70,11 @@ class Cluster(RedisNodes):
         # A client is blocked on a key while the key's slot moves.
         with Resp(proxy.address()) as blocked, Resp(proxy.address()) as watcher:
             blocked.send("BLPOP", "{t}queue", "0")
-            wait_until(lambda: b"blocked_clients:1" in
-                       self.clients[source].ask("INFO", "clients") +
-                       self.clients[target].ask("INFO", "clients"), "BLPOP to wait")
+            wait_until(
+                lambda: b"blocked_clients:1"
+                in self.clients[source].ask("INFO", "clients") + self.clients[target].ask("INFO", "clients"),
+                "BLPOP to wait",
+            )
             watcher.ask("WATCH", keys[0])
             self.end_move(slot, source, target)
             self.assertEqual(client.ask("SET", keys[0], "moved"), b"OK")
@@ -81,8 +82,7 @@ class Cluster(RedisNodes):
             self.assertEqual(blocked.read(), [b"{t}queue", b"x"])
         wait_until(lambda: self.transacts(client), "a transaction at the new node")
         self.assertEqual(client.ask("MGET", *keys), [b"moved", *keys[1:]])
-        wait_until(lambda: self.served_by(client, keys[1]) == self.nodes[target].address,
-                   "the plan to have the slot")
+        wait_until(lambda: self.served_by(client, keys[1]) == self.nodes[target].address, "the plan to have the slot")
 
     @slow
     def test_a_pop_on_several_slots_follows_a_slot_that_moves(self):
@@ -119,8 +119,9 @@ class Cluster(RedisNodes):
         self.assertEqual(client.ask("DBSIZE"), 21)
 
     def transacts(self, client):
-        return client.ask_all([["MULTI"], ["INCR", "{t}n"], ["EXEC"]])[-1] not in (None,) and \
-            not isinstance(client.ask("GET", "{t}n"), (Error, type(None)))
+        return client.ask_all([["MULTI"], ["INCR", "{t}n"], ["EXEC"]])[-1] not in (None,) and not isinstance(
+            client.ask("GET", "{t}n"), (Error, type(None))
+        )
 
     def served_by(self, client, key):
         told = client.ask("QUORATE", "ROUTE", key)
@@ -184,8 +185,7 @@ class Cluster(RedisNodes):
         wait_until(all_by_replicas, "the replicas to be found")
         for replica in self.nodes[3:]:
             replica.kill()
-        wait_until(lambda: client.ask_all([["GET", key] for key in keys]) == keys,
-                   "the primaries to answer instead")
+        wait_until(lambda: client.ask_all([["GET", key] for key in keys]) == keys, "the primaries to answer instead")
 
     def calls(self, client, command):
         text = client.ask("INFO", "commandstats")
@@ -227,22 +227,36 @@ class Sentinel(harness.Test):
         primary = self.redis(*options)
         replica = self.redis(*options, "--replicaof", HOST, str(primary.port))
         address = f"{HOST}:{free_port()}"
-        config = self.write("sentinel.conf", f"""
+        config = self.write(
+            "sentinel.conf",
+            f"""
 port {address.rsplit(':', 1)[1]}
 bind {HOST}
 sentinel monitor main {HOST} {primary.port} 1
 sentinel down-after-milliseconds main 1000
 sentinel failover-timeout main 5000
-""")
+""",
+        )
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], address).start()
         self.assertTrue(sentinel.child.runs())
         with Resp(address) as asked, Resp(replica.address) as copy:
             wait_until(lambda: b"master_link_status:up" in copy.ask("INFO", "replication"), "the copy")
-            wait_until(lambda: b"ok" in (asked.ask("SENTINEL", "REPLICAS", "main") or [[b""]])[0],
-                       "the sentinel to know the replica", 40)
-        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "main",
-                                    "backends": [address], "reads": "replica",
-                                    "request_timeout": "1s"}})
+            wait_until(
+                lambda: b"ok" in (asked.ask("SENTINEL", "REPLICAS", "main") or [[b""]])[0],
+                "the sentinel to know the replica",
+                40,
+            )
+        proxy = self.quorate(
+            {
+                "p": {
+                    "discovery": "sentinel",
+                    "sentinel_name": "main",
+                    "backends": [address],
+                    "reads": "replica",
+                    "request_timeout": "1s",
+                }
+            }
+        )
         with Resp(proxy.address()) as client, Resp(replica.address) as copy:
             self.assertEqual(client.ask("SET", "k", "1"), b"OK")
             client.ask("WAIT", "1", "2000")
@@ -274,8 +288,9 @@ class Emulated(harness.Test):
         self.assertEqual(client.cluster_keyslot("foo"), 12182)
         self.assertEqual(client.mget_nonatomic("k1", "k2"), [b"1", b"2"])
         with Resp(proxy.address()) as plain:
-            self.assertEqual(plain.ask("CLUSTER", "SLOTS"),
-                             [[0, 16383, [host.encode(), port, plain.ask("CLUSTER", "MYID"), []]]])
+            self.assertEqual(
+                plain.ask("CLUSTER", "SLOTS"), [[0, 16383, [host.encode(), port, plain.ask("CLUSTER", "MYID"), []]]]
+            )
             self.assertIn(b"cluster_state:ok", plain.ask("CLUSTER", "INFO"))
             self.assertIn(b"myself,master - 0 0 1 connected 0-16383", plain.ask("CLUSTER", "NODES"))
             shard = plain.ask("CLUSTER", "SHARDS")[0]
@@ -286,8 +301,7 @@ class Emulated(harness.Test):
     def test_without_it_the_pool_is_a_server_without_cluster_support(self):
         proxy, _ = self.redis_pool(2)
         with Resp(proxy.address()) as client:
-            self.assertEqual(client.ask("CLUSTER", "SLOTS"),
-                             b"ERR This instance has cluster support disabled")
+            self.assertEqual(client.ask("CLUSTER", "SLOTS"), b"ERR This instance has cluster support disabled")
 
 
 if __name__ == "__main__":

@@ -16,8 +16,12 @@ class Dns(ClusterTest):
         super().setUp()
         self.port = free_port()
         self.ips = ["127.%s.%d" % (HOST.split(".", 2)[2], number) for number in (1, 2, 3)]
-        self.pool = {"backends": [f"{NAME}:{self.port}"], "resolve": "all", "resolve_interval": "100ms",
-                     "probe_interval": "200ms"}
+        self.pool = {
+            "backends": [f"{NAME}:{self.port}"],
+            "resolve": "all",
+            "resolve_interval": "100ms",
+            "probe_interval": "200ms",
+        }
         self.publish(self.ips[:2])
         self.preload("fake_dns", FAKE_DNS_FILE=self.path("hosts"))
 
@@ -26,12 +30,18 @@ class Dns(ClusterTest):
 
     def start_servers(self, *options):
         for ip in self.ips:
-            Server(self, ["redis-server", "--bind", ip, "--port", str(self.port), "--save", "", "--dir", self.folder,
-                          *options], f"{ip}:{self.port}").start()
+            Server(
+                self,
+                ["redis-server", "--bind", ip, "--port", str(self.port), "--save", "", "--dir", self.folder, *options],
+                f"{ip}:{self.port}",
+            ).start()
 
     def states(self, proxy):
         """A backend that is on the ring counts as up, also if this proxy has not probed it."""
-        return {one["address"].split(":")[0]: one["state"].replace("unknown", "up") for one in proxy.status()["pools"][0]["backends"]}
+        return {
+            one["address"].split(":")[0]: one["state"].replace("unknown", "up")
+            for one in proxy.status()["pools"][0]["backends"]
+        }
 
     def wait_for(self, proxies, ips):
         for proxy in proxies:
@@ -95,14 +105,16 @@ class Dns(ClusterTest):
         reload(every)
         self.wait_for([proxy], self.ips[:2])
         reload(every.replace(f'"{NAME}:{self.port}"', f'{{ address = "{NAME}:{self.port}", weight = 2 }}'))
-        wait_until(lambda: [backend["weight"] for backend in proxy.status()["pools"][0]["backends"]] == [2, 2], "the weights")
+        wait_until(
+            lambda: [backend["weight"] for backend in proxy.status()["pools"][0]["backends"]] == [2, 2], "the weights"
+        )
         reload(one)
         self.wait_for([proxy], [NAME])
 
     @slow
     def test_apply_compares_the_entries_and_marks_a_new_name(self):
         self.start_servers()
-        member, = self.found("a", self.pool)
+        (member,) = self.found("a", self.pool)
         self.wait_for([member.proxy], self.ips[:2])
         entry = {"address": f"{NAME}:{self.port}", "weight": 2, "zone": "z"}
         member.pools["p"]["backends"] = [entry]
@@ -139,18 +151,23 @@ class Dns(ClusterTest):
     def test_only_the_addresses_in_password_hosts_get_the_password(self):
         self.start_servers("--requirepass", "sesame")
         entry = {"address": f"{NAME}:{self.port}", "password": "sesame", "db": 3}
-        proxy = self.quorate({"p": {**self.pool, "backends": [entry], "on_eject": "rehash",
-                                    "password_hosts": [f"{self.ips[0]}/32"]}})
-        wait_until(lambda: self.states(proxy) == {self.ips[0]: "up", self.ips[1]: "ejected"}, "one backend without a login")
+        proxy = self.quorate(
+            {"p": {**self.pool, "backends": [entry], "on_eject": "rehash", "password_hosts": [f"{self.ips[0]}/32"]}}
+        )
+        wait_until(
+            lambda: self.states(proxy) == {self.ips[0]: "up", self.ips[1]: "ejected"}, "one backend without a login"
+        )
         redis.Redis(*proxy.host_and_port()).set("k", "v")
         self.assertEqual(redis.Redis(self.ips[0], self.port, 3, "sesame").get("k"), b"v")
         self.assertEqual(redis.Redis(self.ips[1], self.port, 0, "sesame").acl_log(), [])
 
     def test_the_file_is_refused_with_copies_or_discovery_or_a_password_for_any_address(self):
-        for keys, words in (({"consistency": "quorum"}, 'needs consistency "none"'),
-                            ({"consistency": "async"}, 'needs consistency "none"'),
-                            ({"discovery": "cluster"}, "with discovery"),
-                            ({"backends": [{"address": f"{NAME}:1", "password": "x"}]}, "password_hosts = ")):
+        for keys, words in (
+            ({"consistency": "quorum"}, 'needs consistency "none"'),
+            ({"consistency": "async"}, 'needs consistency "none"'),
+            ({"discovery": "cluster"}, "with discovery"),
+            ({"backends": [{"address": f"{NAME}:1", "password": "x"}]}, "password_hosts = "),
+        ):
             done = run(QUORATE, "check", self.config({"p": {**self.pool, **keys}}))
             self.assertEqual(done.returncode, 3)
             self.assertIn(words, done.stderr)

@@ -24,7 +24,7 @@ def slot_of(key):
     if open_at >= 0:
         close_at = key.find(b"}", open_at + 1)
         if close_at > open_at + 1:
-            key = key[open_at + 1:close_at]
+            key = key[open_at + 1 : close_at]
     return crc16(key) % SLOTS
 
 
@@ -32,10 +32,22 @@ class RedisNodes(harness.Test):
     """A Redis Cluster of three primaries. With `replicas`, each primary has one replica."""
 
     def node(self, number, node_timeout=15_000):
-        return self.redis("--cluster-enabled", "yes", "--cluster-config-file", f"nodes-{number}.conf",
-                          "--cluster-port", str(free_port()), "--cluster-node-timeout", str(node_timeout),
-                          "--cluster-announce-ip", HOST, "--cluster-replica-validity-factor", "0",
-                          "--repl-diskless-sync-delay", "0")
+        return self.redis(
+            "--cluster-enabled",
+            "yes",
+            "--cluster-config-file",
+            f"nodes-{number}.conf",
+            "--cluster-port",
+            str(free_port()),
+            "--cluster-node-timeout",
+            str(node_timeout),
+            "--cluster-announce-ip",
+            HOST,
+            "--cluster-replica-validity-factor",
+            "0",
+            "--repl-diskless-sync-delay",
+            "0",
+        )
 
     def cluster(self, replicas=0, node_timeout=15_000):
         count = 3 * (1 + replicas)
@@ -54,13 +66,17 @@ class RedisNodes(harness.Test):
         knows_all = lambda client: (b"cluster_known_nodes:%d" % count) in client.ask("CLUSTER", "INFO")
         wait_until(lambda: all(map(knows_all, self.clients)), "the nodes to know each other")
         for i in range(3, count):
-            wait_until(lambda i=i: self.clients[i].ask("CLUSTER", "REPLICATE", self.ids[i - 3])
-                       == b"OK", "a replica to know its primary")
+            wait_until(
+                lambda i=i: self.clients[i].ask("CLUSTER", "REPLICATE", self.ids[i - 3]) == b"OK",
+                "a replica to know its primary",
+            )
         is_ok = lambda client: b"cluster_state:ok" in client.ask("CLUSTER", "INFO")
         wait_until(lambda: all(map(is_ok, self.clients)), "the cluster to be ok")
         for i in range(3, count):
-            wait_until(lambda i=i: b"master_link_status:up" in
-                       self.clients[i].ask("INFO", "replication"), "a replica to be in sync")
+            wait_until(
+                lambda i=i: b"master_link_status:up" in self.clients[i].ask("INFO", "replication"),
+                "a replica to be in sync",
+            )
 
     def join(self):
         """Returns the number of a newly added primary, which has no slots."""
@@ -71,14 +87,17 @@ class RedisNodes(harness.Test):
         self.clients[0].ask("CLUSTER", "MEET", HOST, str(self.nodes[-1].port), bus)
         self.clients.append(client)
         self.ids.append(client.ask("CLUSTER", "MYID"))
-        wait_until(lambda: all(b"cluster_known_nodes:%d" % len(self.nodes) in one.ask("CLUSTER", "INFO")
-                               for one in self.clients), "the nodes to know it")
+        wait_until(
+            lambda: all(
+                b"cluster_known_nodes:%d" % len(self.nodes) in one.ask("CLUSTER", "INFO") for one in self.clients
+            ),
+            "the nodes to know it",
+        )
         wait_until(lambda: b"cluster_state:ok" in client.ask("CLUSTER", "INFO"), "it to know the slots")
         return len(self.nodes) - 1
 
     def proxied(self, seeds=None, **settings):
-        proxy = self.quorate({"p": {"discovery": "cluster",
-                                    "backends": seeds or [self.nodes[1].address], **settings}})
+        proxy = self.quorate({"p": {"discovery": "cluster", "backends": seeds or [self.nodes[1].address], **settings}})
         client = Resp(proxy.address())
         self.addCleanup(client.close)
         return proxy, client
@@ -90,8 +109,7 @@ class RedisNodes(harness.Test):
         raise AssertionError(f"nobody has slot {slot}")
 
     def epochs(self):
-        return {re.search(rb"cluster_current_epoch:(\d+)", client.ask("CLUSTER", "INFO"))[1]
-                for client in self.clients}
+        return {re.search(rb"cluster_current_epoch:(\d+)", client.ask("CLUSTER", "INFO"))[1] for client in self.clients}
 
     def begin_move(self, slot, source, target):
         # Two nodes that gain slots in the same epoch can take slots and keys from each other.
@@ -100,8 +118,10 @@ class RedisNodes(harness.Test):
         self.clients[source].ask("CLUSTER", "SETSLOT", str(slot), "MIGRATING", self.ids[target])
 
     def move_keys(self, keys, source, target):
-        self.assertEqual(self.clients[source].ask("MIGRATE", HOST, str(self.nodes[target].port), "",
-                                                  "0", "5000", "KEYS", *keys), b"OK")
+        self.assertEqual(
+            self.clients[source].ask("MIGRATE", HOST, str(self.nodes[target].port), "", "0", "5000", "KEYS", *keys),
+            b"OK",
+        )
 
     def end_move(self, slot, source, target):
         """Ends a migration as redis-cli does: notifies the new owner first, then all other nodes,

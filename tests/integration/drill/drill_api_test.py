@@ -37,8 +37,10 @@ class AProxyThatIsAlone(Test):
             self.assertRegex(drill.secret, "^[0-9a-f]{32}$")
             drill.fault("slow", LONG, backends=[self.server.address], delay_ms=1)
             shown = running(proxy)
-            self.assertEqual((shown["number"], shown["title"], shown["by"], shown["began_ms"]),
-                             (1, "game day", "ann@laptop", drill.began_ms))
+            self.assertEqual(
+                (shown["number"], shown["title"], shown["by"], shown["began_ms"]),
+                (1, "game day", "ann@laptop", drill.began_ms),
+            )
             self.assertEqual(faults(proxy), [f"backend {self.server.address} slow by 1ms"])
             self.assertEqual(proxy.metric("quorate_drill_active"), 1)
             self.assertEqual(proxy.metric("quorate_drill_faults"), 1)
@@ -47,9 +49,10 @@ class AProxyThatIsAlone(Test):
             drill.lift()
             self.assertEqual(running(proxy)["faults"], [])
             drills.stop(proxy, "bob@call")
-            self.assertEqual(post_drill(proxy, "alive", number=1)[1],
-                             {"ok": True, "running": False,
-                              "why": "drill 1 has ended: stopped by bob@call"})
+            self.assertEqual(
+                post_drill(proxy, "alive", number=1)[1],
+                {"ok": True, "running": False, "why": "drill 1 has ended: stopped by bob@call"},
+            )
         self.assertEqual(proxy.metric("quorate_drill_active"), 0)
         wait_until(lambda: proxy.events("drill ended"), "the end in the log")
         self.assertIn("ann@laptop", proxy.events("drill began")[0])
@@ -93,19 +96,32 @@ class AProxyThatIsAlone(Test):
 
     def test_hostile_bodies_and_unknown_targets_are_refused(self):
         begin = '{"do":"begin","by":"b","title":%s,"length_ms":%s}'
-        for body in ["", "[]", "{}", "[" * 20000, '{"do":7}', '{"do":"alive","number":-1}',
-                     begin % ('"\\u001b[2J"', 1), begin % ('"t"', 0), begin % ('"t"', "1e99"),
-                     begin % (f'"{"t" * 600}"', 1), '{"do":"fault","number":1,"fault":[]}']:
+        for body in [
+            "",
+            "[]",
+            "{}",
+            "[" * 20000,
+            '{"do":7}',
+            '{"do":"alive","number":-1}',
+            begin % ('"\\u001b[2J"', 1),
+            begin % ('"t"', 0),
+            begin % ('"t"', "1e99"),
+            begin % (f'"{"t" * 600}"', 1),
+            '{"do":"fault","number":1,"fault":[]}',
+        ]:
             with self.subTest(body[:60]):
                 self.assertEqual(drills.post(self.proxy, body.encode())[0], 400)
         self.assertEqual(drills.post(self.proxy, b'{"do":"stop","by":"\xff"}')[0], 400)
         with Drill(self.proxy):
-            for target, text in [({"backends": ["10.9.9.9:1"]}, 'there is no backend "10.9.9.9:1"'),
-                                 ({"zone": "moon"}, 'there is no zone "moon"'),
-                                 ({"proxies": ["z"]}, 'there is no proxy "z"'),
-                                 ({"side_a": ["-"], "side_b": ["-"]}, "on both sides")]:
-                status, reply = post_drill(self.proxy, "fault", number=1,
-                                      fault={"kind": "dead", "length_ms": 1000, **target})
+            for target, text in [
+                ({"backends": ["10.9.9.9:1"]}, 'there is no backend "10.9.9.9:1"'),
+                ({"zone": "moon"}, 'there is no zone "moon"'),
+                ({"proxies": ["z"]}, 'there is no proxy "z"'),
+                ({"side_a": ["-"], "side_b": ["-"]}, "on both sides"),
+            ]:
+                status, reply = post_drill(
+                    self.proxy, "fault", number=1, fault={"kind": "dead", "length_ms": 1000, **target}
+                )
                 self.assertEqual(status, 409)
                 self.assertIn(text, reply["text"])
             self.assertEqual(faults(self.proxy), [])
@@ -121,21 +137,31 @@ class Drilled(ClusterTest):
     def setUp(self):
         super().setUp()
         self.servers = [self.redis() for _ in self.zones]
-        self.pool = {"backends": [{"address": server.address, "zone": f"zone-{name}"}
-                                  for name, server in zip(self.zones, self.servers)], **self.settings}
+        self.pool = {
+            "backends": [
+                {"address": server.address, "zone": f"zone-{name}"} for name, server in zip(self.zones, self.servers)
+            ],
+            **self.settings,
+        }
         peers = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        self.members = [self.member(name, self.pool, listen=peer, zone=f"zone-{name}",
-                                    observer_secret="the secret of observers",
-                                    probe_failures=self.probe_failures,
-                                    bootstrap=[f"{one}={at}" for one, at in peers.items()]).start()
-                        for name, peer in peers.items()]
+        self.members = [
+            self.member(
+                name,
+                self.pool,
+                listen=peer,
+                zone=f"zone-{name}",
+                observer_secret="the secret of observers",
+                probe_failures=self.probe_failures,
+                bootstrap=[f"{one}={at}" for one, at in peers.items()],
+            ).start()
+            for name, peer in peers.items()
+        ]
         for member in self.members:
             member.proxy.wait_until_ready()
 
     def observer(self, name, **cluster):
         one = self.join(name, self.members, self.pool, role="observer", session_expiry="60s", **cluster)
-        wait_until(lambda: all(name in self.zones_at(member) for member in self.members),
-                   "the observer's session")
+        wait_until(lambda: all(name in self.zones_at(member) for member in self.members), "the observer's session")
         return one
 
     def zones_at(self, member):
@@ -150,8 +176,7 @@ class Drilled(ClusterTest):
         return [member for member in self.members if member is not one]
 
     def wait_for_faults(self, proxies, count):
-        wait_until(lambda: all(len(faults(one)) == count for one in proxies),
-                   f"{count} faults at each proxy")
+        wait_until(lambda: all(len(faults(one)) == count for one in proxies), f"{count} faults at each proxy")
 
     def wait_until_leaderless(self, *proxies):
         wait_until(lambda: not any(one.member_status()["has_leader"] for one in proxies), "the loss of the leader")
@@ -163,6 +188,7 @@ class Drilled(ClusterTest):
                     return all(client.ask("SET", f"key:{n}", "v") == b"OK" for n in range(12))
             except (OSError, EOFError):
                 return False
+
         wait_until(writes, f"{member.name} to accept writes", 40)
 
     def wait_until_healthy(self, *observers):
@@ -179,13 +205,16 @@ class OneDrillAtATime(Drilled):
         with Drill(self.members[0]):  # waits for the cluster version
             pass
         for number in (2, 3, 4):
+
             def begin(member):
                 fields = {"title": "race", "by": member.name, "length_ms": 60000, "id": member.name}
 
                 def decided():
                     answer = post_drill(member, "begin", **fields)
                     return answer if answer[0] in (200, 409) else None
+
                 return wait_until(decided, "a decision", 40)
+
             wait_until(lambda: not any(map(running, self.members)), "the last drill's end")
             with ThreadPoolExecutor(3) as threads:
                 answers = list(threads.map(begin, self.members))
@@ -195,13 +224,14 @@ class OneDrillAtATime(Drilled):
             self.assertEqual(drills.stop(self.members[number % 3])["number"], number)
 
     def test_zones_show_and_a_restricted_observer_can_neither_begin_nor_stop(self):
-        guest = self.observer("guest", zone="zone-g", secret=None,
-                              observer_secret="the secret of observers")
+        guest = self.observer("guest", zone="zone-g", secret=None, observer_secret="the secret of observers")
         zones = {"a": "zone-a", "b": "zone-b", "c": "zone-c", "guest": "zone-g"}
         for one in self.members + [guest]:
             wait_until(lambda: self.zones_at(one) == zones, "the zones in the status")
-        wait_until(lambda: {name: row["zone"] for name, row in guest.members().items()} == zones,
-                   "the zones in the member list")
+        wait_until(
+            lambda: {name: row["zone"] for name, row in guest.members().items()} == zones,
+            "the zones in the member list",
+        )
         wait_until(lambda: "zone-g" in guest.cli("member", "list").stdout, "the zone in the table")
         self.assertEqual(post_drill(guest, "begin", title="t", by="b", length_ms=1000)[0], 403)
         drill = self.drill(self.members[0])
@@ -231,8 +261,9 @@ class OneDrillAtATime(Drilled):
         self.drill(a)
         wait_until(lambda: running(a), "the drill")
         to = counted(b"hostile")  # the name of both peers
-        with Peer(a.peer, "the secret of observers", restricted=True, drill_link=True) as guest, \
-                Peer(a.peer, SECRET, drill_link=True) as sender:
+        with Peer(a.peer, "the secret of observers", restricted=True, drill_link=True) as guest, Peer(
+            a.peer, SECRET, drill_link=True
+        ) as sender:
             for topic in (b"report", b"testimony", b"other"):
                 sender.send(DRILL_MESSAGE, to + b"".join(map(counted, [topic, b"body", b"b"])) + b"\1\1")
             notes = (guest.receive(DRILL_MESSAGE, to) for _ in itertools.count())
@@ -286,8 +317,7 @@ class FaultsBetweenProxies(Drilled):
         wait_until(lambda: c.member_status()["applied"] < a.member_status()["applied"], "the map of c to be old")
         drills.stop(c, "cleo")
         for member in self.members:
-            wait_until(lambda: "stopped by cleo" in "".join(member.proxy.events("drill ended")),
-                       "the end in each log")
+            wait_until(lambda: "stopped by cleo" in "".join(member.proxy.events("drill ended")), "the end in each log")
         self.wait_until_healthy()
 
     def test_a_zone_takes_its_members_and_observers_and_servers(self):
@@ -297,9 +327,11 @@ class FaultsBetweenProxies(Drilled):
         drill = self.drill(outside)
         drill.fault("dead", LONG, zone="zone-c")
         self.wait_until_leaderless(c, inside)
-        wait_until(lambda: [one["address"] for one in a.proxy.status()["pools"][0]["backends"]
-                            if not one["connected"]] == [self.servers[2].address],
-                   "the zone's server to fail")
+        wait_until(
+            lambda: [one["address"] for one in a.proxy.status()["pools"][0]["backends"] if not one["connected"]]
+            == [self.servers[2].address],
+            "the zone's server to fail",
+        )
         self.wait_until_it_writes(outside)
         with self.assertRaises((OSError, EOFError)), Resp(inside.proxy.address()) as client:
             client.ask("PING")
@@ -328,11 +360,11 @@ class ADrillAlwaysEnds(Drilled):
         seconds = 3 * TIME_FACTOR
 
         def backends(leader, left):
-            kinds = [("dead", {}), ("frozen", {}), ("slow", {"delay_ms": 1000 * LONG}),
-                     ("flaky", {"failing": 1})]
-            return ([(kind, {"backends": [server.address], **more})
-                     for (kind, more), server in zip(kinds, self.servers)],
-                    list(zip(itertools.cycle(left + [watcher]), keys)))
+            kinds = [("dead", {}), ("frozen", {}), ("slow", {"delay_ms": 1000 * LONG}), ("flaky", {"failing": 1})]
+            return (
+                [(kind, {"backends": [server.address], **more}) for (kind, more), server in zip(kinds, self.servers)],
+                list(zip(itertools.cycle(left + [watcher]), keys)),
+            )
 
         # No majority is left during the other faults, so no new leader can end them.
         def cut(leader, left):
@@ -342,8 +374,10 @@ class ADrillAlwaysEnds(Drilled):
             return [("dead", {"proxies": [leader.name, left[0].name]})], [(left[0], keys[3])]
 
         def zone(leader, left):
-            return ([("frozen", {"zone": f"zone-{left[0].name}"})],
-                    [(left[0], keys[3]), (left[1], keys[self.members.index(left[0])])])
+            return (
+                [("frozen", {"zone": f"zone-{left[0].name}"})],
+                [(left[0], keys[3]), (left[1], keys[self.members.index(left[0])])],
+            )
 
         for scene in (backends, cut, proxies, zone):
             with self.subTest(scene.__name__):
@@ -355,9 +389,11 @@ class ADrillAlwaysEnds(Drilled):
                 def times(proxy, what):
                     # The faults of the scene before may have ended just when these began.
                     since = ends[0] - seconds * (1500 if what == "fault_began" else 500)
-                    found = [one["time_ms"] for one in timeline(proxy) if one["kind"] == what
-                             and one["time_ms"] > since]
+                    found = [
+                        one["time_ms"] for one in timeline(proxy) if one["kind"] == what and one["time_ms"] > since
+                    ]
                     return sorted(found) if len(found) == len(ends) else None
+
                 wait_until(lambda: all(times(one, "fault_began") for one in left), "the faults")
                 leader.kill()
                 for one, key in victims:

@@ -22,8 +22,10 @@ def calls(server, command):
 class CanaryTest(DrillCommandTest):
     def open_drill(self, *words):
         """Returns a drill whose only step lasts until close_drill()."""
-        self.write("d.toml", '[[step]]\nrun = "touch began; until test -e done; do sleep 0.05; done"\n'
-                             'timeout = "5m"\nfor = "1ms"\n')
+        self.write(
+            "d.toml",
+            '[[step]]\nrun = "touch began; until test -e done; do sleep 0.05; done"\n' 'timeout = "5m"\nfor = "1ms"\n',
+        )
         drill = Running(self, ["run", "d.toml", *LENIENT, *QUICK, *words])
         wait_until(lambda: os.path.exists(self.path("began")) or not drill.child.runs(), "the step", 60)
         self.assertTrue(drill.child.runs(), drill.child.log())
@@ -46,8 +48,11 @@ class CanaryTest(DrillCommandTest):
 
     def assert_no_alarm(self, found):
         self.assertGreater(found["acknowledged"], 0)
-        alarms = {name: found[name] for name in ("lost", "missed", "unchecked", "stale_reads",
-                                                 "unexpected", "violation") if found[name]}
+        alarms = {
+            name: found[name]
+            for name in ("lost", "missed", "unchecked", "stale_reads", "unexpected", "violation")
+            if found[name]
+        }
         self.assertEqual(alarms, {})
 
 
@@ -57,12 +62,15 @@ class PlantedFaults(CanaryTest):
         """Drills one pool for each plant. A plant's name is the pool's, and begins with the protocol.
         Returns for each name the command that was hit, and the pool's part of the report."""
         redis, memcached = self.redis(), self.memcached()
-        hops = {name: PlantedRedis(redis, plant) if name.startswith("redis") else
-                PlantedMemcached(memcached, plant) for name, plant in plants.items()}
+        hops = {
+            name: PlantedRedis(redis, plant) if name.startswith("redis") else PlantedMemcached(memcached, plant)
+            for name, plant in plants.items()
+        }
         for hop in hops.values():
             self.addCleanup(hop.close)
-        proxy = self.quorate({name: {"protocol": name.split("-")[0], "backends": [hop.address]}
-                              for name, hop in hops.items()}, workers=1)
+        proxy = self.quorate(
+            {name: {"protocol": name.split("-")[0], "backends": [hop.address]} for name, hop in hops.items()}, workers=1
+        )
         drill = self.open_drill("--max-lost", "0", "--rate", "100", *admins(proxy))
         wait_until(lambda: all(hop.hit for hop in hops.values()), "the planted faults", 60)
         self.close_drill(drill, code)
@@ -70,19 +78,25 @@ class PlantedFaults(CanaryTest):
 
     @staticmethod
     def drop(verb, write):
-        return lambda words: DROP if words[0] == verb and any(
-            word.rstrip().endswith(b"w%d" % write) for word in words[2:]) else None
+        return (
+            lambda words: DROP
+            if words[0] == verb and any(word.rstrip().endswith(b"w%d" % write) for word in words[2:])
+            else None
+        )
 
     def test_a_dropped_write_fails_the_drill_and_is_named(self):
-        verbs = {"redis-register": b"SET", "redis-set": b"SADD", "memcached-register": b"set",
-                 "memcached-set": b"append"}
+        verbs = {
+            "redis-register": b"SET",
+            "redis-set": b"SADD",
+            "memcached-register": b"set",
+            "memcached-set": b"append",
+        }
         pools = self.drill_with({name: self.drop(verb, 3) for name, verb in verbs.items()}, code=6)
         for name in verbs:
             hit, pool = pools[name]
             value = hit[2] if name.startswith("redis") else hit[-1].rstrip()
             self.assertEqual((pool["verdict"], pool["lost_writes"]), ("failed", 1), name)
-            self.assertEqual(pool["canaries"]["lost_writes"][0]["command"].encode(),
-                             b" ".join([hit[0], hit[1], value]))
+            self.assertEqual(pool["canaries"]["lost_writes"][0]["command"].encode(), b" ".join([hit[0], hit[1], value]))
 
     def test_a_stale_read_a_write_applied_twice_and_a_forgotten_key_are_told_apart(self):
         def stale(words):
@@ -90,16 +104,20 @@ class PlantedFaults(CanaryTest):
 
         def twice(words):
             return TWICE if words[0] in (b"INCRBY", b"append") else None
-        cases = {"redis-stale": (stale, "stale_reads", "passed"),
-                 "memcached-stale": (stale, "stale_reads", "passed"),
-                 "redis-twice": (twice, "unexpected", "failed"),
-                 "memcached-twice": (twice, "unexpected", "failed"),
-                 "memcached-first": (self.drop(b"set", 0), "missed", "inconclusive")}
+
+        cases = {
+            "redis-stale": (stale, "stale_reads", "passed"),
+            "memcached-stale": (stale, "stale_reads", "passed"),
+            "redis-twice": (twice, "unexpected", "failed"),
+            "memcached-twice": (twice, "unexpected", "failed"),
+            "memcached-first": (self.drop(b"set", 0), "missed", "inconclusive"),
+        }
         pools = self.drill_with({name: case[0] for name, case in cases.items()}, code=6)
         for name, (_, figure, verdict) in cases.items():
             _, pool = pools[name]
-            self.assertEqual((pool["canaries"][figure], pool["canaries"]["lost"], pool["verdict"]),
-                             (1, 0, verdict), name)
+            self.assertEqual(
+                (pool["canaries"][figure], pool["canaries"]["lost"], pool["verdict"]), (1, 0, verdict), name
+            )
         self.assertIn("redis-stale: 1 stale read", str(self.last_report["lines"]))
 
 
@@ -122,8 +140,9 @@ class RealKills(CanaryTest, ShardsTest):
 
     def test_a_quorum_pool_loses_a_server_and_a_proxy_but_no_write(self):
         servers = [self.redis() for _ in range(3)]
-        members = self.found("abc", {"consistency": "quorum", "password": "of clients",
-                                     "backends": [one.address for one in servers]})
+        members = self.found(
+            "abc", {"consistency": "quorum", "password": "of clients", "backends": [one.address for one in servers]}
+        )
         self.wait_until_ready_for_drills(members)
         drill = self.open_drill(*admins(*members))
         self.wait_for_traffic(*servers, command=b"evalsha")
@@ -137,8 +156,8 @@ class RealKills(CanaryTest, ShardsTest):
         self.assertIs(found["linearizable"], True)
 
     def test_an_all_pool_loses_its_primary_but_no_write(self):
-        shard, = self.shard_servers(1, 2)
-        member, = self.found_with_shards([shard])
+        (shard,) = self.shard_servers(1, 2)
+        (member,) = self.found_with_shards([shard])
         drill = self.open_drill(*admins(member))
         primary = self.primary_of(member, shard)
         self.wait_for_traffic(primary)
@@ -162,12 +181,11 @@ class AsyncLosses(CanaryTest, LossesTest):
         self.primary.thaw()
         loss = self.failover(self.members[0], "counted")
         found = self.close_drill(drill, code=0)
-        pool, = self.last_report["pools"]
+        (pool,) = self.last_report["pools"]
         self.assertGreater(found["lost"], 0)
         self.assertGreaterEqual(loss["writes"], found["lost"] + 20)
         self.assertEqual(pool["lost_writes"], loss["writes"])
-        self.assertEqual([(one["keys"], one["file"]) for one in pool["writes_lost"]],
-                         [(["added"], loss["file"])])
+        self.assertEqual([(one["keys"], one["file"]) for one in pool["writes_lost"]], [(["added"], loss["file"])])
         self.assertIn(f"{loss['writes']:,} writes lost", self.last_report["lines"][0]["text"])
 
 
@@ -201,9 +219,12 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         login = ["--requirepass", "p@ss", "--masterauth", "p@ss", "--repl-diskless-sync-delay", "0"]
         primary = self.redis(*login)
         port = free_port()
-        config = self.write("sentinel.conf", f"bind {HOST}\nport {port}\ndir {self.folder}\n"
-                            f"sentinel monitor main {HOST} {primary.port} 1\n"
-                            "sentinel auth-pass main p@ss\n")
+        config = self.write(
+            "sentinel.conf",
+            f"bind {HOST}\nport {port}\ndir {self.folder}\n"
+            f"sentinel monitor main {HOST} {primary.port} 1\n"
+            "sentinel auth-pass main p@ss\n",
+        )
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], f"{HOST}:{port}").start()
         drill = self.open_drill("--endpoint", f"redis://:p%40ss@{sentinel.address}/3")
         with Resp(primary.address) as client:
@@ -225,6 +246,7 @@ class OtherEndpoints(CanaryTest, RedisNodes):
             with harness.connect(server.address) as client:
                 client.sendall(b"stats\r\nquit\r\n")
                 return int(re.search(rb"incr_hits (\d+)", client.makefile("rb").read())[1]) > 10
+
         wait_until(has_items, "the canaries to write")
         server.kill()
         server.start()

@@ -22,8 +22,12 @@ class Running:
 
     def __init__(self, test, words):
         self.stdout, self.stderr = (test.path(f"drill-{len(test.children)}.{end}") for end in ("out", "err"))
-        self.child = test.spawn(["sh", "-c", 'exec "$@" > "$0"', self.stdout, QUORATE, "drill", *words,
-                                 "-o", "json"], self.stderr, env=test.env, cwd=test.folder)
+        self.child = test.spawn(
+            ["sh", "-c", 'exec "$@" > "$0"', self.stdout, QUORATE, "drill", *words, "-o", "json"],
+            self.stderr,
+            env=test.env,
+            cwd=test.folder,
+        )
 
     def wait_for(self, words):
         wait_until(lambda: words in self.child.log() or not self.child.runs(), words, 60)
@@ -55,8 +59,15 @@ class DrillCommandTest(ClusterTest):
         """Returns the exit code and the screen of a drill whose question gets `reply`."""
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
-        with subprocess.Popen([QUORATE, "drill", *words], stdin=theirs, stdout=theirs, stderr=theirs,
-                              env=self.env, cwd=self.folder, preexec_fn=die_with_parent) as child:
+        with subprocess.Popen(
+            [QUORATE, "drill", *words],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            env=self.env,
+            cwd=self.folder,
+            preexec_fn=die_with_parent,
+        ) as child:
             os.close(theirs)
             os.write(ours, reply)
             screen = b""
@@ -76,8 +87,14 @@ class DrillCommandTest(ClusterTest):
 
     def wait_until_ready_for_drills(self, members):
         def is_ready(page):
-            return (page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
-                    and not any(one["id"].startswith("member_down") for one in page["incidents"]["active"])
-                    and all(pool["healthy"] for pool in page["pools"]))
-        wait_until(lambda: all(is_ready(one.proxy.status()) for one in members),
-                   "the newest cluster version, every member, and every pool to be healthy", 60)
+            return (
+                page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
+                and not any(one["id"].startswith("member_down") for one in page["incidents"]["active"])
+                and all(pool["healthy"] for pool in page["pools"])
+            )
+
+        wait_until(
+            lambda: all(is_ready(one.proxy.status()) for one in members),
+            "the newest cluster version, every member, and every pool to be healthy",
+            60,
+        )

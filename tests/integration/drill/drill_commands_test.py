@@ -41,8 +41,9 @@ class Alone(DrillCommandTest):
         both = [one.address for one in self.servers]
         self.assertIn("no backend would be left", self.drill("backend", *both, "-y", *self.admin, code=1).stderr)
         self.drill("backend", *both, "--dry-run", "--allow-outage", *self.admin)
-        self.assertIn(f'did you mean "{self.first}"',
-                      self.drill("backend", self.first + "x", "-y", *self.admin, code=1).stderr)
+        self.assertIn(
+            f'did you mean "{self.first}"', self.drill("backend", self.first + "x", "-y", *self.admin, code=1).stderr
+        )
         self.assertIn("no [cluster]", self.drill("leader", "-y", *self.admin, code=1).stderr)
         self.drill("backend", self.first, "-y", "--out", "/dev/null/x", *self.admin, code=1)
         self.assertEqual(self.drill("list", *self.admin).stdout, "")
@@ -53,8 +54,10 @@ class Alone(DrillCommandTest):
         self.drill("cut", "a,b", "a", code=2)
         self.assertIn('did you mean "backend"', self.drill("bakend", code=2).stderr)
         self.write("d.toml", '[[step]]\nzone = "x"\nfrozn = true\n')
-        self.assertIn('d.toml:3:1: error: unknown key "frozn" in [[step]]; did you mean "frozen"?',
-                      self.drill("run", "d.toml", code=3).stderr)
+        self.assertIn(
+            'd.toml:3:1: error: unknown key "frozn" in [[step]]; did you mean "frozen"?',
+            self.drill("run", "d.toml", code=3).stderr,
+        )
         self.write("d.toml", '[[step]]\nzone = "x"\n')
         self.drill("run", "d.toml", "--endpoint", "redis://h:1", code=2)
         nobody = f"{HOST}:{free_port()}"
@@ -67,9 +70,22 @@ class Alone(DrillCommandTest):
     @slow
     def test_a_drill_reports_is_kept_and_can_be_repeated(self):
         self.cache()
-        code, screen = self.on_terminal(b"y\n", "backend", self.first, "--for", "1500ms", "--warm-up", "300ms",
-                                        "--out", "reports", "--junit", "junit.xml", "--markdown", "drill.md",
-                                        *self.admin)
+        code, screen = self.on_terminal(
+            b"y\n",
+            "backend",
+            self.first,
+            "--for",
+            "1500ms",
+            "--warm-up",
+            "300ms",
+            "--out",
+            "reports",
+            "--junit",
+            "junit.xml",
+            "--markdown",
+            "drill.md",
+            *self.admin,
+        )
         self.assertEqual(code, 0, screen)
         self.assertRegex(screen, r"\x1b\[2A\x1b\[J +[\d.]+ s  fault, \d s left\r\n +canaries: \d+ sent")
         self.assertIn("PASSED", screen)
@@ -87,27 +103,43 @@ class Alone(DrillCommandTest):
         self.assertIn("PASSED", self.drill("show", "1", *self.admin).stdout)
         self.drill("show", "7", *self.admin, code=1)
         again = self.report("repeat", "1", "--max-errors", "0%", *self.admin, code=6)
-        self.assertEqual((again["title"], again["verdict"], again["earlier"]["number"]),
-                         (report["title"], "failed", 1))
+        self.assertEqual((again["title"], again["verdict"], again["earlier"]["number"]), (report["title"], "failed", 1))
         self.assertRegex(self.drill("list", *self.admin).stdout, r"^2\tfailed\t.*\n1\tpassed\t")
 
     @slow
     def test_each_pool_that_is_hit_gets_canaries_also_on_a_unix_socket(self):
         redis, memcached = self.redis(), self.memcached()
-        proxy = self.quorate({"r": {"backends": [redis.address], "listen": f"unix:{self.path('r.sock')}"},
-                              "m": {"backends": [memcached.address], "protocol": "memcached"},
-                              "untouched": {"backends": [self.redis().address]}}, workers=1)
-        report = self.report("backend", redis.address, memcached.address, "--slow", "20ms", "--for", "500ms",
-                             *LENIENT, *admins(proxy))
-        self.assertEqual({pool["name"]: pool["canaries"]["acknowledged"] > 0 for pool in report["pools"]},
-                         {"r": True, "m": True})
+        proxy = self.quorate(
+            {
+                "r": {"backends": [redis.address], "listen": f"unix:{self.path('r.sock')}"},
+                "m": {"backends": [memcached.address], "protocol": "memcached"},
+                "untouched": {"backends": [self.redis().address]},
+            },
+            workers=1,
+        )
+        report = self.report(
+            "backend", redis.address, memcached.address, "--slow", "20ms", "--for", "500ms", *LENIENT, *admins(proxy)
+        )
+        self.assertEqual(
+            {pool["name"]: pool["canaries"]["acknowledged"] > 0 for pool in report["pools"]}, {"r": True, "m": True}
+        )
 
     @slow
     def test_abort_if_ends_the_fault_at_once_and_no_earlier_report_is_replaced(self):
         self.cache()
         self.write("drill-1.json", "of another fleet")
-        report = self.report("backend", self.first, "--for", "1h", "--abort-if", "lost > 0",
-                             "--abort-if", "errors > 1%", *self.admin, code=6)
+        report = self.report(
+            "backend",
+            self.first,
+            "--for",
+            "1h",
+            "--abort-if",
+            "lost > 0",
+            "--abort-if",
+            "errors > 1%",
+            *self.admin,
+            code=6,
+        )
         self.assertIn("errors > 1%", report["aborted"])
         self.assertEqual(self.text_of("drill-1.json"), "of another fleet")
         self.assertEqual(json.loads(self.text_of("drill-1-2.json")), report)
@@ -133,14 +165,17 @@ class Alone(DrillCommandTest):
 
     def test_each_step_is_checked_again_before_it_begins(self):
         self.cache()
-        self.write("d.toml", f'''[[step]]
+        self.write(
+            "d.toml",
+            f"""[[step]]
 run = "until test -e go; do sleep 0.05; done"
 for = "1ms"
 timeout = "5m"
 wait_until_healthy = false
 [[step]]
 backend = "{self.first}"
-''')
+""",
+        )
         drill = Running(self, ["run", "d.toml", *QUICK, "--recovery", "1ms", *self.admin]).wait_for("drill 1 began")
         self.servers[1].kill()
         wait_until(lambda: self.proxy.backend_state(self.servers[1].address) == "ejected", "the ejection")
@@ -181,8 +216,9 @@ class Endpoints(DrillCommandTest):
         self.assertIn("run exited with 3: no such host", report["aborted"])
         self.assertEqual(self.text_of("log"), "undone\n")
 
-        report = self.report(*self.with_commands("sleep 600", "echo undone >> log; sleep 600", 'timeout = "1s"'),
-                             code=1)
+        report = self.report(
+            *self.with_commands("sleep 600", "echo undone >> log; sleep 600", 'timeout = "1s"'), code=1
+        )
         self.assertRegex(report["aborted"], "run did not end within 1s; undo .* may still be there")
         self.assertEqual(self.text_of("log"), "undone\n")
 
@@ -193,8 +229,9 @@ class Endpoints(DrillCommandTest):
 
     def test_undo_runs_after_kill_9_and_an_unfinished_run_is_ended_first(self):
         self.server = self.redis("--requirepass", "secret")
-        drill = Running(self, [*self.with_commands("sleep 0.2; echo $$ > pid; exec sleep 600", more='timeout = "5m"'),
-                               *QUICK])
+        drill = Running(
+            self, [*self.with_commands("sleep 0.2; echo $$ > pid; exec sleep 600", more='timeout = "5m"'), *QUICK]
+        )
         pid = int(wait_until(lambda: self.text_of("pid"), "run to begin"))
         drill.child.kill()
         wait_until(lambda: self.text_of("log") == "undone\n", "undo")
@@ -205,6 +242,7 @@ class Endpoints(DrillCommandTest):
                     return ") Z" in file.read()
             except OSError:
                 return True
+
         wait_until(has_ended, "run to end")
 
     def test_ctrl_z_stops_nothing_and_the_third_ctrl_c_leaves_undo_to_finish_alone(self):
@@ -227,19 +265,27 @@ class Endpoints(DrillCommandTest):
         with Resp(replica.address) as client:
             wait_until(lambda: b"link_status:up" in client.ask("INFO", "replication"), "the replica")
         port = free_port()
-        config = self.write("sentinel.conf", f"""bind {HOST}
+        config = self.write(
+            "sentinel.conf",
+            f"""bind {HOST}
 port {port}
 dir {self.folder}
 sentinel monitor main {HOST} {primary.port} 1
 sentinel down-after-milliseconds main {int(1000 * harness.TIME_FACTOR)}
 sentinel failover-timeout main 5000
-""")
+""",
+        )
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], f"{HOST}:{port}").start()
         with Resp(sentinel.address) as asked:
-            wait_until(lambda: b"ok" in (asked.ask("SENTINEL", "REPLICAS", "main") or [[b""]])[0],
-                       "the sentinel to know the replica", 40)
+            wait_until(
+                lambda: b"ok" in (asked.ask("SENTINEL", "REPLICAS", "main") or [[b""]])[0],
+                "the sentinel to know the replica",
+                40,
+            )
         # The primary takes writes without its replica, and then dies.
-        self.write("d.toml", f"""[[step]]
+        self.write(
+            "d.toml",
+            f"""[[step]]
 name = "the primary dies"
 run = '''set -e
 ask() {{ redis-cli -h {HOST} -p {primary.port} "$@"; }}
@@ -250,7 +296,8 @@ enough=$(($(changes) + 50))
 while test "$(changes)" -lt $enough; do sleep 0.05; done
 kill -9 {primary.child.pid}'''
 for = "1ms"
-""")
+""",
+        )
         report = self.report("run", "d.toml", "--endpoint", f"redis+sentinel://{sentinel.address}/main", code=6)
         found = report["pools"][0]["canaries"]
         self.assertGreater(found["lost"], 0)

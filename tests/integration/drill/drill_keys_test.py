@@ -30,6 +30,7 @@ class RedisKeys(ShardsTest):
             client = Resp(proxy.address())
             self.addCleanup(client.close)
             return client.ask(*greeting) == b"OK" and client
+
         return wait_until(attempt, "a login")
 
     def assert_hidden(self, client):
@@ -37,7 +38,9 @@ class RedisKeys(ShardsTest):
             def answer():
                 reply = client.ask(*words)
                 return not isinstance(reply, Error) and [reply]
+
             return wait_until(answer, f"a reply to {words[0]}")[0]
+
         self.assertEqual(sorted(ask("KEYS", "*")), OWN)
         self.assertEqual(ask("KEYS", "~q:*"), [])
         self.assertEqual(scan(client), OWN)
@@ -59,17 +62,35 @@ class RedisKeys(ShardsTest):
                     self.assertEqual(replies.read(), b"-ERR no drill with this secret is running\r\n")
             for key in CANARIES:
                 write(canary, "SET", key, "v", "EX", "600")
-            for words in (["GET", OWN[0]], ["DEL", CANARIES[0], OWN[0]], ["FLUSHALL"], ["KEYS", "*"],
-                          ["GET", "~q:view"], ["EVAL", "return 1", "1", CANARIES[0]], ["MONITOR"],
-                          ["SET", OWN[0], "x" * 200_000], ["QUORATE", "STATUS"], ["RESET"]):
+            for words in (
+                ["GET", OWN[0]],
+                ["DEL", CANARIES[0], OWN[0]],
+                ["FLUSHALL"],
+                ["KEYS", "*"],
+                ["GET", "~q:view"],
+                ["EVAL", "return 1", "1", CANARIES[0]],
+                ["MONITOR"],
+                ["SET", OWN[0], "x" * 200_000],
+                ["QUORATE", "STATUS"],
+                ["RESET"],
+            ):
                 self.assertIn(b"NOPERM", canary.ask(*words), words[0])
             many = [word for i in range(20_000) for word in (f"k{i}", "v")]
-            for words in (["GET", CANARIES[0]], ["MGET", OWN[0], CANARIES[0]], ["DEL", CANARIES[0]],
-                          ["SET", CANARIES[0], "x" * 200_000], ["EVAL", "return 1", "1", CANARIES[0]],
-                          ["MSET", *many, CANARIES[0], "x"], ["RENAME", OWN[0], CANARIES[0]],
-                          ["COPY", OWN[0], CANARIES[0], "REPLACE"], ["BLPOP", CANARIES[0], "1"],
-                          ["SORT", "none", "STORE", CANARIES[0]], ["OBJECT", "ENCODING", CANARIES[0]],
-                          ["BITOP", "NOT", CANARIES[0], OWN[0]], ["WATCH", CANARIES[0]]):
+            for words in (
+                ["GET", CANARIES[0]],
+                ["MGET", OWN[0], CANARIES[0]],
+                ["DEL", CANARIES[0]],
+                ["SET", CANARIES[0], "x" * 200_000],
+                ["EVAL", "return 1", "1", CANARIES[0]],
+                ["MSET", *many, CANARIES[0], "x"],
+                ["RENAME", OWN[0], CANARIES[0]],
+                ["COPY", OWN[0], CANARIES[0], "REPLACE"],
+                ["BLPOP", CANARIES[0], "1"],
+                ["SORT", "none", "STORE", CANARIES[0]],
+                ["OBJECT", "ENCODING", CANARIES[0]],
+                ["BITOP", "NOT", CANARIES[0], OWN[0]],
+                ["WATCH", CANARIES[0]],
+            ):
                 self.assertIsInstance(client.ask(*words), Error, words[0])
             self.assertIsInstance(client.ask_all([("MULTI",), ("DEL", CANARIES[0]), ("EXEC",)])[2], Error)
             wait_until(lambda: canary.ask("GET", CANARIES[0]) == b"v", "the unchanged value")
@@ -88,26 +109,29 @@ class RedisKeys(ShardsTest):
         self.check_pool(self.redis_pool(3, workers=1, password="word")[0])
 
     def test_a_pool_with_replicas(self):
-        member, = self.found_with_shards(self.shard_servers(2, 2), password="word")
+        (member,) = self.found_with_shards(self.shard_servers(2, 2), password="word")
         self.check_pool(member.proxy)
 
     @slow
     def test_a_quorum_pool(self):
-        member, = self.found("a", {"consistency": "quorum", "password": "word",
-                                   "backends": [self.redis().address for _ in range(3)]})
+        (member,) = self.found(
+            "a", {"consistency": "quorum", "password": "word", "backends": [self.redis().address for _ in range(3)]}
+        )
         self.check_pool(member.proxy)
 
     def test_the_last_checks_ask_the_primary_although_replicas_serve_reads(self):
-        shard, = self.shard_servers(1, 2)
-        member, = self.found_with_shards([shard], "async", reads="replica")
-        replica, = (one for one in shard if one is not self.primary_of(member, shard))
+        (shard,) = self.shard_servers(1, 2)
+        (member,) = self.found_with_shards([shard], "async", reads="replica")
+        (replica,) = (one for one in shard if one is not self.primary_of(member, shard))
         with Drill(member) as drill, Resp(replica.address) as copy:
             canary = self.client(member.proxy, "QUORATE", "DRILL", drill.secret)
             for _ in range(20):
                 canary.ask("smembers", CANARIES[0])
             self.assertNotIn(b"smembers", copy.ask("INFO", "commandstats"))
-            wait_until(lambda: canary.ask("SMEMBERS", CANARIES[0]) == []
-                       and b"smembers" in copy.ask("INFO", "commandstats"), "a read from the replica")
+            wait_until(
+                lambda: canary.ask("SMEMBERS", CANARIES[0]) == [] and b"smembers" in copy.ask("INFO", "commandstats"),
+                "a read from the replica",
+            )
 
     def test_a_plain_info_walks_no_keys(self):
         server = self.redis()
@@ -130,8 +154,9 @@ class RedisKeys(ShardsTest):
         server = self.redis("--notify-keyspace-events", "KEA")
         users = "user default on nopass ~* &* +@all"
         proxy = self.quorate({"p": {"backends": [server.address], "users": users}}, workers=1)
-        with Drill(proxy) as drill, Resp(proxy.address()) as monitor, Resp(proxy.address()) as events, \
-                Resp(proxy.address()) as tracker, Resp(proxy.address()) as client:
+        with Drill(proxy) as drill, Resp(proxy.address()) as monitor, Resp(proxy.address()) as events, Resp(
+            proxy.address()
+        ) as tracker, Resp(proxy.address()) as client:
             self.assertEqual(monitor.ask("MONITOR"), b"OK")
             events.ask("PSUBSCRIBE", "__key*")
             tracker.ask("HELLO", "3")
@@ -145,6 +170,7 @@ class RedisKeys(ShardsTest):
                 line = monitor.read()
                 self.assertNotIn(drill.secret.encode(), line)
                 return b'"own"' in line
+
             wait_until(shows_own_write, "MONITOR to show the client's write")
 
 
@@ -159,6 +185,7 @@ class MemcachedKeys(harness.Test):
         def ask(request=b""):
             connection.sendall(request)
             return file.readline()
+
         return ask
 
     def listing(self, ask, command):
@@ -167,6 +194,7 @@ class MemcachedKeys(harness.Test):
             while lines[-1].startswith((b"key=", b"ITEM")):
                 lines.append(ask())
             return b"own" in b"".join(lines) and lines[-1] == b"END\r\n" and lines[:-1]
+
         return wait_until(whole_list, "the server to list its keys")
 
     def test_only_the_drill_uses_its_keys_and_no_list_has_them(self):
@@ -180,16 +208,21 @@ class MemcachedKeys(harness.Test):
             def logged_in():
                 ask = self.talker(proxy)
                 return ask(login) == b"OK\r\n" and ask
+
             canary, stranger = wait_until(logged_in, "the proxy to accept the secret"), self.talker(proxy)
             self.assertIn(b"no drill with this secret", stranger(b"quorate drill guess\r\nget ~q:d:1:0\r\n"))
             self.assertEqual(stranger(), b"")
             for key in CANARIES:
                 self.assertEqual(canary(b"set %s 0 600 1\r\nv\r\n" % key), b"STORED\r\n")
-            for request in (b"get own", b"get ~q:d:1:0 own", b"mg own v", b"flush_all",
-                            b"lru_crawler metadump all"):
+            for request in (b"get own", b"get ~q:d:1:0 own", b"mg own v", b"flush_all", b"lru_crawler metadump all"):
                 self.assertRegex(canary(request + b"\r\n"), rb"_ERROR .*drill", request)
-            for request in (b"get ~q:d:1:0", b"get own ~q:d:1:0", b"delete ~q:d:1:0", b"md fnE6ZDoxOjA= b",
-                            b"set ~q:d:1:0 0 0 200000\r\n" + b"x" * 200_000):
+            for request in (
+                b"get ~q:d:1:0",
+                b"get own ~q:d:1:0",
+                b"delete ~q:d:1:0",
+                b"md fnE6ZDoxOjA= b",
+                b"set ~q:d:1:0 0 0 200000\r\n" + b"x" * 200_000,
+            ):
                 self.assertRegex(client(request + b"\r\n"), rb"SERVER_ERROR .*drill", request[:20])
             self.assertEqual(len(self.listing(client, b"lru_crawler metadump hash\r\n")), 1)
         with Drill(proxy):

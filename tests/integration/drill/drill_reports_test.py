@@ -24,8 +24,9 @@ def listed(proxy):
 
 
 def report_of(number, padding=0):
-    return json.dumps({"format": 1, "number": number, "title": "a test", "verdict": "passed",
-                       "scenario": " " * padding}).encode()
+    return json.dumps(
+        {"format": 1, "number": number, "title": "a test", "verdict": "passed", "scenario": " " * padding}
+    ).encode()
 
 
 class Reporting:
@@ -44,14 +45,20 @@ class Reporting:
 
     def collect(self, proxy, number, reporters, brief=False, token=None):
         """Returns the observations once exactly these proxies have answered."""
+
         def attempt():
             found = get(proxy, f"/api/v1/drill/observations?number={number}&brief={int(brief)}", token)
             return found and [one["name"] for one in found["reporters"]] == reporters and found
+
         return wait_until(attempt, f"{reporters} to answer")
 
     def start_drill(self, proxy, *words):
-        return self.spawn([QUORATE, "drill", *words, "--yes", "--admin", proxy.admin],
-                          self.path("drill.log"), env=self.env, cwd=self.folder)
+        return self.spawn(
+            [QUORATE, "drill", *words, "--yes", "--admin", proxy.admin],
+            self.path("drill.log"),
+            env=self.env,
+            cwd=self.folder,
+        )
 
 
 class OneProxy(Reporting, Test):
@@ -76,14 +83,12 @@ class OneProxy(Reporting, Test):
             other.ask("GET", "after the drill")
         whole = self.collect(proxy, drill.number, ["-"], token=proxy.token())
         for found in (brief, whole):
-            self.assertEqual([found["total"][name] for name in ("commands", "errors", "unknown")],
-                             [123, 20, 0])
+            self.assertEqual([found["total"][name] for name in ("commands", "errors", "unknown")], [123, 20, 0])
         self.assertEqual(brief["events"], [])
         pool = whole["pools"]["p"]
         self.assertEqual(pool["errors_by_kind"], {"unavailable": 20, "client_wrongtype": 3})
         self.assertEqual((pool["worst"][0]["name"], pool["worst"][0]["errors"]), ("app-7", 20))
-        self.assertIn(("noticed", servers[0].address),
-                      [(event["kind"], event["backend"]) for event in whole["events"]])
+        self.assertIn(("noticed", servers[0].address), [(event["kind"], event["backend"]) for event in whole["events"]])
 
     @slow
     def test_only_the_token_shows_who_a_client_is(self):
@@ -94,12 +99,26 @@ class OneProxy(Reporting, Test):
             drill = self.start_drill(proxy, "backend", server.address, "--for", "500ms", "--warm-up", "300ms")
             wait_until(lambda: victim.ask("DBSIZE") is not None and not drill.runs(), "the drill to end", 60)
         self.assertIn(f"app-7 ({address})", " ".join(drill.log().split()))
-        number, = listed(proxy)
-        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/observations?number={number}"):
+        (number,) = listed(proxy)
+        for path in (
+            f"/api/v1/drills/{number}",
+            f"/drills/{number}.html",
+            f"/api/v1/drill/observations?number={number}",
+        ):
             self.assertIn(address, proxy.get(path, proxy.token())[1], path)
-        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/observations?number={number}",
-                     f"/api/v1/drill/observations?number={number}&brief=1", "/api/v1/drills", "/api/v1/timeline",
-                     "/api/v1/status", "/api/v1/top", "/api/v1/history", "/metrics", "/readyz?verbose"):
+        for path in (
+            f"/api/v1/drills/{number}",
+            f"/drills/{number}.html",
+            f"/api/v1/drill/observations?number={number}",
+            f"/api/v1/drill/observations?number={number}&brief=1",
+            "/api/v1/drills",
+            "/api/v1/timeline",
+            "/api/v1/status",
+            "/api/v1/top",
+            "/api/v1/history",
+            "/metrics",
+            "/readyz?verbose",
+        ):
             status, body = proxy.get(path)
             self.assertEqual((status, "app-7" in body, address in body), (200, False, False), path)
 
@@ -108,15 +127,17 @@ class OneProxy(Reporting, Test):
         with Drill(proxy) as drill, Resp(proxy.address()) as client:
             self.collect(proxy, drill.number, ["-"])
             drill.fault("slow", 600, backends=[server.address], delay_ms=200)
+
             def pause():
                 client.ask("GET", "k")
                 return self.collect(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
+
             wait_until(lambda: pause() >= 100_000, "a pause in the observations")
 
     def test_only_reports_are_kept_and_only_with_the_token(self):
         proxy, _ = self.redis_pool(1)
         self.assertEqual(self.keep(proxy, report_of(1), token=False), 401)
-        for wrong in (b"", b"{}", b"[" * 60_000, report_of(0), report_of(2 ** 64 - 1)):
+        for wrong in (b"", b"{}", b"[" * 60_000, report_of(0), report_of(2**64 - 1)):
             self.assertEqual(self.keep(proxy, wrong), 400)
         self.assertEqual(self.keep(proxy, report_of(1, 2_000_000)), 0)
         self.assertEqual(listed(proxy), {})
@@ -131,9 +152,9 @@ class OneProxy(Reporting, Test):
     def test_an_upload_that_stalls_gives_way_to_the_next_one(self):
         proxy, _ = self.redis_pool(1)
         with connect(proxy.admin) as stalled:
-            stalled.sendall(b"POST /api/v1/drills HTTP/1.1\r\nContent-Length: 999999\r\n\r\n" +
-                            b" " * 200_000)
+            stalled.sendall(b"POST /api/v1/drills HTTP/1.1\r\nContent-Length: 999999\r\n\r\n" + b" " * 200_000)
             stalled.settimeout(0.1)
+
             def is_closed():
                 self.keep(proxy, report_of(1, 200_000))
                 try:
@@ -142,6 +163,7 @@ class OneProxy(Reporting, Test):
                     return False
                 except ConnectionResetError:
                     return True
+
             wait_until(is_closed, "the stalled upload to be closed")
         self.assertEqual(self.keep(proxy, report_of(1, 200_000)), 200)
 
@@ -178,8 +200,7 @@ class Cluster(Reporting, ClusterTest):
             drill.lift()
             leader = self.leader(proxies[:3])
             leader.kill()
-            found = self.collect(observer, drill.number,
-                                   [one.name for one in proxies if one is not leader])
+            found = self.collect(observer, drill.number, [one.name for one in proxies if one is not leader])
             self.assertEqual(found["silent"], [leader.name])
             self.assertEqual(found["total"]["commands"], 11110 - 10 ** (proxies.index(leader) + 1))
 
@@ -188,13 +209,22 @@ class Cluster(Reporting, ClusterTest):
         with Drill(proxies[0]) as first:  # waits for the cluster version, and sends no report
             self.collect(proxies[0], first.number, list("abco"))
         wait_until(lambda: not any(running(one) for one in proxies), "the first drill to end")
-        command = self.start_drill(proxies[3], "backend", self.servers[0].address, "--dead", "--for",
-                                   "10m", "--warm-up", "300ms", "--junit", "drill.xml")
+        command = self.start_drill(
+            proxies[3],
+            "backend",
+            self.servers[0].address,
+            "--dead",
+            "--for",
+            "10m",
+            "--warm-up",
+            "300ms",
+            "--junit",
+            "drill.xml",
+        )
         number = wait_until(lambda: faults(proxies[3]) and running(proxies[3]), "the fault")["number"]
         self.collect(proxies[3], number, list("abco"))
         self.send_pings(proxies)
-        wait_until(lambda: all(one.state(self.servers[0].address) == "ejected" for one in proxies),
-                   "the ejection")
+        wait_until(lambda: all(one.state(self.servers[0].address) == "ejected" for one in proxies), "the ejection")
         command.signal(signal.SIGINT)
         wait_until(lambda: not command.runs(), "the command to end", 60)
 

@@ -44,12 +44,14 @@ def post_drill(proxy, do, **fields):
 def done(proxy, do, **fields):
     """Returns the reply to a request that must succeed. Repeats it while there is no leader, or
     while a new cluster has not raised its version, or a restarted leader has not replayed that change."""
+
     def attempt():
         status, reply = post_drill(proxy, do, **fields)
         if status in (503, 504) or re.search("needs? cluster version", reply.get("text", "")):
             return None
         assert status == 200, (status, reply)
         return reply
+
     return wait_until(attempt, f"the request {do} to succeed", 40)
 
 
@@ -74,8 +76,7 @@ class Drill(Background):
     def __init__(self, proxy, title="a test", by="tester", seconds=3600):
         super().__init__()
         self.api_proxy = proxy
-        reply = done(proxy, "begin", title=title, by=by, length_ms=int(seconds * 1000),
-                     id=uuid.uuid4().hex)
+        reply = done(proxy, "begin", title=title, by=by, length_ms=int(seconds * 1000), id=uuid.uuid4().hex)
         self.number, self.secret, self.began_ms = reply["number"], reply["secret"], reply["began_ms"]
         self.start()
 
@@ -87,8 +88,12 @@ class Drill(Background):
         """Returns the reply, with began_ms and ends_ms. `fields` are those of drill::encode: backends,
         zone, proxies, side_a, side_b, delay_ms, failing, clients. Other proxies hear of the fault a
         moment later: wait for faults(proxy)."""
-        return done(self.api_proxy, "fault", number=self.number,
-                    fault={"kind": kind, "length_ms": int(seconds * 1000), **fields})
+        return done(
+            self.api_proxy,
+            "fault",
+            number=self.number,
+            fault={"kind": kind, "length_ms": int(seconds * 1000), **fields},
+        )
 
     def lift(self):
         done(self.api_proxy, "lift", number=self.number)

@@ -25,8 +25,7 @@ class FaultInjection:
     def begin(self, kind, *servers, **fault):
         """Injects the fault at `servers`, or at the targets in `fault`."""
         backends = [one.address for one in servers]
-        self.everywhere("drill fault began",
-                        lambda: self.drill.fault(kind, 1000, backends=backends, **fault))
+        self.everywhere("drill fault began", lambda: self.drill.fault(kind, 1000, backends=backends, **fault))
 
     @contextlib.contextmanager
     def fault(self, kind, *servers, **fault):

@@ -33,18 +33,20 @@ def is_connected(proxy, servers):
 class Shards(FaultsTest):
     def whole(self, member, servers):
         """Returns (primary, replica) when the shard has both copies."""
+
         def is_whole():
             self.readmit(member, servers)
             return len(self.counting(member)) == 2
+
         wait_until(is_whole, "both servers to count", 60)
         primary = self.primary_of(member, servers)
-        replica, = (one for one in servers if one is not primary)
+        (replica,) = (one for one in servers if one is not primary)
         self.wait_until_replicates(member, replica, primary)
         return primary, replica
 
     @slow
     def test_no_write_of_all_is_lost_when_the_primary_is_dead_frozen_or_flaky(self):
-        servers, = shards = self.shard_servers()
+        (servers,) = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc", busy_timeout="1s")
         run_ids = [info(one)["run_id"] for one in servers]
         drill = drill_of(self, members)
@@ -58,16 +60,17 @@ class Shards(FaultsTest):
         primary, _ = self.whole(members[0], servers)
         with drill.fault("flaky", primary, failing=0.2):
             errors = len(adders[0].errors)
-            wait_until(lambda: len(adders[0].errors) > errors + 5
-                       or self.stage(members[0], primary) != "primary", "failures")
+            wait_until(
+                lambda: len(adders[0].errors) > errors + 5 or self.stage(members[0], primary) != "primary", "failures"
+            )
         self.whole(members[0], servers)
         for adder in adders:
             self.assert_nothing_lost(members[0], adder)
         self.assertEqual([info(one)["run_id"] for one in servers], run_ids)
 
     def test_async_goes_on_without_its_replica_and_then_without_its_primary(self):
-        servers, = shards = self.shard_servers()
-        member, = members = self.found_with_shards(shards, "async")
+        (servers,) = shards = self.shard_servers()
+        (member,) = members = self.found_with_shards(shards, "async")
         drill = drill_of(self, members)
         primary, replica = self.whole(member, servers)
         with drill.fault("dead", replica):
@@ -82,8 +85,8 @@ class Shards(FaultsTest):
         self.assertEqual(self.through(member, "GET", "k1"), b"2")
 
     def test_the_primary_stays_if_only_some_clients_notice_its_death(self):
-        servers, = shards = self.shard_servers()
-        member, = members = self.found_with_shards(shards, busy_timeout="60s")
+        (servers,) = shards = self.shard_servers()
+        (member,) = members = self.found_with_shards(shards, busy_timeout="60s")
         primary, _ = self.whole(member, servers)
         adder = self.adder(member)
         with drill_of(self, members).fault("dead", primary, clients=0.999):
@@ -93,10 +96,9 @@ class Shards(FaultsTest):
 
     @slow
     def test_a_dead_zone_takes_its_servers(self):
-        (east, west), = shards = self.shard_servers()
-        backends = [[{"address": east.address, "zone": "east"},
-                     {"address": west.address, "zone": "west"}]]
-        member, = members = self.found("a", {"consistency": "all", "backends": backends})
+        ((east, west),) = shards = self.shard_servers()
+        backends = [[{"address": east.address, "zone": "east"}, {"address": west.address, "zone": "west"}]]
+        (member,) = members = self.found("a", {"consistency": "all", "backends": backends})
         primary, replica = self.whole(member, shards[0])
         adder = self.adder(member)
         with drill_of(self, members).fault("dead", zone="east" if primary is east else "west"):
@@ -107,7 +109,7 @@ class Shards(FaultsTest):
 
     @slow
     def test_a_dead_leader_sends_no_commands_and_leaves_its_servers(self):
-        servers, = shards = self.shard_servers()
+        (servers,) = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         self.whole(members[0], servers)
         leader = self.leader(members)
@@ -129,8 +131,7 @@ class Quorum(QuorumTest):
         members, servers = self.quorum(busy_timeout="1s")
         drill = drill_of(self, members)
         record = self.record(members, clients=4, pause=0.01)
-        for kind, more in (("slow", {"delay_ms": 50}), ("flaky", {"failing": 0.2}),
-                           ("frozen", {}), ("dead", {})):
+        for kind, more in (("slow", {"delay_ms": 50}), ("flaky", {"failing": 0.2}), ("frozen", {}), ("dead", {})):
             with drill.fault(kind, servers[0], **more):
                 self.go_on(record, 0.5)
                 if kind == "dead":
@@ -144,12 +145,19 @@ class Quorum(QuorumTest):
     def test_flaky_replicas_fail_requests_but_not_for_a_share_of_the_clients(self):
         servers = [self.redis() for _ in range(3)]
         addresses = [one.address for one in servers]
-        members = self.found("a", {"backends": addresses, "consistency": "quorum", "replicas": 3,
-                                   "request_timeout": "1s"}, probe_failures=0)
+        members = self.found(
+            "a",
+            {"backends": addresses, "consistency": "quorum", "replicas": 3, "request_timeout": "1s"},
+            probe_failures=0,
+        )
         wait_until(lambda: self.serves(members[0]), "the pool to serve")
         drill = drill_of(self, members)
-        status, reply = post_drill(members[0], "fault", number=drill.drill.number, fault={
-            "kind": "dead", "backends": addresses[:1], "clients": 0.5, "length_ms": 1000})
+        status, reply = post_drill(
+            members[0],
+            "fault",
+            number=drill.drill.number,
+            fault={"kind": "dead", "backends": addresses[:1], "clients": 0.5, "length_ms": 1000},
+        )
         self.assertEqual(status, 409)
         self.assertIn("backend of the pool p", reply["text"])
         with drill.fault("flaky", *servers[:2], failing=1):
@@ -162,7 +170,7 @@ class Memcached(FaultsTest):
     @slow
     def test_a_memcached_that_was_dead_does_not_return_with_its_old_values(self):
         old, new = servers = [self.memcached(), self.memcached()]
-        member, = members = self.found_with_shards([servers], "async", protocol="memcached")
+        (member,) = members = self.found_with_shards([servers], "async", protocol="memcached")
         proxy, drill = Cache(self, member.proxy.address()), drill_of(self, members)
         wait_until(lambda: proxy.set(b"k", b"old") == [b"STORED"], "a write")
         with drill.fault("dead", old):

@@ -49,8 +49,9 @@ class Backends(Alone):
         self.assertEqual(client.ask("SET", self.key, "x" * 200_000), b"OK")
         blocked = self.client()
         blocked.send("BLPOP", "{%s}list" % self.key, 0)
-        wait_until(lambda: "1" in (info(one)["blocked_clients"] for one in (self.hit, self.other)),
-                   "the client to block")
+        wait_until(
+            lambda: "1" in (info(one)["blocked_clients"] for one in (self.hit, self.other)), "the client to block"
+        )
         self.assertEqual(self.client().ask("SUBSCRIBE", self.key)[2], 1)
         with self.drill.fault("dead", self.hit):
             self.assert_unavailable(client.ask("GET", self.key))
@@ -105,8 +106,7 @@ class Backends(Alone):
 
             count = len(applied)
             for _ in range(100):
-                result = client.ask_all([("MULTI",), ("INCR", self.key), ("INCR", self.key),
-                                         ("EXEC",)])[-1]
+                result = client.ask_all([("MULTI",), ("INCR", self.key), ("INCR", self.key), ("EXEC",)])[-1]
                 if not isinstance(result, Error):
                     count += 2
                     self.assertEqual(result, [count - 1, count])
@@ -115,8 +115,9 @@ class Backends(Alone):
 
     def test_a_server_that_a_reload_adds_to_a_zone_gets_the_fault_of_that_zone(self):
         self.hit = self.redis()
-        self.proxy = self.quorate({"p": {"backends": [{"address": self.hit.address, "zone": "east"}],
-                                         "eject_after": 0}})
+        self.proxy = self.quorate(
+            {"p": {"backends": [{"address": self.hit.address, "zone": "east"}], "eject_after": 0}}
+        )
         config = pathlib.Path(self.proxy.config)
         drill, client = FaultInjection(self, self.proxy), self.client()
         for kind, more in (("dead", {}), ("flaky", {"failing": 1})):
@@ -130,14 +131,14 @@ class Backends(Alone):
 
     def test_a_memcached_shows_the_faults_too(self):
         server = self.memcached(address="unix:" + self.path("memcached"))
-        proxy = self.quorate({"p": {"protocol": "memcached", "backends": [server.address],
-                                    "eject_after": 0, "busy_timeout": "60s"}})
+        proxy = self.quorate(
+            {"p": {"protocol": "memcached", "backends": [server.address], "eject_after": 0, "busy_timeout": "60s"}}
+        )
         cache, drill = Cache(self, proxy.address()), FaultInjection(self, proxy)
         with drill.fault("flaky", server, failing=0.5):
             stored = [n for n in range(100) if cache.set(b"k%d" % n, b"v") == [b"STORED"]]
         self.assertTrue(20 < len(stored) < 80)
-        self.assertEqual(list(cache.get([b"k%d" % n for n in range(100)])),
-                         [b"k%d" % n for n in stored])
+        self.assertEqual(list(cache.get([b"k%d" % n for n in range(100)])), [b"k%d" % n for n in stored])
         with drill.fault("flaky", server, failing=0.5):
             cache.socket.sendall(b"".join(b"set q%d 0 0 1 noreply\r\nv\r\n" % n for n in range(100)))
             cache.ask(b"get q0")
@@ -250,8 +251,14 @@ class ManyFaults(Alone):
         self.proxy = self.quorate({"p": {"backends": [server.address], "eject_after": 0}})
         drill, is_over = FaultInjection(self, self.proxy).drill, threading.Event()
         here = {"backends": [server.address]}
-        kinds = [("frozen", here), ("slow", {**here, "delay_ms": 30}), ("frozen", {"proxies": ["-"]}),
-                 ("flaky", {**here, "failing": 0.3}), ("dead", here), ("dead", {"proxies": ["-"]})]
+        kinds = [
+            ("frozen", here),
+            ("slow", {**here, "delay_ms": 30}),
+            ("frozen", {"proxies": ["-"]}),
+            ("flaky", {**here, "failing": 0.3}),
+            ("dead", here),
+            ("dead", {"proxies": ["-"]}),
+        ]
         with ThreadPoolExecutor(3) as threads:
             pushers = {name: threads.submit(self.push, name, is_over) for name in "xyz"}
             try:
@@ -270,8 +277,11 @@ class ManyFaults(Alone):
             acknowledged = {number: one for number, one in replies.items() if isinstance(one, int)}
             self.assertEqual(acknowledged, {number: places.get(number) for number in acknowledged})
             self.assertEqual(list(acknowledged.values()), sorted(acknowledged.values()))
-            refused = {number for number, one in replies.items()
-                       if isinstance(one, Error) and not one.startswith(b"INDETERMINATE")}
+            refused = {
+                number
+                for number, one in replies.items()
+                if isinstance(one, Error) and not one.startswith(b"INDETERMINATE")
+            }
             self.assertTrue(acknowledged and refused)
             self.assertEqual(refused & set(places), set())
 
@@ -285,18 +295,24 @@ class Discovery(RedisNodes):
         with FaultInjection(self, proxy).fault("dead", self.nodes[1]):
             self.assertIsInstance(client.ask("GET", "c"), Error)
             self.assertEqual(client.ask("MGET", "b", "a"), [b"0", b"2"])
-            wait_until(lambda: not any(b"cmd=cluster|nodes" in line for line in
-                                       self.clients[1].ask("CLIENT", "LIST").splitlines()),
-                       "discovery to leave its seed")
+            wait_until(
+                lambda: not any(
+                    b"cmd=cluster|nodes" in line for line in self.clients[1].ask("CLIENT", "LIST").splitlines()
+                ),
+                "discovery to leave its seed",
+            )
         wait_until(lambda: client.ask("GET", "c") == b"1", "the node to be used again")
 
     def test_a_sentinel_does_not_see_the_fault_so_its_primary_stays(self):
         primary, address = self.redis(), f"{HOST}:{free_port()}"
-        config = self.write("sentinel.conf", f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\n"
-                                             f"sentinel monitor main {HOST} {primary.port} 1\n")
+        config = self.write(
+            "sentinel.conf",
+            f"port {address.rsplit(':', 1)[1]}\nbind {HOST}\nsentinel monitor main {HOST} {primary.port} 1\n",
+        )
         harness.Server(self, ["redis-server", config, "--sentinel"], address).start()
-        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "main",
-                                    "backends": [address], "busy_timeout": "1s"}})
+        proxy = self.quorate(
+            {"p": {"discovery": "sentinel", "sentinel_name": "main", "backends": [address], "busy_timeout": "1s"}}
+        )
         drill = FaultInjection(self, proxy)
         with Resp(proxy.address()) as client:
             wait_until(lambda: client.ask("SET", "k", 1) == b"OK", "a write")

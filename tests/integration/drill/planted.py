@@ -10,7 +10,7 @@ from harness import connect
 from harness.fakes import FakeMemcached, FakeRedis
 from harness.resp import Resp
 
-DROP = "drop"    # acknowledge a write, and do not pass it on
+DROP = "drop"  # acknowledge a write, and do not pass it on
 TWICE = "twice"  # pass a write on twice
 STALE = "stale"  # answer a read with an older value of its key
 

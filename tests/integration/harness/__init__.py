@@ -192,8 +192,9 @@ class Child:
     def __init__(self, command, log, env=None, stdin=subprocess.DEVNULL, cwd=None):
         self.log_path = log
         with open(log, "ab") as output:
-            self.process = subprocess.Popen(command, preexec_fn=die_with_parent, stdin=stdin,
-                                            stdout=output, stderr=output, env=env, cwd=cwd)
+            self.process = subprocess.Popen(
+                command, preexec_fn=die_with_parent, stdin=stdin, stdout=output, stderr=output, env=env, cwd=cwd
+            )
         self.pid = self.process.pid
 
     def runs(self):
@@ -219,7 +220,9 @@ class Child:
     def is_writing_log(self):
         """quorate writes its log on a thread, which can fall behind on a busy machine."""
         try:
-            return any(re.search(r"\(log\) [RD]", stat.read_text()) for stat in Path(f"/proc/{self.pid}/task").glob("*/stat"))
+            return any(
+                re.search(r"\(log\) [RD]", stat.read_text()) for stat in Path(f"/proc/{self.pid}/task").glob("*/stat")
+            )
         except OSError:  # a thread or the process has ended
             return False
 
@@ -318,8 +321,10 @@ class Quorate(Child):
 
     def get(self, path, token=None):
         """Returns (status, body) for a GET request to the admin port."""
-        request = urllib.request.Request(f"{'https' if self.admin_tls else 'http'}://{self.admin}{path}",
-                                         headers={"Authorization": f"Bearer {token}"} if token else {})
+        request = urllib.request.Request(
+            f"{'https' if self.admin_tls else 'http'}://{self.admin}{path}",
+            headers={"Authorization": f"Bearer {token}"} if token else {},
+        )
         try:
             with urllib.request.urlopen(request, timeout=30 * TIME_FACTOR, context=self.admin_tls) as page:
                 return page.status, page.read().decode()
@@ -349,8 +354,7 @@ class Quorate(Child):
         """Returns the sum of all samples of `name` that have these labels."""
         total = 0
         for sample, value in self.metrics().items():
-            if sample.split("{")[0] == name and all(f'{k}="{v}"' in sample
-                                                    for k, v in labels.items()):
+            if sample.split("{")[0] == name and all(f'{k}="{v}"' in sample for k, v in labels.items()):
                 total += value
         return total
 
@@ -386,9 +390,18 @@ class Quorate(Child):
 
 def run(*command, stdin=None, env=None, timeout=60, cwd=None):
     """Returns the result of running a program: .returncode, and .stdout and .stderr as text."""
-    return subprocess.run([str(word) for word in command], input=stdin, env=env, text=True, cwd=cwd,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                          preexec_fn=die_with_parent, timeout=timeout * TIME_FACTOR, check=False)
+    return subprocess.run(
+        [str(word) for word in command],
+        input=stdin,
+        env=env,
+        text=True,
+        cwd=cwd,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        preexec_fn=die_with_parent,
+        timeout=timeout * TIME_FACTOR,
+        check=False,
+    )
 
 
 class Test(unittest.TestCase):
@@ -416,6 +429,7 @@ class Test(unittest.TestCase):
                 text = "".join(traceback.format_exception(failure.exc_value))
                 self.thread_failures.append(f"the thread {failure.thread.name} has failed:\n{text[-4000:]}")
             threading.__excepthook__(failure)
+
         threading.excepthook = collect
 
     def _end_children(self):
@@ -443,8 +457,11 @@ class Test(unittest.TestCase):
 
     def preload(self, library, **variables):
         """Loads a library of modules/ into the proxies that start from now on."""
-        self.env.update(variables, LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), f"lib{library}.so"),
-                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        self.env.update(
+            variables,
+            LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), f"lib{library}.so"),
+            ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
+        )
 
     def path(self, name):
         return os.path.join(self.folder, name)
@@ -471,8 +488,9 @@ class Test(unittest.TestCase):
             where = ["--bind", HOST, "--port", "0", "--tls-port", address.rsplit(":", 1)[1], *tls.redis_options()]
         else:
             where = ["--bind", HOST, "--port", address.rsplit(":", 1)[1]]
-        return Server(self, [program, *where, "--save", "", "--appendonly", "no", "--dir",
-                             self.folder, *options], address).start()
+        return Server(
+            self, [program, *where, "--save", "", "--appendonly", "no", "--dir", self.folder, *options], address
+        ).start()
 
     def memcached(self, *options, address=None, tls=None):
         address = address or f"{HOST}:{free_port()}"
@@ -482,8 +500,7 @@ class Test(unittest.TestCase):
             where = ["-l", HOST, "-p", address.rsplit(":", 1)[1]]
         where += tls.memcached_options() if tls else []
         user = ["-u", "root"] if os.geteuid() == 0 else []
-        return Server(self, ["memcached", *where, "-U", "0", *user, "-m", "64", "-t", "1", *options],
-                      address).start()
+        return Server(self, ["memcached", *where, "-U", "0", *user, "-m", "64", "-t", "1", *options], address).start()
 
     # -- quorate ---------------------------------------------------------------------------------
 
@@ -493,19 +510,24 @@ class Test(unittest.TestCase):
             pools, tls = self._behind_tls(pools, tls or {}, version)
         text = "".join(f"{key} = {toml(value)}\n" for key, value in (top or {}).items())
         text += "[log]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in (log or {}).items())
-        text += f"[admin]\nlisten = \"{HOST}:{free_port()}\"\n"
+        text += f'[admin]\nlisten = "{HOST}:{free_port()}"\n'
         text += "".join(f"{key} = {toml(value)}\n" for key, value in (admin or {}).items())
         for profile, settings in (tls or {}).items():
             text += f"[tls.{profile}]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in settings.items())
         for pool, settings in pools.items():
             text += f"[pool.{pool}]\n"
-            settings = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                        **long_connect_timeout(settings), **settings}
+            settings = {
+                "protocol": "redis",
+                "listen": f"{HOST}:{free_port()}",
+                **long_connect_timeout(settings),
+                **settings,
+            }
             text += "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         return self.write(name, text)
 
     def _behind_tls(self, pools, profiles, version):
         from harness.certificates import Authority  # that module imports this one
+
         ca = Authority(self.folder)
         changed = {}
         for pool, settings in pools.items():
@@ -524,8 +546,9 @@ class Test(unittest.TestCase):
 
     def quorate_with(self, config, ready=True):
         number = len(self.proxies)
-        proxy = Quorate(config, self.path(f"ready-{number}"), self.path(f"quorate-{number}.log"),
-                        self.env, flags=self.run_flags)
+        proxy = Quorate(
+            config, self.path(f"ready-{number}"), self.path(f"quorate-{number}.log"), self.env, flags=self.run_flags
+        )
         self.proxies.append(proxy)
         proxy.wait_for_start()
         if ready:
@@ -538,9 +561,11 @@ class Test(unittest.TestCase):
         with open(path + ".new", "w") as file:
             file.write(f"{seconds:+}\n")
         os.replace(path + ".new", path)
-        return {"LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libwrong_clock.so"),
-                "WRONG_CLOCK_FILE": path,
-                "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        return {
+            "LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libwrong_clock.so"),
+            "WRONG_CLOCK_FILE": path,
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
+        }
 
     def redis_pool(self, count=3, workers=2, **settings):
         """Returns (quorate, [redis-server …]) with one pool "p"."""
@@ -550,16 +575,28 @@ class Test(unittest.TestCase):
 
     def memcached_pool(self, count=3, workers=2, options=(), **settings):
         servers = [self.memcached(*options) for _ in range(count)]
-        proxy = self.quorate({"p": {"protocol": "memcached",
-                                    "backends": [s.address for s in servers], **settings}}, workers)
+        proxy = self.quorate(
+            {"p": {"protocol": "memcached", "backends": [s.address for s in servers], **settings}}, workers
+        )
         return proxy, servers
 
     def owners(self, proxy, keys, pool="p"):
         """Returns {key: backend address}, according to `quorate ring where`."""
         found = {}
         for begin in range(0, len(keys), 1000):
-            done = run(QUORATE, "ring", "where", *keys[begin:begin + 1000], "--config",
-                       proxy.config, "-p", pool, "-o", "json", timeout=120)
+            done = run(
+                QUORATE,
+                "ring",
+                "where",
+                *keys[begin : begin + 1000],
+                "--config",
+                proxy.config,
+                "-p",
+                pool,
+                "-o",
+                "json",
+                timeout=120,
+            )
             self.assertEqual(done.returncode, 0, done.stderr)
             for one in json.loads(done.stdout):
                 found[one["key"]] = one["address"]
@@ -637,8 +674,10 @@ def main(module=None):
 
     def is_wanted(test):
         is_slow = any(getattr(owner, "is_slow", False) for owner in (test, getattr(test, test._testMethodName)))
-        return (os.environ.get("QUORATE_CASES") != ("quick" if is_slow else "slow")
-                and (not words or any(word.replace(" ", "_") in f"{type(test).__name__}.{test._testMethodName}" for word in words)))
+        return os.environ.get("QUORATE_CASES") != ("quick" if is_slow else "slow") and (
+            not words
+            or any(word.replace(" ", "_") in f"{type(test).__name__}.{test._testMethodName}" for word in words)
+        )
 
     def chosen(tests):
         for one in tests:

@@ -16,11 +16,25 @@ import time
 
 from harness import TIME_FACTOR, die_with_parent, wait_until
 
-OPTIONS = ["--headless", "--remote-debugging-pipe", "--no-sandbox", "--no-zygote", "--disable-gpu",
-           "--disable-dev-shm-usage", "--no-first-run", "--disable-extensions", "--disable-sync",
-           "--disable-background-networking", "--disable-component-update", "--disable-breakpad",
-           "--disable-crash-reporter", "--password-store=basic", "--hide-scrollbars",
-           "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*", "--proxy-server=127.0.0.1:1"]
+OPTIONS = [
+    "--headless",
+    "--remote-debugging-pipe",
+    "--no-sandbox",
+    "--no-zygote",
+    "--disable-gpu",
+    "--disable-dev-shm-usage",
+    "--no-first-run",
+    "--disable-extensions",
+    "--disable-sync",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-breakpad",
+    "--disable-crash-reporter",
+    "--password-store=basic",
+    "--hide-scrollbars",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*",
+    "--proxy-server=127.0.0.1:1",
+]
 KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowDown": 40}
 
 
@@ -38,9 +52,14 @@ class Browser:
 
         self.process = subprocess.Popen(
             ["chromium", *OPTIONS, f"--user-data-dir={self.folder}", "about:blank"],
-            preexec_fn=prepare, close_fds=False, start_new_session=True, stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-            env={"PATH": os.environ["PATH"], "HOME": self.folder, "TMPDIR": self.folder})
+            preexec_fn=prepare,
+            close_fds=False,
+            start_new_session=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={"PATH": os.environ["PATH"], "HOME": self.folder, "TMPDIR": self.folder},
+        )
         os.close(commands)
         os.close(answers)
         self.unread = b""
@@ -98,8 +117,7 @@ class Tab:
 
     def events(self, method):
         self.call("Browser.getVersion")  # reads the events so far
-        return [one["params"] for one in self.browser.events.get(self.session, [])
-                if one["method"] == method]
+        return [one["params"] for one in self.browser.events.get(self.session, []) if one["method"] == method]
 
     def go(self, url):
         loads = len(self.events("Page.loadEventFired"))
@@ -122,14 +140,17 @@ class Tab:
 
     def wait_for(self, selector, *words):
         """Waits until the elements show all `words`."""
+
         def shown():
             text = self.text(selector)
             return text and all(word in text for word in words)
+
         try:
             wait_until(shown, f"{words} in {selector}", 40)
         except AssertionError as problem:
-            raise AssertionError(f"{problem}, which has {self.text(selector)[:2000]!r}; "
-                                 f"errors: {self.errors()[:5]}") from None
+            raise AssertionError(
+                f"{problem}, which has {self.text(selector)[:2000]!r}; errors: {self.errors()[:5]}"
+            ) from None
 
     def press(self, key):
         event = {"key": key, "windowsVirtualKeyCode": KEY_CODES[key]}
@@ -138,11 +159,13 @@ class Tab:
 
     def click(self, selector):
         """Moves the mouse to the middle of the first element that matches, and clicks."""
-        x, y = self.run(f"""{{
+        x, y = self.run(
+            f"""{{
             const element = document.querySelector({json.dumps(selector)});
             element.scrollIntoView({{block: 'nearest'}});
             const box = element.getBoundingClientRect();
-            [box.x + box.width / 2, box.y + box.height / 2]}}""")
+            [box.x + box.width / 2, box.y + box.height / 2]}}"""
+        )
         self.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
         for step in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=step, x=x, y=y, button="left", clickCount=1)
@@ -162,19 +185,21 @@ class Tab:
         self.call("Input.insertText", text=text)
 
     def resize(self, width, height=900):
-        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height,
-                  deviceScaleFactor=1, mobile=False)
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
 
     def prefer(self, scheme, media=""):
         """`scheme` is "light" or "dark"; `media` may be "print"."""
-        self.call("Emulation.setEmulatedMedia", media=media,
-                  features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.call(
+            "Emulation.setEmulatedMedia", media=media, features=[{"name": "prefers-color-scheme", "value": scheme}]
+        )
 
     def errors(self):
         """Returns the exceptions, and the errors in the console."""
-        return ([str(one["exceptionDetails"]) for one in self.events("Runtime.exceptionThrown")] +
-                [f"{one['entry']['text']} {one['entry'].get('url', '')}"
-                 for one in self.events("Log.entryAdded") if one["entry"]["level"] == "error"])
+        return [str(one["exceptionDetails"]) for one in self.events("Runtime.exceptionThrown")] + [
+            f"{one['entry']['text']} {one['entry'].get('url', '')}"
+            for one in self.events("Log.entryAdded")
+            if one["entry"]["level"] == "error"
+        ]
 
     def screenshot(self, path, **clip):
         """`clip` may limit the width or the height."""

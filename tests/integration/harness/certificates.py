@@ -39,10 +39,16 @@ def _subject(common_name):
 def _unsigned(subject, issuer, key, days):
     now = datetime.datetime.now(datetime.timezone.utc)
     begin, end = (now + datetime.timedelta(days=day) for day in days)
-    return (x509.CertificateBuilder().subject_name(subject).issuer_name(issuer)
-            .public_key(key.public_key()).serial_number(x509.random_serial_number())
-            .not_valid_before(begin).not_valid_after(end)
-            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False))
+    return (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(issuer)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(begin)
+        .not_valid_after(end)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False)
+    )
 
 
 def _write(folder, suffix, content):
@@ -79,8 +85,15 @@ class Authority:
     def intermediate(self, name="test intermediate", days=(-1, 3650)):
         return Authority(self.folder, name, days, parent=self)
 
-    def issue(self, common_name="server", names=(HOST, "localhost"), days=(-1, 365),
-              usages=("server", "client"), kind="ecdsa", password=None):
+    def issue(
+        self,
+        common_name="server",
+        names=(HOST, "localhost"),
+        days=(-1, 365),
+        usages=("server", "client"),
+        kind="ecdsa",
+        password=None,
+    ):
         """Returns a Certificate. `names` are the subject alternative names: DNS names, IP addresses,
         URIs and e-mail addresses. `kind` is "ecdsa" (P-256) or "rsa". A `password` encrypts the key."""
         key = rsa.generate_private_key(65537, 2048) if kind == "rsa" else ec.generate_private_key(ec.SECP256R1())
@@ -92,8 +105,11 @@ class Authority:
             unsigned = unsigned.add_extension(x509.ExtendedKeyUsage(USAGES[one] for one in usages), False)
         cipher = serialization.BestAvailableEncryption(password.encode()) if password else serialization.NoEncryption()
         key_pem = key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, cipher)
-        return Certificate(_write(self.folder, ".pem", self._sign(unsigned) + self._intermediates),
-                           _write(self.folder, ".key", key_pem), self.ca)
+        return Certificate(
+            _write(self.folder, ".pem", self._sign(unsigned) + self._intermediates),
+            _write(self.folder, ".key", key_pem),
+            self.ca,
+        )
 
     def client(self, certificate=None, version=None):
         """Returns an ssl context that trusts this CA and shows the optional `certificate`. `version`
@@ -135,8 +151,18 @@ class Certificate:
 
     def redis_options(self):
         """Returns the options of a redis-server that asks its clients for no certificate."""
-        return ["--tls-cert-file", self.certificate, "--tls-key-file", self.key,
-                "--tls-ca-cert-file", self.ca, "--tls-auth-clients", "no", "--tls-replication", "yes"]
+        return [
+            "--tls-cert-file",
+            self.certificate,
+            "--tls-key-file",
+            self.key,
+            "--tls-ca-cert-file",
+            self.ca,
+            "--tls-auth-clients",
+            "no",
+            "--tls-replication",
+            "yes",
+        ]
 
     def memcached_options(self):
         return ["-Z", "-o", f"ssl_chain_cert={self.certificate},ssl_key={self.key},ssl_ca_cert={self.ca}"]

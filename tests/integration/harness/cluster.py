@@ -24,8 +24,10 @@ class Member:
         self.admin = f"{HOST}:{free_port()}"
         self.data_dir = cluster.get("data_dir")
         self.cluster = cluster
-        self.pools = {pool: {"protocol": "redis", "listen": f"{HOST}:{free_port()}", **settings}
-                      for pool, settings in pools.items()}
+        self.pools = {
+            pool: {"protocol": "redis", "listen": f"{HOST}:{free_port()}", **settings}
+            for pool, settings in pools.items()
+        }
         for settings in self.pools.values():
             if test.reads_failures and settings["protocol"] == "redis":
                 settings.setdefault("close_on_failure", False)
@@ -38,9 +40,8 @@ class Member:
     def write_config(self):
         top = {"workers": self.test.workers, **self.test.top}
         text = "".join(f"{key} = {toml(value)}\n" for key, value in top.items())
-        text += f"[admin]\nlisten = \"{self.admin}\"\n[cluster]\n"
-        text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items()
-                        if value is not None)
+        text += f'[admin]\nlisten = "{self.admin}"\n[cluster]\n'
+        text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items() if value is not None)
         for profile, settings in self.tls.items():
             text += f"[tls.{profile}]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         for pool, settings in self.pools.items():
@@ -51,9 +52,14 @@ class Member:
 
     def start(self):
         number = len(self.test.proxies)
-        self.proxy = Quorate(self.config, self.test.path(f"ready-{number}"),
-                             self.test.path(f"{self.name}-{number}.log"), self.test.env, self.program,
-                             self.test.run_flags)
+        self.proxy = Quorate(
+            self.config,
+            self.test.path(f"ready-{number}"),
+            self.test.path(f"{self.name}-{number}.log"),
+            self.test.env,
+            self.program,
+            self.test.run_flags,
+        )
         self.test.proxies.append(self.proxy)
         self.proxy.wait_for_start()
         return self
@@ -116,8 +122,11 @@ class Member:
             with open(os.path.join(self.test.folder, "quorate", f"admin-{port}.token")) as file:
                 token = file.read().strip()
             request = urllib.request.Request(
-                f"http://{self.admin}/api/v1/change", data=json.dumps(body).encode(),
-                headers={"Authorization": f"Bearer {token}"}, method="POST")
+                f"http://{self.admin}/api/v1/change",
+                data=json.dumps(body).encode(),
+                headers={"Authorization": f"Bearer {token}"},
+                method="POST",
+            )
             with urllib.request.urlopen(request, timeout=timeout * TIME_FACTOR) as page:
                 return page.status, json.loads(page.read())
         except urllib.error.HTTPError as error:
@@ -133,13 +142,15 @@ class Member:
 
 class ClusterTest(Test):
     # Election times scale with TIME_FACTOR, because sanitizer builds are slow.
-    TIMES = {"election_timeout": f"{int(250 * TIME_FACTOR)}ms",
-             "heartbeat_interval": f"{int(50 * TIME_FACTOR)}ms",
-             "probe_timeout": f"{int(250 * TIME_FACTOR)}ms"}
+    TIMES = {
+        "election_timeout": f"{int(250 * TIME_FACTOR)}ms",
+        "heartbeat_interval": f"{int(50 * TIME_FACTOR)}ms",
+        "probe_timeout": f"{int(250 * TIME_FACTOR)}ms",
+    }
     other_pools = {}  # pools that every member has besides "p"
-    workers = 1       # workers per member
+    workers = 1  # workers per member
     program = QUORATE  # the program that a new member runs
-    top = {}          # other keys at the top of each member's file
+    top = {}  # other keys at the top of each member's file
     # Most tests must tell a failed command from an unknown one, so their pools have
     # close_on_failure = false. Without this, the pools have their default.
     reads_failures = True
@@ -153,18 +164,24 @@ class ClusterTest(Test):
         observer = cluster.get("role") == "observer"
         settings = {"member": member_name, "secret": SECRET, **self.TIMES, **cluster}
         if not observer:
-            settings = {"listen": f"{HOST}:{free_port()}", "data_dir": self.path(f"data-{member_name}"),
-                        **settings}
-        return Member(self, member_name, settings, self.other_pools if pool is None else {"p": pool, **self.other_pools})
+            settings = {"listen": f"{HOST}:{free_port()}", "data_dir": self.path(f"data-{member_name}"), **settings}
+        return Member(
+            self, member_name, settings, self.other_pools if pool is None else {"p": pool, **self.other_pools}
+        )
 
     def founders(self, names, pool, links, **cluster):
         listen = {name: f"{HOST}:{free_port()}" for name in names}
-        known = {name: links.front(name, address) if links else address
-                 for name, address in listen.items()}
-        members = [self.member(name, pool, listen=listen[name],
-                               bootstrap=[f"{one}={address}" for one, address in known.items()],
-                               **cluster)
-                   for name in names]
+        known = {name: links.front(name, address) if links else address for name, address in listen.items()}
+        members = [
+            self.member(
+                name,
+                pool,
+                listen=listen[name],
+                bootstrap=[f"{one}={address}" for one, address in known.items()],
+                **cluster,
+            )
+            for name in names
+        ]
         return [member.start() for member in members]
 
     def found(self, names, pool, links=None, **cluster):
@@ -196,16 +213,17 @@ class ClusterTest(Test):
 
     def leader(self, members):
         """Returns the leader, once all running members agree on it."""
+
         def agreed():
             running = [one for one in members if one.runs()]
             statuses = {one.name: one.member_status() for one in running}
             leaders = [name for name, one in statuses.items() if one["is_leader"] and one["has_leader"]]
             if len(leaders) != 1:
                 return None
-            if any(one["leader"] != leaders[0] for one in statuses.values()
-                   if one["role"] == "voter"):
+            if any(one["leader"] != leaders[0] for one in statuses.values() if one["role"] == "voter"):
                 return None
             return next(one for one in running if one.name == leaders[0])
+
         return wait_until(agreed, "one leader that all know")
 
     def wait_for_voters(self, members, names):
@@ -216,8 +234,8 @@ class ClusterTest(Test):
                     rows = one.members()
                     if rows:
                         break
-            return sorted(name for name, row in rows.items()
-                          if row["state"] in ("voter", "leader")) == sorted(names)
+            return sorted(name for name, row in rows.items() if row["state"] in ("voter", "leader")) == sorted(names)
+
         wait_until(voters, f"the voters to be {names}")
 
     def ok(self, done):

@@ -29,10 +29,14 @@ class Counter(Background):
     def round(self, count):
         """Returns the commands of a round and their replies."""
         if self.in_transactions:
-            return ([("MULTI",), *[("INCR", key) for key in self.keys], ("EXEC",)],
-                    [b"OK", *[b"QUEUED"] * len(self.keys), [count] * len(self.keys)])
-        return ([*[("INCR", key) for key in self.keys], ("GET", self.keys[count % KEYS])],
-                [*[count] * KEYS, b"%d" % count])
+            return (
+                [("MULTI",), *[("INCR", key) for key in self.keys], ("EXEC",)],
+                [b"OK", *[b"QUEUED"] * len(self.keys), [count] * len(self.keys)],
+            )
+        return (
+            [*[("INCR", key) for key in self.keys], ("GET", self.keys[count % KEYS])],
+            [*[count] * KEYS, b"%d" % count],
+        )
 
     def loop(self):
         with self.client:
@@ -53,17 +57,21 @@ class CountingLoad:
 
     def __init__(self, test, members, has_transactions=True):
         self.test = test
-        self.counters = [Counter(member.proxy.address(pool), in_transactions)
-                         for member in members for pool in member.pools
-                         for in_transactions in ((False, True) if pool == "p" and has_transactions else (False,))]
+        self.counters = [
+            Counter(member.proxy.address(pool), in_transactions)
+            for member in members
+            for pool in member.pools
+            for in_transactions in ((False, True) if pool == "p" and has_transactions else (False,))
+        ]
         test.addCleanup(self.stop)
         self.goes_on()
 
     def goes_on(self):
         """Waits until every client has done some more rounds, and fails on any wrong reply."""
         goals = [(one, one.rounds + 5) for one in self.counters]
-        wait_until(lambda: all(one.rounds >= goal or one.problem for one, goal in goals),
-                   "all clients to be served", 40)
+        wait_until(
+            lambda: all(one.rounds >= goal or one.problem for one, goal in goals), "all clients to be served", 40
+        )
         self.judge()
 
     def judge(self):

@@ -17,10 +17,10 @@ from harness.tcp import TcpRelay, TcpServer
 
 SERVE = "serve"
 DROP_BEFORE = "drop before"  # close without executing the command
-DROP_AFTER = "drop after"    # execute, then close without a reply
+DROP_AFTER = "drop after"  # execute, then close without a reply
 HALF_REPLY = "half a reply"  # execute, send part of the reply, then close
-GARBAGE = "garbage"          # execute, then send an invalid reply
-STALL = "stall"              # execute, then never reply on this connection again
+GARBAGE = "garbage"  # execute, then send an invalid reply
+STALL = "stall"  # execute, then never reply on this connection again
 
 
 def serve(words, connection):
@@ -45,8 +45,7 @@ class Fake(TcpServer):
         """Returns how many executed commands begin with these words."""
         wanted = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         with self.lock:
-            return sum(1 for _, done in self.executed
-                       if [done[0].upper(), *done[1:len(wanted)]] == wanted)
+            return sum(1 for _, done in self.executed if [done[0].upper(), *done[1 : len(wanted)]] == wanted)
 
     def serve(self, connection, number):
         try:
@@ -73,7 +72,7 @@ class Fake(TcpServer):
             if how == DROP_AFTER:
                 return
             if how == HALF_REPLY:
-                connection.sendall(reply[:max(1, len(reply) // 2)])
+                connection.sendall(reply[: max(1, len(reply) // 2)])
                 return
             if how == GARBAGE:
                 connection.sendall(b"?\0nonsense\r\n" * 3)
@@ -165,8 +164,7 @@ class FakeMemcached(Fake):
             return b"VERSION 1.6.18\r\n"
         if name in (b"get", b"gets"):
             found = [(key, self.data[key]) for key in args if key in self.data]
-            return b"".join(b"VALUE %s 0 %d\r\n%s\r\n" % (key, len(value), value)
-                            for key, value in found) + b"END\r\n"
+            return b"".join(b"VALUE %s 0 %d\r\n%s\r\n" % (key, len(value), value) for key, value in found) + b"END\r\n"
         if name == b"set":
             self.data[args[0]] = args[-1]
             return b"STORED\r\n"

@@ -56,8 +56,10 @@ class Firewall:
         self._nft(f"add rule inet test departures tcp flags == syn meta skgid {group} ct mark set {group}")
         path = os.path.join(self.folder, f"host-{host}")
         with open(path, "w") as file:
-            file.write(f"#!/bin/sh\nexec setpriv --regid {group} --clear-groups --pdeathsig KILL "
-                       f'{shlex.quote(shutil.which(program))} "$@"\n')
+            file.write(
+                f"#!/bin/sh\nexec setpriv --regid {group} --clear-groups --pdeathsig KILL "
+                f'{shlex.quote(shutil.which(program))} "$@"\n'
+            )
         os.chmod(path, 0o700)
         return path
 
@@ -83,9 +85,13 @@ class Firewall:
     def _apply(self):
         rules = ["flush chain inet test cuts"]
         for (sender, receiver), match in sorted(self.dropped.items()):
-            for dialer, dialed, way in ((sender, receiver, "original tcp dport"),
-                                        (receiver, sender, "reply tcp sport")):
+            for dialer, dialed, way in (
+                (sender, receiver, "original tcp dport"),
+                (receiver, sender, "reply tcp sport"),
+            ):
                 if dialed in self.ports:
-                    rules.append(f"add rule inet test cuts ct mark {self.groups[dialer]} "
-                                 f"ct direction {way} {{ {self.ports[dialed]} }} {match} drop")
+                    rules.append(
+                        f"add rule inet test cuts ct mark {self.groups[dialer]} "
+                        f"ct direction {way} {{ {self.ports[dialed]} }} {match} drop"
+                    )
         self._nft("\n".join(rules))

@@ -23,4 +23,6 @@ class Guide:
 
     def commands(self):
         """Returns (command, printed output) for each line with a prompt in the `console` blocks."""
-        return [found for text in self.blocks("console") for found in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M)]
+        return [
+            found for text in self.blocks("console") for found in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M)
+        ]

@@ -53,10 +53,10 @@ class Client(Background):
         if kind == "log":
             return self.draw.choice([("APPEND", b"<" + value + b">"), ("GET",)])
         if kind == "hash":
-            return self.draw.choice([("HSET", b"f%d" % self.draw.randrange(3), value),
-                                     ("HGETALL",)])
-        return self.draw.choice([("SET", value), ("SET", value), ("GET",), ("GET",), ("GET",),
-                                 ("DEL",), ("SETNX", value), ("GETDEL",)])
+            return self.draw.choice([("HSET", b"f%d" % self.draw.randrange(3), value), ("HGETALL",)])
+        return self.draw.choice(
+            [("SET", value), ("SET", value), ("GET",), ("GET",), ("GET",), ("DEL",), ("SETNX", value), ("GETDEL",)]
+        )
 
     def turn(self):
         record = self.record
@@ -91,9 +91,18 @@ class Client(Background):
 class Record:
     """The running clients and their recorded operations."""
 
-    def __init__(self, addresses, clients=8, keys=40, seed=1, pause=0.002, client_timeout=8,
-                 new_keys_every=5.0, refusals=CERTAINLY_NOT,
-                 kinds=("register", "register", "counter", "log", "hash")):
+    def __init__(
+        self,
+        addresses,
+        clients=8,
+        keys=40,
+        seed=1,
+        pause=0.002,
+        client_timeout=8,
+        new_keys_every=5.0,
+        refusals=CERTAINLY_NOT,
+        kinds=("register", "register", "counter", "log", "hash"),
+    ):
         self.kinds = kinds
         self.refusals = refusals
         self.addresses = addresses
@@ -122,8 +131,9 @@ class Record:
 
     def note(self, key, operation, outcome):
         with self.lock:
-            self.times.append((operation.call, operation.end if operation.end != float("inf")
-                               else time.monotonic(), outcome))
+            self.times.append(
+                (operation.call, operation.end if operation.end != float("inf") else time.monotonic(), outcome)
+            )
             self.counts[outcome] += 1
             reads = operation.command[0] in ("GET", "HGETALL")
             if outcome == "refused" or (outcome == "unknown" and reads):
@@ -154,8 +164,7 @@ class Record:
 
     def longest_pause(self, begin, end):
         """Returns the longest time within [begin, end] without an acknowledged operation."""
-        marks = sorted(one for _, one, outcome in self.times
-                       if outcome == "acknowledged" and begin <= one <= end)
+        marks = sorted(one for _, one, outcome in self.times if outcome == "acknowledged" and begin <= one <= end)
         marks = [begin, *marks, end]
         return max(b - a for a, b in zip(marks, marks[1:]))
 
@@ -174,6 +183,5 @@ class Record:
                 test.fail(f"{key}: no order of these explains what clients were told:\n{rows}")
         test.assertEqual(given_up, 0, "histories that could not be judged in time")
         total = self.count()
-        parts = ", ".join(f"{self.count(one)} {one}" for one in
-                          ("acknowledged", "refused", "unknown"))
+        parts = ", ".join(f"{self.count(one)} {one}" for one in ("acknowledged", "refused", "unknown"))
         return f"      {len(self.operations)} keys, {total} operations: {parts}"

@@ -42,8 +42,11 @@ class Verdicts(unittest.TestCase):
         self.refused((0, 1, ("INCR",), 1), (2, 3, ("INCR",), 1))
 
     def test_a_hash_keeps_its_fields(self):
-        self.fits((0, 1, ("HSET", b"f", b"1"), 1), (2, 3, ("HSET", b"g", b"2"), 1),
-                  (4, 5, ("HGETALL",), {b"f": b"1", b"g": b"2"}))
+        self.fits(
+            (0, 1, ("HSET", b"f", b"1"), 1),
+            (2, 3, ("HSET", b"g", b"2"), 1),
+            (4, 5, ("HGETALL",), {b"f": b"1", b"g": b"2"}),
+        )
         self.refused((0, 1, ("HSET", b"f", b"1"), 1), (2, 3, ("HSET", b"f", b"2"), 1))
 
     def test_random_histories_of_one_register_pass_and_lose_one_write_and_fail(self):
@@ -51,8 +54,7 @@ class Verdicts(unittest.TestCase):
             draw = random.Random(seed)
             operations, state = self.run_register(draw)
             self.assertIsNone(explain(operations), seed)
-            acknowledged = [one for one in operations
-                            if one.command[0] == "APPEND" and one.result is not UNKNOWN]
+            acknowledged = [one for one in operations if one.command[0] == "APPEND" and one.result is not UNKNOWN]
             if not acknowledged or state is None:
                 continue
             # The final read lacks an acknowledged append.
@@ -71,8 +73,7 @@ class Verdicts(unittest.TestCase):
             effect = call + draw.random()
             end = effect + draw.random()
             clock[client] = end
-            command = draw.choice([("GET",), ("APPEND", b"<%d>" % number),
-                                   ("APPEND", b"<%d>" % number)])
+            command = draw.choice([("GET",), ("APPEND", b"<%d>" % number), ("APPEND", b"<%d>" % number)])
             plan.append((effect, call, end, command))
         state = None
         operations = []

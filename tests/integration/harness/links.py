@@ -23,14 +23,14 @@ def dialer_of(data):
     if len(data) < 5:
         return None
     length, kind = struct.unpack_from("<IB", data)
-    if kind != HELLO or data[5:13] != MAGIC[:len(data[5:13])]:
+    if kind != HELLO or data[5:13] != MAGIC[: len(data[5:13])]:
         return ""
     if len(data) < 4 + length:
         return None
     at = 5 + len(MAGIC) + 2 + 2 + 4 + 16 + 8 + 32  # versions, flags, cluster id, member, nonce
     for _ in range(2):  # the cluster name, then the member name
-        size, = struct.unpack_from("<I", data, at)
-        text = data[at + 4:at + 4 + size]
+        (size,) = struct.unpack_from("<I", data, at)
+        text = data[at + 4 : at + 4 + size]
         at += 4 + size
     return text.decode()
 
@@ -50,7 +50,7 @@ class Pair:
 
     def __init__(self, dialed, member, owner):
         self.member = member  # the dialed member
-        self.dialer = None    # unknown until the hello arrives
+        self.dialer = None  # unknown until the hello arrives
         self.ways = (Way(dialed, owner), Way(owner, dialed))
 
     def names(self, way):
@@ -246,7 +246,7 @@ class Links:
     def _write(way):
         try:
             while way.pending:
-                del way.pending[:way.target.send(way.pending)]
+                del way.pending[: way.target.send(way.pending)]
         except BlockingIOError:
             pass
         except OSError:

@@ -29,17 +29,31 @@ class Peer:
     hello of release 0.1.0. A `drill_link` carries only notes about drills. `tls` is an ssl
     context."""
 
-    def __init__(self, address, secret, member=0, restricted=False, program=(0xFFFF, b"hostile"),
-                 drill_link=False, tls=None, name=b"hostile"):
+    def __init__(
+        self,
+        address,
+        secret,
+        member=0,
+        restricted=False,
+        program=(0xFFFF, b"hostile"),
+        drill_link=False,
+        tls=None,
+        name=b"hostile",
+    ):
         self.socket = connect(address, tls=tls)
         self.tls = tls
         self.file = self.socket.makefile("rb")
         self.sent = 0
         self.received = b""
         own = X25519PrivateKey.generate()
-        hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted | drill_link << 1, member) +
-                 own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw) +
-                 counted(b"quorate") + counted(name) + counted(b""))
+        hello = (
+            b"QUORATE\n"
+            + struct.pack("<HHI16xQ", 1, 3, restricted | drill_link << 1, member)
+            + own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
+            + counted(b"quorate")
+            + counted(name)
+            + counted(b"")
+        )
         if program:
             hello += struct.pack("<H", program[0]) + counted(program[1])
         self.socket.sendall(frame(HELLO, hello))
@@ -75,7 +89,7 @@ class Peer:
             self.socket.sendall(data)
             return
         for at in range(0, len(data), RECORD_BYTES):
-            part = data[at:at + RECORD_BYTES]
+            part = data[at : at + RECORD_BYTES]
             tag = self.cipher.encrypt(struct.pack("<Q4x", self.sent), b"", part)
             self.sent += 1
             self.socket.sendall(frame(RECORD, part + tag))

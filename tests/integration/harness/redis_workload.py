@@ -346,9 +346,19 @@ CLUSTER INFO
 """
 
 TYPES = {
-    "strings": STRINGS, "bitmaps": BITMAPS, "hashes": HASHES, "lists": LISTS, "sets": SETS,
-    "sorted sets": ZSETS, "streams": STREAMS, "hyperloglog": HYPERLOGLOG, "geo": GEO,
-    "expiry": EXPIRY, "generic": GENERIC, "scripting": SCRIPTING, "transactions": TRANSACTIONS,
+    "strings": STRINGS,
+    "bitmaps": BITMAPS,
+    "hashes": HASHES,
+    "lists": LISTS,
+    "sets": SETS,
+    "sorted sets": ZSETS,
+    "streams": STREAMS,
+    "hyperloglog": HYPERLOGLOG,
+    "geo": GEO,
+    "expiry": EXPIRY,
+    "generic": GENERIC,
+    "scripting": SCRIPTING,
+    "transactions": TRANSACTIONS,
 }
 
 SCRIPTS = [
@@ -373,15 +383,30 @@ SCRIPTS = [
 
 LIBRARIES = {
     "first": "#!lua name=first\nredis.register_function('f1', function(keys, args) return args[1] end)"
-             "\nredis.register_function('f2', function(keys) return redis.call('INCR', keys[1]) end)",
+    "\nredis.register_function('f2', function(keys) return redis.call('INCR', keys[1]) end)",
     "second": "#!lua name=second\nredis.register_function{function_name='g1', callback=function(keys)"
-              " return redis.call('GET', keys[1]) end, flags={'no-writes'}}",
+    " return redis.call('GET', keys[1]) end, flags={'no-writes'}}",
     "broken": "#!lua name=broken\nnonsense",
 }
 
 # Replies in an order that depends on a server's random hash seed.
-UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS", "KEYS", "HSCAN",
-             "SSCAN", "ZSCAN", "SPOP", "FUNCTION", "SORT", "SORT_RO"}
+UNORDERED = {
+    "SMEMBERS",
+    "SUNION",
+    "SINTER",
+    "SDIFF",
+    "HGETALL",
+    "HKEYS",
+    "HVALS",
+    "KEYS",
+    "HSCAN",
+    "SSCAN",
+    "ZSCAN",
+    "SPOP",
+    "FUNCTION",
+    "SORT",
+    "SORT_RO",
+}
 # Replies that depend on the clock: numbers may differ by two seconds.
 TIMED = {"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME", "XINFO", "XPENDING", "TIME", "OBJECT"}
 # Replies with random content: only the number of elements is compared.
@@ -463,7 +488,7 @@ class Workload:
         # A "(" and the following id form one argument.
         for i in range(len(words) - 1, 0, -1):
             if words[i - 1] == "(" and isinstance(words[i], str):
-                words[i - 1:i + 1] = ["(" + words[i]]
+                words[i - 1 : i + 1] = ["(" + words[i]]
 
     def spoil(self, words):
         """Returns the command with a missing, extra or invalid argument."""
@@ -477,13 +502,32 @@ class Workload:
         elif how == 2 and place > 0:
             words[place] = self.soup()
         else:
-            del words[max(1, place):]
+            del words[max(1, place) :]
         return words
 
     def soup(self):
-        return self.random.choice([b"", b"0", b"-1", b"abc", b"1.5", b"NX", b"LIMIT", b"WITHSCORES",
-                                   b"99999999999999999999", b"-9223372036854775808", b"\xff\x00\r\n",
-                                   b"(1", b"[a", b"+inf", b"nan", b"{a}k1", b"COUNT", b"GET"])
+        return self.random.choice(
+            [
+                b"",
+                b"0",
+                b"-1",
+                b"abc",
+                b"1.5",
+                b"NX",
+                b"LIMIT",
+                b"WITHSCORES",
+                b"99999999999999999999",
+                b"-9223372036854775808",
+                b"\xff\x00\r\n",
+                b"(1",
+                b"[a",
+                b"+inf",
+                b"nan",
+                b"{a}k1",
+                b"COUNT",
+                b"GET",
+            ]
+        )
 
     # -- placeholders ----------------------------------------------------------------------------
 
@@ -507,7 +551,7 @@ class Workload:
         return f"f{self.random.randrange(12)}"
 
     def number(self):
-        return self.random.choice([0, 1, -1, 2, 10, -7, 100, 2**31, 2**63 - 1, -2**63, 2**63])
+        return self.random.choice([0, 1, -1, 2, 10, -7, 100, 2**31, 2**63 - 1, -(2**63), 2**63])
 
     def float(self):
         return self.random.choice(["0", "1.5", "-2.25", "3e2", "1e-3", "inf", "10", "x"])
@@ -528,7 +572,7 @@ class Workload:
         return self.random.choice([1000, 2000, 100000])
 
     def bad_ttl(self):
-        return self.random.choice([0, -1, -1000, 2**63 - 1, -2**63, 2**63, "x", ""])
+        return self.random.choice([0, -1, -1000, 2**63 - 1, -(2**63), 2**63, "x", ""])
 
     def bit(self):
         return self.random.choice([0, 1, 1, 0, 2])
@@ -538,9 +582,14 @@ class Workload:
 
     def bitfield(self):
         kind, offset = self.bittype(), self.random.choice([0, 8, "#1", "#2", 100])
-        return self.random.choice([["GET", kind, offset], ["SET", kind, offset, self.number()],
-                                   ["INCRBY", kind, offset, self.number()],
-                                   ["OVERFLOW", self.random.choice(["SAT", "WRAP", "FAIL"])]])
+        return self.random.choice(
+            [
+                ["GET", kind, offset],
+                ["SET", kind, offset, self.number()],
+                ["INCRBY", kind, offset, self.number()],
+                ["OVERFLOW", self.random.choice(["SAT", "WRAP", "FAIL"])],
+            ]
+        )
 
     def pattern(self):
         return self.random.choice(["*", "*1*", "f?", "[mf]1*", "none"])
@@ -556,8 +605,9 @@ class Workload:
 
     def next_id(self):
         self.last_id += self.random.choice([0, 1, 1, 1, 2])
-        return self.random.choice([f"{self.last_id}-{self.random.randrange(1, 4)}",
-                                   f"{self.last_id}-*", f"{self.last_id}"])
+        return self.random.choice(
+            [f"{self.last_id}-{self.random.randrange(1, 4)}", f"{self.last_id}-*", f"{self.last_id}"]
+        )
 
     def id(self):
         return f"{self.random.randrange(0, self.last_id + 2)}-{self.random.randrange(3)}"
@@ -595,6 +645,7 @@ class Workload:
 
 # -- comparing -----------------------------------------------------------------------------------
 
+
 class _Reader:
     """Parses a raw reply into a tree: (type and first line, [children])."""
 
@@ -603,11 +654,11 @@ class _Reader:
 
     def tree(self):
         end = self.raw.index(b"\r\n", self.at)
-        line = self.raw[self.at:end]
+        line = self.raw[self.at : end]
         self.at = end + 2
         kind, rest = line[:1], line[1:]
         if kind in b"$=!" and rest != b"-1":
-            text = self.raw[self.at:self.at + int(rest)]
+            text = self.raw[self.at : self.at + int(rest)]
             self.at += int(rest) + 2
             return (line, text)
         if kind in b"*~>%" and rest != b"-1":
@@ -628,7 +679,7 @@ def _sorted(tree, pairs):
 
 def _close(one, other):
     if isinstance(one[1], list) and isinstance(other[1], list):
-        return (one[0] == other[0] and all(_close(a, b) for a, b in zip(one[1], other[1])))
+        return one[0] == other[0] and all(_close(a, b) for a, b in zip(one[1], other[1]))
     if one == other:
         return True
     if one[0][:1] == b":" and other[0][:1] == b":":

@@ -52,8 +52,12 @@ def busy(server, killer=None):
 def loading(server):
     """The server answers -LOADING meanwhile."""
     with Resp(server.address) as loader, Resp(server.address) as client:
-        loader.ask_all([("DEBUG", "POPULATE", 3000, "filler"),
-                        ("CONFIG", "SET", "key-load-delay", 10_000, "loading-process-events-interval-bytes", 1024)])
+        loader.ask_all(
+            [
+                ("DEBUG", "POPULATE", 3000, "filler"),
+                ("CONFIG", "SET", "key-load-delay", 10_000, "loading-process-events-interval-bytes", 1024),
+            ]
+        )
         loader.send("DEBUG", "RELOAD")
         wait_until(lambda: isinstance(client.ask("PING"), Error), "the server to load")
         yield
@@ -109,8 +113,11 @@ class Adder(Background):
     def goes_on(self):
         """Returns the time of the first reply to a write that is sent from now on."""
         known, now = len(self.acknowledged), time.monotonic()
-        return wait_until(lambda: next((answered for _, sent, answered in self.acknowledged[known:]
-                                        if sent > now), None), "a write to be acknowledged", 30)
+        return wait_until(
+            lambda: next((answered for _, sent, answered in self.acknowledged[known:] if sent > now), None),
+            "a write to be acknowledged",
+            30,
+        )
 
 
 class FaultsTest(ShardsTest):
@@ -136,10 +143,12 @@ class FaultsTest(ShardsTest):
 
     def through(self, member, *words):
         """Returns the first reply of the proxy that is no error."""
+
         def reply():
             with Resp(member.proxy.address()) as client:
                 value = client.ask(*words)
             return None if isinstance(value, Error) else [value]
+
         return wait_until(reply, f"{words[0]} to succeed")[0]
 
     def assert_nothing_lost(self, member, adder):
@@ -152,8 +161,7 @@ class FaultsTest(ShardsTest):
         self.through(member, "MSET", *(word for n in range(count) for word in (f"k{n}", n)))
 
     def assert_filled(self, server, count=100):
-        self.assertEqual(ask(server, "MGET", *(f"k{n}" for n in range(count))),
-                         [b"%d" % n for n in range(count)])
+        self.assertEqual(ask(server, "MGET", *(f"k{n}" for n in range(count))), [b"%d" % n for n in range(count)])
 
     def stage(self, member, server):
         """Returns "primary", the stage of a replica, or None."""
@@ -166,22 +174,32 @@ class FaultsTest(ShardsTest):
         return None
 
     def wait_for_stage(self, member, server, *stages):
-        wait_until(lambda: self.stage(member, server) in stages,
-                   f"{server.address} to be one of {stages}", 40)
+        wait_until(lambda: self.stage(member, server) in stages, f"{server.address} to be one of {stages}", 40)
 
     def wait_until_replicates(self, member, replica, primary):
         """Waits until the map and the server agree that `replica` has a copy of `primary`."""
+
         def replicates():
             seen = info(replica)
-            return (seen.get("master_link_status") == "up"
-                    and seen["master_replid"] == info(primary)["master_replid"]
-                    and self.stage(member, replica) == "in-sync"
-                    and self.stage(member, primary) == "primary")
+            return (
+                seen.get("master_link_status") == "up"
+                and seen["master_replid"] == info(primary)["master_replid"]
+                and self.stage(member, replica) == "in-sync"
+                and self.stage(member, primary) == "primary"
+            )
+
         wait_until(replicates, f"{replica.address} to replicate from {primary.address}", 40)
 
     def refusal(self, member, server):
-        return next((one.get("refusal", "") for pool in member.proxy.status()["pools"]
-                     for one in pool["backends"] if one["address"] == server.address), "")
+        return next(
+            (
+                one.get("refusal", "")
+                for pool in member.proxy.status()["pools"]
+                for one in pool["backends"]
+                if one["address"] == server.address
+            ),
+            "",
+        )
 
     def wait_for_refusal(self, member, server, words):
         wait_until(lambda: words in self.refusal(member, server), f"a refusal with {words!r}")
@@ -191,8 +209,9 @@ class FaultsTest(ShardsTest):
         links.cut_both("", address) cuts the replicas off from the server at that address."""
         links = Links()
         self.addCleanup(links.close)
-        backends = [[{"address": one.address, "replicate_from": links.front(one.address, one.address, {})}
-                     for one in servers]]
-        member, = self.found("a", {"consistency": "all", "backends": backends, **pool})
+        backends = [
+            [{"address": one.address, "replicate_from": links.front(one.address, one.address, {})} for one in servers]
+        ]
+        (member,) = self.found("a", {"consistency": "all", "backends": backends, **pool})
         self.wait_for_copies(member, [servers])
         return member, links

@@ -31,13 +31,13 @@ def inode_of_dialer(accepted):
         (source, source_port), (target, target_port) = accepted.getpeername(), accepted.getsockname()
     except OSError:
         return 0
-    request = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
-               + struct.pack("!HH16s16s", source_port, target_port, socket.inet_aton(source),
-                             socket.inet_aton(target))
-               + struct.pack("=Iq", 0, -1))
+    request = (
+        struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
+        + struct.pack("!HH16s16s", source_port, target_port, socket.inet_aton(source), socket.inet_aton(target))
+        + struct.pack("=Iq", 0, -1)
+    )
     with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
-        kernel.send(struct.pack("=IHHII", 16 + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0)
-                    + request)
+        kernel.send(struct.pack("=IHHII", 16 + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0) + request)
         reply = kernel.recv(4096)
     is_found = struct.unpack_from("=H", reply, 4)[0] == SOCK_DIAG_BY_FAMILY
     return struct.unpack_from("=I", reply, INODE_AT)[0] if is_found else 0
@@ -79,8 +79,10 @@ class NetworkTest(ShardsTest):
         self.links = Links()
         self.addCleanup(self.links.close)
         self.members, self.servers = [], []
-        self.groups = [[Fronted(server, self.links, self.name_of_dialer) for server in servers]
-                       for servers in self.shard_servers(count, copies, options)]
+        self.groups = [
+            [Fronted(server, self.links, self.name_of_dialer) for server in servers]
+            for servers in self.shard_servers(count, copies, options)
+        ]
         self.servers = [server for servers in self.groups for server in servers]
         backends = [[server.address for server in servers] for servers in self.groups]
         self.members = self.found("abc", {"backends": backends, **pool}, self.links)
@@ -91,8 +93,14 @@ class NetworkTest(ShardsTest):
         # The members are not known yet while they start, but their files have their names.
         running = [(os.path.basename(one.config).removesuffix(".toml"), one) for one in self.proxies]
         running += [(one.name, one.child) for one in self.servers]
-        return next((name for name, child in running
-                     if inode and child.process.returncode is None and has_socket(child.pid, inode)), "")
+        return next(
+            (
+                name
+                for name, child in running
+                if inode and child.process.returncode is None and has_socket(child.pid, inode)
+            ),
+            "",
+        )
 
     def cut_off(self, *processes):
         """Cuts these members and servers off from all others. They still reach each other."""
@@ -113,14 +121,17 @@ class NetworkTest(ShardsTest):
         def is_healthy():
             time.sleep(0.05)  # status pages cost CPU that the load needs
             self.readmit(self.members[0], self.servers)
-            return (all(self.counting(member) >= wanted for member in self.members)
-                    and all(self.are_linked(servers) for servers in self.groups))
+            return all(self.counting(member) >= wanted for member in self.members) and all(
+                self.are_linked(servers) for servers in self.groups
+            )
+
         try:
             wait_until(is_healthy, "every replica to be in sync", 90)
         except AssertionError as error:
-            raise AssertionError(f"{error}\n" + "\n".join(
-                f"{one.name}: {self.shards(one)}\n{one.proxy.log()[-3000:]}"
-                for one in self.members)) from None
+            raise AssertionError(
+                f"{error}\n"
+                + "\n".join(f"{one.name}: {self.shards(one)}\n{one.proxy.log()[-3000:]}" for one in self.members)
+            ) from None
 
     @staticmethod
     def are_linked(servers):

@@ -93,8 +93,9 @@ class UpgradeTest(harness.Test):
 
     def quorate_with(self, config, ready=True):
         number = len(self.proxies)
-        proxy = harness.Quorate(config, self.path(f"ready-{number}"), self.path(f"quorate-{number}.log"),
-                                self.env, self.program)
+        proxy = harness.Quorate(
+            config, self.path(f"ready-{number}"), self.path(f"quorate-{number}.log"), self.env, self.program
+        )
         self.proxies.append(proxy)
         proxy.wait_for_start()
         if ready:

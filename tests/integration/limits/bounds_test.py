@@ -44,7 +44,7 @@ class Bounds(harness.Test):
         count = effort(1000)
         clients = [self.client(proxy) for _ in range(count)]
         for n, client in enumerate(clients):
-            client.send("BLPOP", *queues[n % 3:], *queues[:n % 3], "0")
+            client.send("BLPOP", *queues[n % 3 :], *queues[: n % 3], "0")
         wait_until(lambda: proxy.metric("quorate_blocked_clients") == count, "all to be blocked", 60)
         self.say(f"{count} clients blocked on three backends", before, proxy)
         other = self.client(proxy)
@@ -112,8 +112,10 @@ class Bounds(harness.Test):
                 client.sendall(b" k" * (MiB // 2))
             client.sendall(b"\r\nget a\r\n")
             answers = client.makefile("rb")
-            self.assertEqual([answers.readline(), answers.readline()],
-                             [b"SERVER_ERROR line is larger than max_split\r\n", b"END\r\n"])
+            self.assertEqual(
+                [answers.readline(), answers.readline()],
+                [b"SERVER_ERROR line is larger than max_split\r\n", b"END\r\n"],
+            )
             answers.close()
         self.say("a line of 100 MiB", before, proxy)
         self.assertLess(proxy.peak() - before, 16 * MiB)
@@ -126,8 +128,11 @@ class Bounds(harness.Test):
         fast = self.client(proxy)
         for n in range(10):
             self.assertEqual(fast.ask("SET", f"k{n}", "v" * 20_000), b"OK")
-        for name, words in (("GET", ("GET", "k0")), ("ECHO", ("ECHO", "e" * 1000)),
-                            ("MGET", ("MGET", *[f"k{n}" for n in range(10)]))):
+        for name, words in (
+            ("GET", ("GET", "k0")),
+            ("ECHO", ("ECHO", "e" * 1000)),
+            ("MGET", ("MGET", *[f"k{n}" for n in range(10)])),
+        ):
             before = proxy.peak()
             slow = self.client(proxy)
             block = encode(*words) * 1000

@@ -40,7 +40,7 @@ class Hoarder:
                 if not self.unsent:
                     self.bodies += 1
                     self.unsent = memoryview(self.body(self.bodies) if callable(self.body) else self.body)
-                self.unsent = self.unsent[self.socket.send(self.unsent):]
+                self.unsent = self.unsent[self.socket.send(self.unsent) :]
         except BlockingIOError:
             pass
         except OSError:

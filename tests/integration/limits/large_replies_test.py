@@ -27,8 +27,10 @@ class LargeReplies(ShardsTest, QuorumTest):
         client = Resp(proxy.address(), 60)
         self.assertEqual(client.ask("SET", "large", b"x" * MB), b"OK")
         with Neighbour(lambda number: self.assertEqual(client.ask("SET", "small", number), b"OK")) as neighbour:
-            attack([Hoarder(proxy.address(), encode("GET", "large") * 50) for _ in range(100)],
-                   lambda: proxy.metric("quorate_client_limits_reached_total", limit="max_memory") >= 30)
+            attack(
+                [Hoarder(proxy.address(), encode("GET", "large") * 50) for _ in range(100)],
+                lambda: proxy.metric("quorate_client_limits_reached_total", limit="max_memory") >= 30,
+            )
         peak = figure(Resp(servers[0].address), "used_memory_peak")
         print(f"      the server held {peak // MB} MB, the neighbour's slowest command took {neighbour.longest:.2f} s")
         self.assertLess(peak, 300 * MB)
@@ -49,8 +51,15 @@ class LargeReplies(ShardsTest, QuorumTest):
             passed.append(sent() - before)
 
         with Neighbour(write):
-            attack([Hoarder(member.proxy.address(), b"", encode("MULTI") + encode("GET", key) * 50 + encode("EXEC"), True)
-                    for key in range(40)], lambda: sent() > 400 * MB)
+            attack(
+                [
+                    Hoarder(
+                        member.proxy.address(), b"", encode("MULTI") + encode("GET", key) * 50 + encode("EXEC"), True
+                    )
+                    for key in range(40)
+                ],
+                lambda: sent() > 400 * MB,
+            )
         print(f"      the servers sent at most {max(passed) // MB} MB during one write of the neighbour")
         member.kill()  # it would first run the transactions that it has read
         self.assertLess(max(passed), 100 * MB)

@@ -33,6 +33,7 @@ class Sieges:
             with Resp(address, 120) as visitor:
                 self.assertIsInstance(visitor.ask("PUBLISH", "neighbours", number), int)
             self.assertEqual(listener.read(), [b"message", b"neighbours", b"%d" % number])
+
         return work
 
     def siege(self, count, behaviour, frozen=0):
@@ -75,14 +76,22 @@ class RedisSieges(Sieges):
         self.siege(200, lambda n: (b"", lambda i: encode("PSUBSCRIBE", b"%d.%d" % (n, i) + b"x" * 60_000), True))
 
     def test_subscriptions_in_steps(self):
-        self.siege(1000, lambda n: (encode("SUBSCRIBE", "k") + encode(
-            "SUBSCRIBE", *(b"%d.%d" % (n, i) for i in range(2000))), b"", True))
+        self.siege(
+            1000,
+            lambda n: (
+                encode("SUBSCRIBE", "k") + encode("SUBSCRIBE", *(b"%d.%d" % (n, i) for i in range(2000))),
+                b"",
+                True,
+            ),
+        )
 
     def test_pops_on_many_keys(self):
         self.siege(500, lambda n: (encode("BLPOP", *(b"%d.%d" % (n, i) for i in range(4000)), 0), b"", True))
 
     def test_scripts_without_end(self):
-        self.siege(200, lambda n: (b"", lambda i: encode("SCRIPT", "LOAD", b"--%d.%d" % (n, i % 9) + b"x" * 50_000), True))
+        self.siege(
+            200, lambda n: (b"", lambda i: encode("SCRIPT", "LOAD", b"--%d.%d" % (n, i % 9) + b"x" * 50_000), True)
+        )
 
     def test_reads_of_tiny_keys(self):
         command = beginning(b"MGET", 100_000) + bulks("", "k") * 50_000
@@ -130,6 +139,7 @@ class Memcached(Sieges, harness.Test):
         def work(_):
             client.send_raw(b"set large 0 0 200000\r\n%s\r\nget large absent\r\n" % value)
             self.assertTrue(client.file.read(len(expected)) == expected)
+
         return work
 
     def test_lines_of_tiny_keys(self):
@@ -141,8 +151,11 @@ class Memcached(Sieges, harness.Test):
 
     def test_the_end_of_a_value_is_held_back_in_each_protocol(self):
         value = b"x" * 800_000
-        heads = [b"set k 0 0 900000\r\n" + value, b"ms k 900000\r\n" + value,
-                 struct.pack(">BBHBxxxIIQ", 0x80, 1, 1, 8, 900_009, 0, 0) + value]
+        heads = [
+            b"set k 0 0 900000\r\n" + value,
+            b"ms k 900000\r\n" + value,
+            struct.pack(">BBHBxxxIIQ", 0x80, 1, 1, 8, 900_009, 0, 0) + value,
+        ]
         self.siege(1000, lambda n: (heads[n % 3], b"", True))
 
 
@@ -154,11 +167,18 @@ class Quorum(Sieges, ClusterTest):
     def setUp(self):
         super().setUp()
         self.servers, self.limit = [self.redis() for _ in range(3)], 128 * MiB
-        self.members = [member.proxy for member in self.found(
-            "abc", {"backends": [one.address for one in self.servers], "consistency": "quorum", **POOL})]
+        self.members = [
+            member.proxy
+            for member in self.found(
+                "abc", {"backends": [one.address for one in self.servers], "consistency": "quorum", **POOL}
+            )
+        ]
         with Resp(self.members[0].address(), 60) as client:
-            wait_until(lambda: set(client.ask_all([("SET", f"w{i}", 1) for i in range(50)])) == {b"OK"},
-                       "the pool to serve", 30)
+            wait_until(
+                lambda: set(client.ask_all([("SET", f"w{i}", 1) for i in range(50)])) == {b"OK"},
+                "the pool to serve",
+                30,
+            )
 
     def test_large_replies_of_forwarded_transactions(self):
         self.fill(20, 100_000)

@@ -27,6 +27,7 @@ class Attacks:
             mine = b"%d %s" % (number, value)
             self.assertEqual(client.ask("SET", f"n{number % 7}", mine), b"OK")
             self.assertTrue(client.ask("MGET", f"n{number % 7}", "absent") == [mine, None])
+
         return work
 
     def withstands(self, proxy, make_hoarder, work=None, shed=CROWD // 4, is_over=None):
@@ -34,10 +35,11 @@ class Attacks:
         before = proxy.resident()
         limited = lambda: proxy.metric("quorate_client_limits_reached_total", limit="max_memory")
         with Neighbour(work or self.works_with(Resp(proxy.address(), 60))) as neighbour:
-            attack([make_hoarder(number) for number in range(CROWD)],
-                   is_over or (lambda: limited() >= shed))
-        print(f"      peak {proxy.peak() / MiB:.0f} MiB, {limited():.0f} shed, "
-              f"{neighbour.rounds} rounds of the neighbour, the slowest {neighbour.longest:.2f} s")
+            attack([make_hoarder(number) for number in range(CROWD)], is_over or (lambda: limited() >= shed))
+        print(
+            f"      peak {proxy.peak() / MiB:.0f} MiB, {limited():.0f} shed, "
+            f"{neighbour.rounds} rounds of the neighbour, the slowest {neighbour.longest:.2f} s"
+        )
         self.assertLess(proxy.peak(), LIMIT)
         return before
 
@@ -50,8 +52,7 @@ class RedisAttacks(Attacks, Test):
     def setUp(self):
         super().setUp()
         servers = [self.redis("--client-output-buffer-limit", "pubsub 0 0 0") for _ in range(3)]
-        self.proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
-                                  top=TOP)
+        self.proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}}, top=TOP)
         self.client = Resp(self.proxy.address(), 60)
 
     def crowd(self, head, body=b"", reads=False):
@@ -69,15 +70,26 @@ class RedisAttacks(Attacks, Test):
     @slow
     def test_clients_that_never_read(self):
         self.client.ask("MSET", "a", b"x" * 50_000, "b", b"x" * 50_000, "c", b"x" * 50_000)
-        bodies = [encode("GET", "a") * 50, encode("MGET", "a", "b", "c", "d") * 20,
-                  encode("ECHO", b"x" * 30_000), encode("EVAL", "return redis.call('GET', KEYS[1])", 1, "a") * 20]
+        bodies = [
+            encode("GET", "a") * 50,
+            encode("MGET", "a", "b", "c", "d") * 20,
+            encode("ECHO", b"x" * 30_000),
+            encode("EVAL", "return redis.call('GET', KEYS[1])", 1, "a") * 20,
+        ]
         self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), b"", bodies[n % 4]))
 
     @slow
     def test_subscriptions_without_end(self):
         def hoarder(number):
-            return Hoarder(self.proxy.address(), b"", reads=True, body=lambda count: encode(
-                "SUBSCRIBE", *(b"%d.%d.%d" % (number, count, i) + b"x" * 200 for i in range(20))))
+            return Hoarder(
+                self.proxy.address(),
+                b"",
+                reads=True,
+                body=lambda count: encode(
+                    "SUBSCRIBE", *(b"%d.%d.%d" % (number, count, i) + b"x" * 200 for i in range(20))
+                ),
+            )
+
         self.gives_back(self.proxy, self.withstands(self.proxy, hoarder))
 
     @slow
@@ -89,12 +101,15 @@ class RedisAttacks(Attacks, Test):
             message = b"%d" % number + b"x" * 200_000
             self.client.ask("PUBLISH", "news", message)
             self.assertTrue(listener.read() == [b"message", b"news", message])
+
         self.withstands(self.proxy, self.crowd(encode("SUBSCRIBE", "news")), work)
 
     @slow
     def test_blocked_clients_that_go_on_sending_and_clients_with_long_names(self):
-        heads = [(encode("BLPOP", *range(3000), 0), encode("PING") * 2000),
-                 (encode("CLIENT", "SETNAME", b"x" * 512), encode("CLIENT", "LIST"))]
+        heads = [
+            (encode("BLPOP", *range(3000), 0), encode("PING") * 2000),
+            (encode("CLIENT", "SETNAME", b"x" * 512), encode("CLIENT", "LIST")),
+        ]
         self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), *heads[n % 2]))
 
 
@@ -105,35 +120,45 @@ class OtherPools(Attacks, ClusterTest):
 
     def test_memcached_lines_that_never_end_and_replies_that_are_never_read(self):
         servers = [self.memcached() for _ in range(3)]
-        proxy = self.quorate({"p": {"protocol": "memcached", **LONG_TIMEOUTS,
-                                    "backends": [one.address for one in servers]}}, top=TOP)
+        proxy = self.quorate(
+            {"p": {"protocol": "memcached", **LONG_TIMEOUTS, "backends": [one.address for one in servers]}}, top=TOP
+        )
         client = connect(proxy.address(), 60).makefile("rwb")
 
         def store(key, value):
             client.write(b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value))
             client.flush()
             self.assertEqual(client.readline(), b"STORED\r\n")
+
         for key in b"a", b"b", b"c":
             store(key, b"x" * 50_000)
         heads = [(b"get", b" key" * 4000), (b"", b"get a b c\r\n" * 20)]
-        before = self.withstands(proxy, lambda n: Hoarder(proxy.address(), *heads[n % 2]),
-                                 lambda _: store(b"n", b"x"))
+        before = self.withstands(proxy, lambda n: Hoarder(proxy.address(), *heads[n % 2]), lambda _: store(b"n", b"x"))
         self.gives_back(proxy, before)
 
     def test_large_writes_transactions_and_unread_values_in_a_quorum_pool(self):
         servers = [self.redis() for _ in range(3)]
-        members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "consistency": "quorum", **LONG_TIMEOUTS})
+        members = self.found(
+            "abc", {"backends": [one.address for one in servers], "consistency": "quorum", **LONG_TIMEOUTS}
+        )
         proxy = members[0].proxy
         client = Resp(proxy.address(), 60)
-        wait_until(lambda: client.ask_all([("SET", i, b"x" * 50_000) for i in range(30)]) == [b"OK"] * 30,
-                   "the pool to serve", 30)
+        wait_until(
+            lambda: client.ask_all([("SET", i, b"x" * 50_000) for i in range(30)]) == [b"OK"] * 30,
+            "the pool to serve",
+            30,
+        )
 
         def hoarder(number):
-            return Hoarder(proxy.address(), *[
-                (b"", encode("SET", number % 50 + 100, b"x" * 300_000)),
-                (encode("MULTI"), encode("APPEND", "k", b"x" * 20_000)),
-                (b"", encode("GET", number % 30) * 50)][number % 3])
+            return Hoarder(
+                proxy.address(),
+                *[
+                    (b"", encode("SET", number % 50 + 100, b"x" * 300_000)),
+                    (encode("MULTI"), encode("APPEND", "k", b"x" * 20_000)),
+                    (b"", encode("GET", number % 30) * 50),
+                ][number % 3],
+            )
+
         self.withstands(proxy, hoarder, self.works_with(client))
         for member in members:
             self.assertLess(member.proxy.peak(), LIMIT)
@@ -145,14 +170,18 @@ class SlowBackends(Attacks, Test):
     def frozen_attack(self, protocol, make_bytes):
         start = self.memcached if protocol == "memcached" else self.redis
         servers = [start() for _ in range(3)]
-        proxy = self.quorate({"p": {"protocol": protocol, **LONG_TIMEOUTS,
-                                    "backends": [one.address for one in servers]}},
-                             workers=4, top={"max_memory": "64MiB"})
+        proxy = self.quorate(
+            {"p": {"protocol": protocol, **LONG_TIMEOUTS, "backends": [one.address for one in servers]}},
+            workers=4,
+            top={"max_memory": "64MiB"},
+        )
         servers[0].freeze()
         try:
             for wave in range(4):
-                hoarders = [Hoarder(proxy.address(), make_bytes(wave * CROWD + number), reads=True)
-                            for number in range(CROWD // 2)]
+                hoarders = [
+                    Hoarder(proxy.address(), make_bytes(wave * CROWD + number), reads=True)
+                    for number in range(CROWD // 2)
+                ]
                 attack(hoarders, lambda: not any(one.unsent for one in hoarders))
         finally:
             servers[0].thaw()
@@ -171,8 +200,11 @@ class SlowBackends(Attacks, Test):
     @slow
     def test_split_commands_that_wait_do_not_keep_the_buffers_of_earlier_replies(self):
         servers = [self.redis() for _ in range(3)]
-        proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
-                             workers=1, top={"max_memory": "64MiB"})
+        proxy = self.quorate(
+            {"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
+            workers=1,
+            top={"max_memory": "64MiB"},
+        )
         (silent, _), (one, absent), (two, _) = self.keys_by_owner(proxy, servers, 2)
         client = Resp(proxy.address())
         client.ask("MSET", one, b"x" * 50_000, two, b"x" * 50_000)
@@ -206,15 +238,19 @@ class SlowBackends(Attacks, Test):
         self.assertLess(work() - before - to_begin, 2 * to_begin)
 
     def test_moderate_values_pass_while_stalled_uploads_hold_all_side_connections(self):
-        pools = {"p": {"backends": [self.redis().address]},
-                 "m": {"protocol": "memcached", "backends": [self.memcached().address]}}
-        proxy = self.quorate({name: {**pool, "side_connections": 1, "busy_timeout": "1s"}
-                              for name, pool in pools.items()}, workers=1)
+        pools = {
+            "p": {"backends": [self.redis().address]},
+            "m": {"protocol": "memcached", "backends": [self.memcached().address]},
+        }
+        proxy = self.quorate(
+            {name: {**pool, "side_connections": 1, "busy_timeout": "1s"} for name, pool in pools.items()}, workers=1
+        )
         value = b"v" * 500_000
         binary_set = lambda size: struct.pack(">BBHBxxxIIQ", 0x80, 1, 1, 8, size + 9, 7, 0) + bytes(8) + b"b"
         stalled = [Hoarder(proxy.address(pool), b"") for pool in "pmm"]
-        for one, head in zip(stalled, [encode("SET", "k", value)[:100], b"set k 0 0 500000\r\n",
-                                       binary_set(len(value))]):
+        for one, head in zip(
+            stalled, [encode("SET", "k", value)[:100], b"set k 0 0 500000\r\n", binary_set(len(value))]
+        ):
             self.addCleanup(one.socket.close)
             one.socket.send(head)
         wait_until(lambda: proxy.metric("quorate_backend_requests_total") == 3, "the uploads")
@@ -233,7 +269,9 @@ class OneClient(Test):
     def pool(self, max_memory, workers=2, **settings):
         # With names, the same keys are on different servers in each run. A reply of one server would stream.
         backends = [{"address": self.redis().address, "name": name} for name in ("one", "two", "three")]
-        return self.quorate({"p": {"backends": backends, **LONG_TIMEOUTS, **settings}}, workers, top={"max_memory": max_memory})
+        return self.quorate(
+            {"p": {"backends": backends, **LONG_TIMEOUTS, **settings}}, workers, top={"max_memory": max_memory}
+        )
 
     @slow
     def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):
@@ -272,12 +310,15 @@ class OneClient(Test):
                 client.send_raw(piece)
                 self.assertEqual(client.read(), b"QUEUED")
             return client
+
         largest = holder("largest", 20)
         self.assertGreater(proxy.metric("quorate_client_memory_bytes", kind="transaction"), 20 * MiB)
         self.assertGreater(proxy.metric("quorate_largest_client_memory_bytes"), 20 * MiB)
         self.assertEqual(proxy.metric("quorate_memory_limit_bytes"), 128 * MiB)
-        self.assertRegex(harness.run(harness.QUORATE, "status", "--admin", proxy.admin, env=self.env).stdout,
-                         r"largest\s+default\s+\d+\.\dMiB\s+transaction")
+        self.assertRegex(
+            harness.run(harness.QUORATE, "status", "--admin", proxy.admin, env=self.env).stdout,
+            r"largest\s+default\s+\d+\.\dMiB\s+transaction",
+        )
         others = []
         while not proxy.events("client reached a limit"):
             others.append(holder("other", 3))
@@ -296,8 +337,9 @@ class OneClient(Test):
         proxy = self.pool("256MiB", workers=1)
         with Resp(proxy.address()) as client:
             ids = range(10**6, 10**6 + 10_000)
-            replies = client.ask_all([("MULTI",), *[("CLIENT", "LIST", "ID", *ids)] * 15,
-                                      ("CLIENT", "INFO"), ("EXEC",)])
+            replies = client.ask_all(
+                [("MULTI",), *[("CLIENT", "LIST", "ID", *ids)] * 15, ("CLIENT", "INFO"), ("EXEC",)]
+            )
             self.assertEqual(replies[-1][:-1], [b""] * 15)
             held = lambda line: int(re.search(rb"tot-mem=(\d+)", line).group(1))
             self.assertGreater(held(replies[-1][-1]), 14 * 8 * len(ids))
@@ -332,8 +374,9 @@ class OneClient(Test):
             self.assertLess(proxy.resident() - before, count * 320)
             # The worker's own timer ends the pause and starts the steps, so no other speed matters.
             other.ask("AUTH", "operator", "secret")
-            replies = other.ask_all([("CLIENT", "KILL", "TYPE", "pubsub"),
-                                     *[("CLIENT", "PAUSE", 3), ("PUBSUB", "NUMSUB", *samples)] * 5])
+            replies = other.ask_all(
+                [("CLIENT", "KILL", "TYPE", "pubsub"), *[("CLIENT", "PAUSE", 3), ("PUBSUB", "NUMSUB", *samples)] * 5]
+            )
         seen = {sum(reply[1::2]) for reply in replies[2::2]}
         self.assertTrue(seen - {0, len(samples)}, f"the other client saw only {seen}")
         wait_until(lambda: topics() == 0, "the end of the subscriptions")
@@ -375,6 +418,7 @@ class OneClient(Test):
             if timeouts() == 0:
                 client.send_raw(bulks("k"))
             return timeouts() == 1
+
         wait_until(trickle, "the timeout")
         self.assertEqual(client.read(), Error(b"ERR the command was not complete within unfinished_timeout"))
         self.assertEqual(idle.ask("EXEC"), [])

@@ -26,16 +26,21 @@ class Overload(harness.Test):
         def events():
             with urllib.request.urlopen(f"{admin}/api/v1/timeline?since_ms={began_ms}", timeout=60) as page:
                 return json.load(page)["events"]
+
         began_ms = int(time.time() * 1000)
-        burners = [self.spawn([sys.executable, "-c", "while True: pass"], os.devnull)
-                   for _ in range(10 * len(os.sched_getaffinity(0)))]
+        burners = [
+            self.spawn([sys.executable, "-c", "while True: pass"], os.devnull)
+            for _ in range(10 * len(os.sched_getaffinity(0)))
+        ]
         time.sleep(SECONDS)
         for burner in burners:
             burner.kill()
         seen = events()
         kinds = [one["kind"] for one in seen]
-        print(f"      {kinds.count('ejected')} ejections, {kinds.count('leader')} new leaders, "
-              f"{sum('overloaded' in one['text'] for one in seen)} events about overload")
+        print(
+            f"      {kinds.count('ejected')} ejections, {kinds.count('leader')} new leaders, "
+            f"{sum('overloaded' in one['text'] for one in seen)} events about overload"
+        )
         self.assertTrue(any("this host is overloaded" in one["text"] for one in seen))
         self.assertEqual([one["text"] for one in seen if one["kind"] == "ejected"], [])
 

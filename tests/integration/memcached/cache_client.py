@@ -6,7 +6,17 @@ import struct
 from harness import connect
 
 SET, DELETE, INCREMENT, FLUSH, GET, NOOP, SETQ, DELETEQ, TOUCH, SASL = (
-    0x01, 0x04, 0x05, 0x08, 0x00, 0x0A, 0x11, 0x14, 0x1C, 0x21)
+    0x01,
+    0x04,
+    0x05,
+    0x08,
+    0x00,
+    0x0A,
+    0x11,
+    0x14,
+    0x1C,
+    0x21,
+)
 
 
 class Cache:
@@ -48,16 +58,16 @@ class Cache:
 
     def binary(self, opcode, key=b"", extras=b"", value=b""):
         """Returns the (status, value) of each reply to the request, which may be quiet."""
+
         def packet(code, key=b"", extras=b"", value=b""):
             body = extras + key + value
-            return struct.pack(">BBHBBHIIQ", 0x80, code, len(key), len(extras), 0, 0, len(body), 0,
-                               0) + body
+            return struct.pack(">BBHBBHIIQ", 0x80, code, len(key), len(extras), 0, 0, len(body), 0, 0) + body
+
         self.socket.sendall(packet(opcode, key, extras, value) + packet(NOOP))
         replies = []
         while True:
-            _, code, key_size, extras_size, _, status, size, _, _ = struct.unpack(
-                ">BBHBBHIIQ", self.file.read(24))
+            _, code, key_size, extras_size, _, status, size, _, _ = struct.unpack(">BBHBBHIIQ", self.file.read(24))
             body = self.file.read(size)
             if code == NOOP:
                 return replies
-            replies.append((status, body[key_size + extras_size:]))
+            replies.append((status, body[key_size + extras_size :]))

@@ -57,8 +57,7 @@ class Pools:
 
     def setUp(self):
         super().setUp()
-        self.proxy, self.servers = self.memcached_pool(self.count, options=["-m", "256"], workers=1,
-                                                        eject_after=0)
+        self.proxy, self.servers = self.memcached_pool(self.count, options=["-m", "256"], workers=1, eject_after=0)
 
     def client(self, **options):
         return Client(self, self.proxy.address(), **options)
@@ -67,7 +66,7 @@ class Pools:
         client = self.client()
         keys = [f"{prefix}{n}" for n in range(count)]
         for at in range(0, count, 1000):
-            client.send("".join(f"set {key} 0 0 1 noreply\r\nx\r\n" for key in keys[at:at + 1000]))
+            client.send("".join(f"set {key} 0 0 1 noreply\r\nx\r\n" for key in keys[at : at + 1000]))
         self.assertTrue(client.ask("version").startswith("VERSION"))
         return keys
 
@@ -105,13 +104,13 @@ class Pools:
         client = self.client()
         client.send("lru_crawler metadump all\r\nget key7\r\nversion\r\n")
         self.assertEqual(len(client.lines()), 1001)
-        self.assertEqual([client.file.readline() for _ in range(3)],
-                         [b"VALUE key7 0 1\r\n", b"x\r\n", b"END\r\n"])
+        self.assertEqual([client.file.readline() for _ in range(3)], [b"VALUE key7 0 1\r\n", b"x\r\n", b"END\r\n"])
         self.assertTrue(client.file.readline().startswith(b"VERSION"))
         client.send("mg key7 v\r\nlru_crawler metadump all\r\nmn\r\n")
-        self.assertEqual([client.file.readline() for _ in range(4)],
-                         [b"VA 1\r\n", b"x\r\n",
-                          b"ERROR cannot pipeline other commands before metadump\r\n", b"MN\r\n"])
+        self.assertEqual(
+            [client.file.readline() for _ in range(4)],
+            [b"VA 1\r\n", b"x\r\n", b"ERROR cannot pipeline other commands before metadump\r\n", b"MN\r\n"],
+        )
 
     def test_a_client_that_sends_no_more_gets_the_list_to_its_end(self):
         self.fill(1000)
@@ -123,13 +122,11 @@ class Pools:
 
     def test_answers_of_one_line(self):
         client = self.client()
-        self.assertEqual(client.ask("lru_crawler enable"),
-                         "ERROR failed to start lru crawler thread")
+        self.assertEqual(client.ask("lru_crawler enable"), "ERROR failed to start lru crawler thread")
         self.assertEqual(client.ask("lru_crawler crawl all"), "OK")
         self.until_idle()
         self.assertEqual(client.ask("lru_crawler sleep 100"), "OK")
-        self.assertEqual(client.ask("lru_crawler sleep 2000000"),
-                         "CLIENT_ERROR sleep must be one second or less")
+        self.assertEqual(client.ask("lru_crawler sleep 2000000"), "CLIENT_ERROR sleep must be one second or less")
         self.assertEqual(client.ask("lru_crawler tocrawl 0"), "OK")
         self.assertEqual(client.ask("lru_crawler crawl 99"), "BADCLASS invalid class id")
         self.assertEqual(client.ask("lru_crawler metadump 99"), "BADCLASS invalid class id")
@@ -138,8 +135,7 @@ class Pools:
         self.assertEqual(client.ask("lru_crawler disable"), "OK")
         for direct in [Client(self, server.address) for server in self.servers]:
             wait_until(lambda: direct.stat("lru_crawler", "settings") == "no", "each thread to end")
-        self.assertEqual(client.ask("lru_crawler metadump all"),
-                         "CLIENT_ERROR lru crawler disabled")
+        self.assertEqual(client.ask("lru_crawler metadump all"), "CLIENT_ERROR lru crawler disabled")
         wait_until(lambda: client.ask("lru_crawler enable") == "OK", "its thread to have ended")
 
     @slow
@@ -151,8 +147,7 @@ class Pools:
         self.assertTrue(slow.file.readline().startswith(b"key="))
         for n in range(200):
             self.assertEqual(fast.ask(f"incr {n} 1"), "NOT_FOUND")
-        self.assertEqual(fast.ask("lru_crawler metadump all"),
-                         "BUSY currently processing crawler request")
+        self.assertEqual(fast.ask("lru_crawler metadump all"), "BUSY currently processing crawler request")
         self.assertEqual(len(slow.lines()), len(keys))  # includes END, but not the first key
         print(f"      peak {before >> 20} MiB before, {self.proxy.peak() >> 20} at most")
         self.assertLess(self.proxy.peak() - before, 16 * MiB)
@@ -167,8 +162,7 @@ class Pools:
         client.socket.close()
         wait_until(lambda: self.proxy.metric("quorate_clients") == 1, "it to be gone")
         self.until_idle()
-        self.assertEqual(len(self.client().list("lru_crawler metadump hash")),
-                         effort(MANY) + 1)
+        self.assertEqual(len(self.client().list("lru_crawler metadump hash")), effort(MANY) + 1)
 
     @slow
     def test_a_backend_that_dies_ends_the_list_with_an_error(self):
@@ -185,18 +179,20 @@ class Pools:
 
     def test_what_operates_a_server_needs_leave(self):
         client = self.client()
-        for asked, said in (("slabs automove 1", "ERROR"), ("cache_memlimit 128", "ERROR"),
-                            ("lru mode flat", "ERROR"), ("slabs reassign 1 2",
-                             "CLIENT_ERROR slab reassignment disabled"),
-                            ("stats cachedump 1 0", "CLIENT_ERROR stats cachedump not allowed"),
-                            ("watch", "CLIENT_ERROR watch commands not allowed"),
-                            ("shutdown", "ERROR: shutdown not enabled")):
+        for asked, said in (
+            ("slabs automove 1", "ERROR"),
+            ("cache_memlimit 128", "ERROR"),
+            ("lru mode flat", "ERROR"),
+            ("slabs reassign 1 2", "CLIENT_ERROR slab reassignment disabled"),
+            ("stats cachedump 1 0", "CLIENT_ERROR stats cachedump not allowed"),
+            ("watch", "CLIENT_ERROR watch commands not allowed"),
+            ("shutdown", "ERROR: shutdown not enabled"),
+        ):
             self.assertEqual(client.ask(asked), said)
 
     def give_leave(self):
         # no_modern gives each slab class a single LRU, which cachedump lists.
-        self.proxy, self.servers = self.memcached_pool(self.count, options=["-o", "no_modern"],
-                                                       operator_commands=True)
+        self.proxy, self.servers = self.memcached_pool(self.count, options=["-o", "no_modern"], operator_commands=True)
 
     def test_with_leave_it_reaches_every_server(self):
         self.give_leave()
@@ -206,8 +202,7 @@ class Pools:
         for server in self.servers:
             direct = Client(self, server.address)
             self.assertEqual(direct.stat("limit_maxbytes"), str(128 * MiB))
-        self.assertEqual(client.ask("cache_memlimit 1"),
-                         "MEMLIMIT_TOO_SMALL cannot set maxbytes to less than 8m")
+        self.assertEqual(client.ask("cache_memlimit 1"), "MEMLIMIT_TOO_SMALL cannot set maxbytes to less than 8m")
         self.assertEqual(client.ask("slabs automove 1 noreply\r\nslabs automove 0"), "OK")
         self.assertEqual(client.ask("watch"), "CLIENT_ERROR watch commands not allowed")
         self.assertEqual(client.ask("shutdown"), "ERROR: shutdown not enabled")

@@ -32,8 +32,9 @@ class Writer(Background):
         try:
             while not self.stopping.wait(0.002):
                 value = b"%d" % (self.rounds + 1)
-                replies = self.cache.ask(b"\r\n".join(
-                    b"set %s 0 0 %d\r\n%s" % (key, len(value), value) for key in self.keys))
+                replies = self.cache.ask(
+                    b"\r\n".join(b"set %s 0 0 %d\r\n%s" % (key, len(value), value) for key in self.keys)
+                )
                 for key, reply in zip(self.keys, replies):
                     if reply == b"STORED":
                         self.acknowledged[key] = self.rounds + 1
@@ -59,21 +60,23 @@ class MemcachedShards(ShardsTest):
 
     def warm(self, proxy, replica, values):
         """Writes `values` until the replica has checked copies of all."""
+
         def is_warm():
             cold = [key for key in values if replica.item(key) != (values[key], 0, -1)]
             for key in cold:
                 self.assertEqual(proxy.set(key, values[key]), [b"STORED"])
             time.sleep(0.1 if cold else 0)
             return not cold
+
         wait_until(is_warm, "the replica to be warm", 60)
 
     def wait_for_primary(self, members, server):
         for member in members:
-            wait_until(lambda: server.address in [one["primary"] for one in self.shards(member)],
-                       "the promotion")
+            wait_until(lambda: server.address in [one["primary"] for one in self.shards(member)], "the promotion")
 
     def wait_for_same(self, proxy, primary, replica, key):
         """Waits until the replica has the primary's item, with no longer a life."""
+
         def is_same():
             copy, original = replica.item(key), primary.item(key)
             if copy is None or original is None:
@@ -82,6 +85,7 @@ class MemcachedShards(ShardsTest):
                 return copy == original
             ends_alike = copy[2] == -1 if original[2] == -1 else 3 < copy[2] <= original[2] + 1
             return copy[:2] == original[:2] and ends_alike
+
         wait_until(is_same, f"the replica to have {key!r} as the primary has it")
 
     @slow
@@ -90,17 +94,41 @@ class MemcachedShards(ShardsTest):
         proxy, primary, replica = map(self.cache, (member, *servers))
         binary = self.cache(member)
         large = b"x" * 300_000
-        text = [b"set k 5 0 1\r\n8", b"set k 0 100 1 noreply\r\n8", b"replace k 0 0 1\r\n8",
-                b"append k 0 0 1\r\n8", b"prepend k 0 0 1 noreply\r\n8", b"incr k 1", b"decr k 1 noreply",
-                b"touch k 100", b"gat 100 k", b"gats 100 j k l", b"delete k", b"delete k noreply",
-                b"ms k 1 F9 q\r\n8", b"ms k 1 MA\r\n8", b"ms aw== 1 b\r\n8", b"ma k q", b"md k q",
-                b"mg k T100", b"flush_all", b"flush_all noreply", b"flush_all 0",
-                b"set k 0 %d 1\r\n8" % (time.time() + 10_000_000),
-                b"set k 0 0 %d\r\n%s" % (len(large), large),
-                b"ms k %d q\r\n%s" % (len(large), large)]
-        packets = [(SET, b"k", bytes(8), b"8"), (SETQ, b"k", bytes(8), large), (DELETE, b"k"),
-                   (DELETEQ, b"k"), (INCREMENT, b"k", struct.pack(">QQI", 1, 0, 0)),
-                   (TOUCH, b"k", struct.pack(">I", 100)), (FLUSH,)]
+        text = [
+            b"set k 5 0 1\r\n8",
+            b"set k 0 100 1 noreply\r\n8",
+            b"replace k 0 0 1\r\n8",
+            b"append k 0 0 1\r\n8",
+            b"prepend k 0 0 1 noreply\r\n8",
+            b"incr k 1",
+            b"decr k 1 noreply",
+            b"touch k 100",
+            b"gat 100 k",
+            b"gats 100 j k l",
+            b"delete k",
+            b"delete k noreply",
+            b"ms k 1 F9 q\r\n8",
+            b"ms k 1 MA\r\n8",
+            b"ms aw== 1 b\r\n8",
+            b"ma k q",
+            b"md k q",
+            b"mg k T100",
+            b"flush_all",
+            b"flush_all noreply",
+            b"flush_all 0",
+            b"set k 0 %d 1\r\n8" % (time.time() + 10_000_000),
+            b"set k 0 0 %d\r\n%s" % (len(large), large),
+            b"ms k %d q\r\n%s" % (len(large), large),
+        ]
+        packets = [
+            (SET, b"k", bytes(8), b"8"),
+            (SETQ, b"k", bytes(8), large),
+            (DELETE, b"k"),
+            (DELETEQ, b"k"),
+            (INCREMENT, b"k", struct.pack(">QQI", 1, 0, 0)),
+            (TOUCH, b"k", struct.pack(">I", 100)),
+            (FLUSH,),
+        ]
         for request in text + packets:
             with self.subTest(request=repr(request)[:40]):
                 self.warm(proxy, replica, {b"k": b"7"})
@@ -136,8 +164,7 @@ class MemcachedShards(ShardsTest):
         proxy, replica = self.cache(members[0]), self.cache(servers[1])
         values = {b"quiet%d" % i: b"%d" % i for i in range(500)}
         self.warm(proxy, replica, values)
-        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
-                   for one in members]
+        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)]) for one in members]
         for writer in writers:
             writer.go_on()
         servers[0].kill()
@@ -156,8 +183,7 @@ class MemcachedShards(ShardsTest):
         self.wait_for_copies(members[0], [servers])
         self.assertIsNone(returned.item(b"stranger"))
         some = list(values)[:10]
-        wait_until(lambda: proxy.get(some * 20) and len(returned.get(some)) == len(some),
-                   "hits to warm the replica")
+        wait_until(lambda: proxy.get(some * 20) and len(returned.get(some)) == len(some), "hits to warm the replica")
 
     @slow
     def test_a_primary_that_restarts_empty_yields_to_its_replica(self):
@@ -187,17 +213,17 @@ class MemcachedShards(ShardsTest):
             self.assertEqual(writer.errors, [])
         doomed.stop()
         self.wait_for_same(proxy, primary, replica, b"hot")
-        wait_until(lambda: all(int(value) >= doomed.acknowledged[key]
-                               for key, value in replica.get(keys).items()),
-                   "the unchecked copies to die")
+        wait_until(
+            lambda: all(int(value) >= doomed.acknowledged[key] for key, value in replica.get(keys).items()),
+            "the unchecked copies to die",
+        )
 
     @slow
     def test_a_drain_shows_no_error_and_a_pool_goes_back_to_none(self):
         members, servers = self.start("ab")
         proxy = self.cache(members[1])
         self.warm(proxy, self.cache(servers[1]), {b"k": b"1"})
-        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
-                   for one in members]
+        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)]) for one in members]
         self.ok(members[0].cli("backend", "drain", servers[0].address, "-p", "p", "--yes"))
         self.wait_for_primary(members, servers[1])
         wait_until(lambda: not self.shards(members[0])[0]["replicas"], "the old primary to leave")
@@ -241,8 +267,7 @@ class MemcachedShards(ShardsTest):
         self.addCleanup(links.close)
         servers = [self.memcached(), self.memcached()]
         servers[1].kill()
-        pool = {"protocol": "memcached", "consistency": "async",
-                "backends": [[one.address for one in servers]]}
+        pool = {"protocol": "memcached", "consistency": "async", "backends": [[one.address for one in servers]]}
         members = self.found("abc", pool, links)
         wait_until(lambda: self.shards(members[2]), "the shard to be known")
         links.isolate("c", "ab")
@@ -258,13 +283,18 @@ class MemcachedShards(ShardsTest):
     def test_servers_with_sasl_forget_and_fail_over(self):
         database = self.path("sasldb")
         self.write("memcached.conf", f"mech_list: plain\nsasldb_path: {database}\n")
-        self.ok(run("sh", "-c", f"echo secret | /usr/sbin/saslpasswd2 -p -c -f {database} "
-                                f"-a memcached -u {socket.gethostname()} me"))
+        self.ok(
+            run(
+                "sh",
+                "-c",
+                f"echo secret | /usr/sbin/saslpasswd2 -p -c -f {database} "
+                f"-a memcached -u {socket.gethostname()} me",
+            )
+        )
         with unittest.mock.patch.dict(os.environ, SASL_CONF_PATH=self.folder):
             servers = [self.memcached("-S") for _ in range(2)]
         backends = [[{"address": one.address, "user": "me", "password": "secret"} for one in servers]]
-        (member,) = self.found("a", {"protocol": "memcached", "consistency": "async",
-                                     "backends": backends})
+        (member,) = self.found("a", {"protocol": "memcached", "consistency": "async", "backends": backends})
         self.wait_for_copies(member, [servers])
         proxy, replica = self.cache(member), self.cache(servers[1])
         self.assertEqual(replica.binary(SASL, b"PLAIN", value=b"\0me\0secret")[0][0], 0)

@@ -37,21 +37,33 @@ class Clients(MigrationTest):
         at_server = sum(not is_all or words[0] == "XREAD" for words in commands)
         wait_until(lambda: member.proxy.metric("quorate_blocked_clients") == len(clients), "the clients to wait")
         with Resp(server.address) as direct:
-            wait_until(lambda: b"blocked_clients:%d\r" % at_server in direct.ask("INFO", "clients"), "the clients to block")
+            wait_until(
+                lambda: b"blocked_clients:%d\r" % at_server in direct.ask("INFO", "clients"), "the clients to block"
+            )
         return clients
 
     def check_blocked_clients(self, consistency):
         first, second = self.nodes(2, consistency)
-        a, = self.found_with_nodes([first], consistency, **self.PATIENT)
-        writer = self.client(a, *(("XGROUP", "CREATE", f"stream:{n}", "g", "$", "MKSTREAM") for n in KEYS),
-                             *(("XADD", f"old:{n}", "1-1", "f", 0) for n in KEYS))
-        cases = [case for n in KEYS for case in (
-            (("BLPOP", f"list:{n}", 0), ("RPUSH", f"list:{n}", "found")),
-            (("BRPOP", f"empty:{n}", f"second:{n}", 300), ("RPUSH", f"second:{n}", "found")),
-            (("BLMOVE", f"{{{n}}}from", f"{{{n}}}to", "LEFT", "LEFT", 0), ("RPUSH", f"{{{n}}}from", "found")),
-            (("XREAD", "BLOCK", 0, "STREAMS", f"old:{n}", "$"), ("XADD", f"old:{n}", "2-1", "f", "found")),
-            (("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", f"stream:{n}", ">"),
-             ("XADD", f"stream:{n}", "2-1", "f", "found")))]
+        (a,) = self.found_with_nodes([first], consistency, **self.PATIENT)
+        writer = self.client(
+            a,
+            *(("XGROUP", "CREATE", f"stream:{n}", "g", "$", "MKSTREAM") for n in KEYS),
+            *(("XADD", f"old:{n}", "1-1", "f", 0) for n in KEYS),
+        )
+        cases = [
+            case
+            for n in KEYS
+            for case in (
+                (("BLPOP", f"list:{n}", 0), ("RPUSH", f"list:{n}", "found")),
+                (("BRPOP", f"empty:{n}", f"second:{n}", 300), ("RPUSH", f"second:{n}", "found")),
+                (("BLMOVE", f"{{{n}}}from", f"{{{n}}}to", "LEFT", "LEFT", 0), ("RPUSH", f"{{{n}}}from", "found")),
+                (("XREAD", "BLOCK", 0, "STREAMS", f"old:{n}", "$"), ("XADD", f"old:{n}", "2-1", "f", "found")),
+                (
+                    ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", f"stream:{n}", ">"),
+                    ("XADD", f"stream:{n}", "2-1", "f", "found"),
+                ),
+            )
+        ]
         clients = self.blocked(a, first[0], [waits for waits, _ in cases])
         self.add(a, second)
         writer.ask_all([wakes for _, wakes in cases])
@@ -71,7 +83,7 @@ class Clients(MigrationTest):
     @slow
     def test_clients_with_state_outlast_the_cutover(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first], **self.PATIENT)
+        (a,) = self.found_with_nodes([first], **self.PATIENT)
         self.fill(a)
         writer = self.client(a, ("SCRIPT", "LOAD", "return redis.call('GET', KEYS[1])"))
         watchers = [self.client(a, ("WATCH", f"key:{n}")) for n in KEYS]
@@ -98,7 +110,9 @@ class Clients(MigrationTest):
         for n, client in zip(KEYS, watchers):
             writer.ask("APPEND", f"key:{n}", "!")
             self.assertEqual(client.ask_all([("MULTI",), ("DEL", f"key:{n}"), ("EXEC",)])[-1], None)
-            self.assertEqual(writer.ask("EVALSHA", "d3c21d0c2b9ca22f82737626a27bcaf5d288f99f", 1, f"key:{n}"), b"%d!" % n)
+            self.assertEqual(
+                writer.ask("EVALSHA", "d3c21d0c2b9ca22f82737626a27bcaf5d288f99f", 1, f"key:{n}"), b"%d!" % n
+            )
             for verb in "PUBLISH", "SPUBLISH":
                 writer.ask(verb, f"channel:{n}", n)
                 self.assertEqual(listener.read()[1:], [b"channel:%d" % n, b"%d" % n])
@@ -121,7 +135,7 @@ class Clients(MigrationTest):
     @slow
     def test_the_fence_is_hidden_and_outlasts_a_flush(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first], **self.PATIENT)
+        (a,) = self.found_with_nodes([first], **self.PATIENT)
         self.fill(a, 10)
         self.add(a, second)
         self.wait_for_end(a)
@@ -143,14 +157,19 @@ class Clients(MigrationTest):
                 for turn in itertools.count(1):
                     keys = [f"{name}:{n}" for n in range(6)]
                     tagged = f"{{{name}{turn % 5}}}"
-                    steps = [(("MSET", *(word for key in keys for word in (key, turn))), b"OK"),
-                             (("INCR", keys[0]), turn + 1),
-                             (("MGET", *keys), [b"%d" % (turn + 1)] + [b"%d" % turn] * 5),
-                             (("MULTI",), b"OK"), (("RPUSH", tagged, turn), b"QUEUED"), (("EXEC",), [1]),
-                             (("BLPOP", tagged, 0), [tagged.encode(), b"%d" % turn]),
-                             (("EVAL", "return redis.call('INCR', KEYS[1])", 1, keys[1]), turn + 1),
-                             (("SET", keys[2], "x" * 70_000), b"OK"), (("STRLEN", keys[2]), 70_000),
-                             (("DEL", *keys[2:]), 4)]
+                    steps = [
+                        (("MSET", *(word for key in keys for word in (key, turn))), b"OK"),
+                        (("INCR", keys[0]), turn + 1),
+                        (("MGET", *keys), [b"%d" % (turn + 1)] + [b"%d" % turn] * 5),
+                        (("MULTI",), b"OK"),
+                        (("RPUSH", tagged, turn), b"QUEUED"),
+                        (("EXEC",), [1]),
+                        (("BLPOP", tagged, 0), [tagged.encode(), b"%d" % turn]),
+                        (("EVAL", "return redis.call('INCR', KEYS[1])", 1, keys[1]), turn + 1),
+                        (("SET", keys[2], "x" * 70_000), b"OK"),
+                        (("STRLEN", keys[2]), 70_000),
+                        (("DEL", *keys[2:]), 4),
+                    ]
                     replies = client.ask_all([words for words, _ in steps])
                     problems += [(words[0], reply) for (words, right), reply in zip(steps, replies) if reply != right]
                     if problems or ends.wait(0.005):
@@ -162,7 +181,9 @@ class Clients(MigrationTest):
         first, second = self.nodes(2, consistency)
         members = self.found_with_nodes([first], consistency, "abc", **self.PATIENT)
         ends, problems = threading.Event(), []
-        with Threads(lambda one: self.run_checked_pipelines(one.proxy.address(), one.name, ends, problems), members, ends):
+        with Threads(
+            lambda one: self.run_checked_pipelines(one.proxy.address(), one.name, ends, problems), members, ends
+        ):
             self.add(members[0], second)
             self.assertEqual(self.wait_for_end(members[0])["state"], "done")
         self.assertEqual(problems, [])

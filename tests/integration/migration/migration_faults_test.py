@@ -25,9 +25,12 @@ class Faults(MigrationTest):
         with self.late_proxy(source) as wait_for_pause:
             self.begin(a, "add", *(server.address for server in target))
             name = self.wait_for_state(a, "copying")["runner"]
-            chosen = {"runner": next(one for one in members if one.name == name),
-                      "proxy": next(one for one in members if one.name != name),
-                      "source": source, "target": target[0]}[victim]
+            chosen = {
+                "runner": next(one for one in members if one.name == name),
+                "proxy": next(one for one in members if one.name != name),
+                "source": source,
+                "target": target[0],
+            }[victim]
             if state == "copying":
                 wait_until(lambda: keys_on(target[0]), "the first copies")
             elif state == "paused":
@@ -53,14 +56,18 @@ class Faults(MigrationTest):
             for member in members:
                 wait_until(lambda: not self.missing(member, KEYS), f"every key at {member.name}")
         self.assertEqual(load.wrong_at_end(running.proxy.address()), [])
-        self.assert_no_copies(running, [servers[0] if consistency == "none" else self.primary_of(running, servers)
-                                        for servers in (first, second)])
+        self.assert_no_copies(
+            running,
+            [servers[0] if consistency == "none" else self.primary_of(running, servers) for servers in (first, second)],
+        )
 
     @slow
     def test_a_frozen_proxy_with_the_old_ring_cannot_use_the_sources(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first])
-        late = self.join("late", [a], a.pools["p"] | {"listen": f"{harness.HOST}:{harness.free_port()}"}, role="observer")
+        (a,) = self.found_with_nodes([first])
+        late = self.join(
+            "late", [a], a.pools["p"] | {"listen": f"{harness.HOST}:{harness.free_port()}"}, role="observer"
+        )
         late.proxy.wait_until_ready()
         self.fill(late)
         with Resp(late.proxy.address()) as client:
@@ -76,13 +83,19 @@ class Faults(MigrationTest):
             a.proxy.thaw()
             replies = [client.read() for _ in moved]
         self.assertFalse(keys_on(first[0]) & set(moved))
-        self.assertEqual([reply for key, reply in zip(moved, replies)
-                          if not isinstance(reply, Error) and reply != len(key) - len("key:") + 1], [])
+        self.assertEqual(
+            [
+                reply
+                for key, reply in zip(moved, replies)
+                if not isinstance(reply, Error) and reply != len(key) - len("key:") + 1
+            ],
+            [],
+        )
 
     @slow
     def test_a_late_proxy_gets_a_fifth_of_the_longest_pause(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first])
+        (a,) = self.found_with_nodes([first])
         with self.late_proxy(first[0]):
             self.ok(a.cli("backend", "add", second[0].address, "--max-pause", "2s", "--yes"))
         self.assertGreaterEqual(self.wait_for_end(a)["pause_ms"], 400)
@@ -94,7 +107,7 @@ class Faults(MigrationTest):
         source = self.redis("--enable-debug-command", "yes", "--busy-reply-threshold", "10")
         target = self.redis()
         pool = {"backends": [source.address], "busy_timeout": "2s", "reconnect_backoff_max": "50ms"}
-        a, = self.found("a", pool, links=links)
+        (a,) = self.found("a", pool, links=links)
         late = self.member("late", pool, role="observer", join=[links.front("a", a.peer)])
         late.start()
         late.proxy.wait_until_ready()
@@ -112,6 +125,7 @@ class Faults(MigrationTest):
                 reply = client.ask("SET", key, "lost")
                 self.assertFalse(key in keys_on(source), f"the source took the write: {reply}")
                 return b"this proxy lacks the new map" in reply
+
             wait_until(is_fenced, "the proxy to read the fence")
 
     @slow
@@ -124,7 +138,7 @@ class Faults(MigrationTest):
 
     def test_a_client_can_kill_a_script_although_no_new_connection_can_read_the_fence(self):
         server = self.redis("--busy-reply-threshold", "10")
-        a, = self.found("a", {"backends": [server.address], "reconnect_backoff_max": "50ms"})
+        (a,) = self.found("a", {"backends": [server.address], "reconnect_backoff_max": "50ms"})
         with Resp(a.proxy.address()) as client:
             with busy(server, killer=client):
                 client.ask("HELLO", 3)  # RESP3 needs a connection of its own
@@ -135,7 +149,7 @@ class Faults(MigrationTest):
     def test_the_sources_keep_their_copies_if_a_target_loses_its_data_after_the_cutover(self):
         first, second = self.nodes(2)
         self.TIMES = {**self.TIMES, "probe_interval": "200ms"}
-        a, = self.found_with_nodes([first])
+        (a,) = self.found_with_nodes([first])
         self.fill(a)
         self.begin(a, "add", second[0].address)
         self.wait_for_state(a, "cleaning")
@@ -151,7 +165,7 @@ class Faults(MigrationTest):
     @slow
     def test_a_server_that_has_lost_its_fence_gets_it_again_unless_its_pool_is_released(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first])
+        (a,) = self.found_with_nodes([first])
         self.ok(a.cli("backend", "add", second[0].address, "--yes"))
         with Resp(first[0].address) as server:
             fence = server.ask("ZRANGE", "~q:fence", 0, -1, "WITHSCORES")
@@ -168,10 +182,19 @@ def add_case(consistency, state, victim, kills):
 
 
 # Only in an `all` pool does a killed server lose nothing.
-CASES = [case for case in itertools.product(("none", "async", "all"), STATES, VICTIMS, (True, False))
-         if case[0] == "all" or case[2] in ("runner", "proxy") or (case[0] == "none" and not case[3])]
-IN_CI = [("none", "paused", "runner", False), ("none", "paused", "source", False), ("async", "copying", "runner", True),
-         ("all", "paused", "source", True), ("all", "cleaning", "target", True), ("none", "cleaning", "runner", False)]
+CASES = [
+    case
+    for case in itertools.product(("none", "async", "all"), STATES, VICTIMS, (True, False))
+    if case[0] == "all" or case[2] in ("runner", "proxy") or (case[0] == "none" and not case[3])
+]
+IN_CI = [
+    ("none", "paused", "runner", False),
+    ("none", "paused", "source", False),
+    ("async", "copying", "runner", True),
+    ("all", "paused", "source", True),
+    ("all", "cleaning", "target", True),
+    ("none", "cleaning", "runner", False),
+]
 for one_case in CASES if os.environ.get("QUORATE_ALL_FAULTS") else IN_CI:
     add_case(*one_case)
 

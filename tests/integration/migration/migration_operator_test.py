@@ -13,12 +13,15 @@ MANY = 20000  # with SLOW, their migration outlasts a case
 
 class Operator(MigrationTest):
     def shown(self, member):
-        row, = json.loads(self.ok(member.cli("pool", "migration", "-o", "json")))
+        (row,) = json.loads(self.ok(member.cli("pool", "migration", "-o", "json")))
         return row
 
     def incidents(self, member):
-        return {one["kind"]: one for one in member.proxy.status()["incidents"]["active"]
-                if one["pool"] and one["kind"] != "slow"}
+        return {
+            one["kind"]: one
+            for one in member.proxy.status()["incidents"]["active"]
+            if one["pool"] and one["kind"] != "slow"
+        }
 
     def long_migration(self, names="a"):
         """Returns the members, the source and the target of a migration that has copied some keys."""
@@ -30,11 +33,13 @@ class Operator(MigrationTest):
         return members, source, target
 
     def test_a_pool_without_a_migration_says_so(self):
-        a, = self.found_with_nodes(self.nodes(1))
+        (a,) = self.found_with_nodes(self.nodes(1))
         self.assertEqual(self.shown(a)["state"], "none")
         self.assertIn("has had no migration", self.ok(a.cli("pool", "migration", "-p", "p")))
-        self.assertIn("half of the busy_timeout",
-                      a.cli("backend", "add", self.redis().address, "--max-pause", "1h", "--yes").stderr)
+        self.assertIn(
+            "half of the busy_timeout",
+            a.cli("backend", "add", self.redis().address, "--max-pause", "1h", "--yes").stderr,
+        )
         for words, text in (("--cancel",), "no migration runs"), (("-p", "q"), 'no pool "q"'):
             refused = a.cli("pool", "migration", *words)
             self.assertEqual((refused.returncode, text in refused.stderr), (1, True), refused.stderr)
@@ -44,7 +49,9 @@ class Operator(MigrationTest):
         (a, b), _, target = self.long_migration("ab")
         for member in a, b:
             row = self.shown(member)
-            self.assertEqual((row["state"], row["added"], row["keys_to_scan"] >= MANY), ("copying", [target.address], True))
+            self.assertEqual(
+                (row["state"], row["added"], row["keys_to_scan"] >= MANY), ("copying", [target.address], True)
+            )
             self.assertRegex(self.ok(member.cli("pool", "migration")), r"(?m)^runner +[ab]\nchange +adds ")
             status = self.ok(member.cli("status"))
             self.assertIn(f"pool p migrates keys (adds {target.address}): copying", status)
@@ -66,7 +73,15 @@ class Operator(MigrationTest):
         (source,), (target,) = self.nodes(2)
         members = a, b, _ = self.found_with_nodes([[source]], names="abc", **self.SLOW)
         self.fill(a, MANY)
-        command = [QUORATE, "backend", "add", target.address, "--yes", "--admin", ",".join(one.admin for one in members)]
+        command = [
+            QUORATE,
+            "backend",
+            "add",
+            target.address,
+            "--yes",
+            "--admin",
+            ",".join(one.admin for one in members),
+        ]
         waiting = self.spawn(command, self.path("add.log"), env=self.env)
         wait_until(lambda: "keys scanned" in waiting.log(), "a line of progress", 40)
         a.kill()
@@ -77,7 +92,7 @@ class Operator(MigrationTest):
     @slow
     def test_force_says_which_keys_it_leaves_and_they_become_an_incident(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first], [second]], **self.SLOW)
+        (a,) = self.found_with_nodes([[first], [second]], **self.SLOW)
         self.fill(a, MANY)
         self.begin(a, "weight", first.address, "9")
         wait_until(lambda: self.migration(a).get("keys_copied"), "some copies")
@@ -93,7 +108,7 @@ class Operator(MigrationTest):
     def test_the_runbook_brings_the_keys_back_when_a_target_loses_them_after_the_cutover(self):
         (source,), (target,) = self.nodes(2)
         self.TIMES = {**self.TIMES, "probe_interval": "200ms"}  # so the cleanup waits for 10 s
-        a, = self.found_with_nodes([[source]])
+        (a,) = self.found_with_nodes([[source]])
         self.fill(a)
         self.begin(a, "add", target.address)
         self.wait_for_state(a, "cleaning")
@@ -111,7 +126,7 @@ class Operator(MigrationTest):
         first, second = self.nodes(2, "async")
         quorum = [self.redis() for _ in range(3)]
         self.other_pools = {"q": {"consistency": "quorum", "backends": [one.address for one in quorum]}}
-        a, = self.found_with_nodes([first, second], "async")
+        (a,) = self.found_with_nodes([first, second], "async")
         self.fill(a)
         self.ok(a.cli("backend", "remove", second[0].address, "--whole-shard", "--yes"))
         for server in second:

@@ -30,10 +30,20 @@ class OneOwner(MigrationTest, ApplyTest):
         restricted.ask("AUTH", "app", "secret")
         name = client.ask("SCRIPT", "LOAD", TAKE)
         client.ask_all([("FUNCTION", "LOAD", "REPLACE", LIBRARY), ("DEL", "q:work"), ("RPUSH", "q", *range(6))])
-        self.assertEqual(client.ask_all([("EVAL", TAKE, 1, "q"), ("EVALSHA", name, 1, "q"), ("FCALL", "take", 1, "q"),
-                                         ("EVAL", TAKE.replace("KEYS", "ARGV"), 0, "q"),
-                                         ("MULTI",), ("EVAL", TAKE, 1, "q"), ("EXEC",)]),
-                         [1, 2, 3, 4, b"OK", b"QUEUED", [5]])
+        self.assertEqual(
+            client.ask_all(
+                [
+                    ("EVAL", TAKE, 1, "q"),
+                    ("EVALSHA", name, 1, "q"),
+                    ("FCALL", "take", 1, "q"),
+                    ("EVAL", TAKE.replace("KEYS", "ARGV"), 0, "q"),
+                    ("MULTI",),
+                    ("EVAL", TAKE, 1, "q"),
+                    ("EXEC",),
+                ]
+            ),
+            [1, 2, 3, 4, b"OK", b"QUEUED", [5]],
+        )
         self.assertEqual(restricted.ask("EVAL", TAKE, 1, "q"), 6)
 
     @contextlib.contextmanager
@@ -45,16 +55,19 @@ class OneOwner(MigrationTest, ApplyTest):
             while not ends.wait(0.002):
                 client.ask("RPUSH", "jobs", len(replies))
                 replies.append(client.ask("EVAL", TAKE, 1, "jobs"))
+
         with Threads(work, [self.client(member)], ends):
             wait_until(lambda: replies, "the first job")
             yield
         self.assertEqual(replies, list(range(1, len(replies) + 1)))
-        self.assertEqual(self.client(member).ask("LRANGE", "jobs:work", 0, -1), [b"%d" % n for n in range(len(replies))])
+        self.assertEqual(
+            self.client(member).ask("LRANGE", "jobs:work", 0, -1), [b"%d" % n for n in range(len(replies))]
+        )
 
     @slow
     def test_the_undeclared_keys_of_a_replacement_arrive_at_the_new_server(self):
         (old,), (new,) = self.nodes(2)
-        a, = self.found_with_nodes([[old]], users=USERS, **self.SLOW, **self.PATIENT)
+        (a,) = self.found_with_nodes([[old]], users=USERS, **self.SLOW, **self.PATIENT)
         self.fill(a, 600)
         with self.jobs_are_taken(a):
             self.begin(a, "replace", old.address, new.address, *self.LONG_PAUSE)
@@ -68,7 +81,7 @@ class OneOwner(MigrationTest, ApplyTest):
     @slow
     def test_a_second_shard_that_is_cancelled_has_failed_no_script(self):
         first, second = self.nodes(2, "all")
-        a, = self.found_with_nodes([first], "all", users=USERS, **self.SLOW, **self.PATIENT)
+        (a,) = self.found_with_nodes([first], "all", users=USERS, **self.SLOW, **self.PATIENT)
         self.fill(a, 10_000)
         with self.jobs_are_taken(a):
             self.begin(a, "add", *(server.address for server in second))
@@ -79,12 +92,15 @@ class OneOwner(MigrationTest, ApplyTest):
 
     def test_a_transaction_that_outlasts_the_cutover_to_two_servers_gets_the_guard(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **self.SLOW, **self.PATIENT)
+        (a,) = self.found_with_nodes([[first]], **self.SLOW, **self.PATIENT)
         self.fill(a)
         self.begin(a, "add", second.address, *self.LONG_PAUSE)
         name = self.client(a).ask("SCRIPT", "LOAD", "return redis.call('INCR', ARGV[1])")
-        calls = [words for n in range(8) for words in (("EVALSHA", name, 1, f"{{{n}}}", f"{{{n}}}:tagged"),
-                                                       ("EVALSHA", name, 0, f"{{{n}}}:implied"))]
+        calls = [
+            words
+            for n in range(8)
+            for words in (("EVALSHA", name, 1, f"{{{n}}}", f"{{{n}}}:tagged"), ("EVALSHA", name, 0, f"{{{n}}}:implied"))
+        ]
         calls.append(("EVALSHA", name, 1, "k", "elsewhere"))
         clients = [self.client(a) for _ in calls]
         for client, words in zip(clients, calls):
@@ -97,7 +113,7 @@ class OneOwner(MigrationTest, ApplyTest):
 
     def test_the_last_server_of_a_pool_has_no_guards_in_its_libraries(self):
         nodes = self.nodes(2)
-        a, = self.found_with_nodes(nodes, **self.PATIENT)
+        (a,) = self.found_with_nodes(nodes, **self.PATIENT)
         client = self.client(a)
         client.ask_all([("FUNCTION", "LOAD", LIBRARY), ("RPUSH", "q", 1, 2)])
         self.assertIsInstance(client.ask("FCALL", "take", 1, "q"), Error)
@@ -107,7 +123,7 @@ class OneOwner(MigrationTest, ApplyTest):
 
     def test_the_guards_go_only_after_the_cutover_is_committed(self):
         (leaving,), (staying,) = self.nodes(2)
-        a, = self.found_with_nodes([[leaving], [staying]], **self.PATIENT)
+        (a,) = self.found_with_nodes([[leaving], [staying]], **self.PATIENT)
         self.client(a).ask("FUNCTION", "LOAD", LIBRARY)
         with Resp(staying.address) as server:
             server.ask("ACL", "SETUSER", "default", "-function|load")
@@ -120,17 +136,19 @@ class OneOwner(MigrationTest, ApplyTest):
     @slow
     def test_apply_replaces_the_only_server(self):
         (old,), (new,) = self.nodes(2)
-        a, = self.found_with_nodes([[old]], **self.PATIENT)
+        (a,) = self.found_with_nodes([[old]], **self.PATIENT)
         self.edit([a], backends=[new.address])
         with self.jobs_are_taken(a):
-            self.assertEqual([step.split(" --")[0] for step in self.applied(a)],
-                             ["reload", f"backend replace {old.address} {new.address}"])
+            self.assertEqual(
+                [step.split(" --")[0] for step in self.applied(a)],
+                ["reload", f"backend replace {old.address} {new.address}"],
+            )
         self.assertIn(b"jobs:work", keys_on(new))
 
     @slow
     def test_apply_replaces_the_servers_of_the_only_shard(self):
         old, new, (last, _) = self.nodes(3, "all")
-        a, = self.found_with_nodes([old], "all", **self.PATIENT)
+        (a,) = self.found_with_nodes([old], "all", **self.PATIENT)
         name = self.shards(a)[0]["name"]
         with self.jobs_are_taken(a):
             self.edit([a], backends=[[server.address for server in new]])

@@ -14,25 +14,40 @@ LIBRARY = "#!lua name=tools\nredis.register_function('fetch', function(keys) ret
 
 def write_all_types(client, count=20):
     for n in range(count):
-        replies = client.ask_all([
-            ("SET", f"string:{n}", b"\x00\xff" * n), ("SET", f"expiring:{n}", n, "PXAT", 4_000_000_000_123 + n),
-            ("HSET", f"hash:{n}", "f", n, "g", ""), ("RPUSH", f"list:{n}", *range(n + 1)),
-            ("PEXPIREAT", f"list:{n}", 4_000_000_000_000), ("SADD", f"set:{n}", n, "x"),
-            ("ZADD", f"zset:{n}", "1.5", "a", "-inf", "b"), ("PFADD", f"log:{n}", n),
-            ("XADD", f"stream:{n}", "1-1", "f", n), ("XADD", f"stream:{n}", "2-1", "f", n),
-            ("XGROUP", "CREATE", f"stream:{n}", "g", "0"),
-            ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", f"stream:{n}", ">"),
-            ("XGROUP", "CREATE", f"empty:{n}", "g", "$", "MKSTREAM"), ("SET", b"\r\n %d" % n, "odd")])
+        replies = client.ask_all(
+            [
+                ("SET", f"string:{n}", b"\x00\xff" * n),
+                ("SET", f"expiring:{n}", n, "PXAT", 4_000_000_000_123 + n),
+                ("HSET", f"hash:{n}", "f", n, "g", ""),
+                ("RPUSH", f"list:{n}", *range(n + 1)),
+                ("PEXPIREAT", f"list:{n}", 4_000_000_000_000),
+                ("SADD", f"set:{n}", n, "x"),
+                ("ZADD", f"zset:{n}", "1.5", "a", "-inf", "b"),
+                ("PFADD", f"log:{n}", n),
+                ("XADD", f"stream:{n}", "1-1", "f", n),
+                ("XADD", f"stream:{n}", "2-1", "f", n),
+                ("XGROUP", "CREATE", f"stream:{n}", "g", "0"),
+                ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", f"stream:{n}", ">"),
+                ("XGROUP", "CREATE", f"empty:{n}", "g", "$", "MKSTREAM"),
+                ("SET", b"\r\n %d" % n, "odd"),
+            ]
+        )
         assert not any(isinstance(reply, Error) for reply in replies), replies
 
 
 def contents(client):
     """Returns every key of the client's database with its expiry and its value."""
-    reads = {b"string": lambda key: client.ask("GET", key), b"hash": lambda key: sorted(client.ask("HGETALL", key)),
-             b"list": lambda key: client.ask("LRANGE", key, 0, -1), b"set": lambda key: sorted(client.ask("SMEMBERS", key)),
-             b"zset": lambda key: client.ask("ZRANGE", key, 0, -1, "WITHSCORES"),
-             b"stream": lambda key: (client.ask("XRANGE", key, "-", "+"), client.ask("XPENDING", key, "g"))}
-    return {key: (client.ask("PEXPIRETIME", key), reads[client.ask("TYPE", key)](key)) for key in client.ask("KEYS", "*")}
+    reads = {
+        b"string": lambda key: client.ask("GET", key),
+        b"hash": lambda key: sorted(client.ask("HGETALL", key)),
+        b"list": lambda key: client.ask("LRANGE", key, 0, -1),
+        b"set": lambda key: sorted(client.ask("SMEMBERS", key)),
+        b"zset": lambda key: client.ask("ZRANGE", key, 0, -1, "WITHSCORES"),
+        b"stream": lambda key: (client.ask("XRANGE", key, "-", "+"), client.ask("XPENDING", key, "g")),
+    }
+    return {
+        key: (client.ask("PEXPIRETIME", key), reads[client.ask("TYPE", key)](key)) for key in client.ask("KEYS", "*")
+    }
 
 
 class Changes(MigrationTest):
@@ -49,26 +64,34 @@ class Changes(MigrationTest):
 
     def test_a_new_backend_gets_its_keys_of_every_type_and_database(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         before = self.fill_all_types(a)
         self.ok(a.cli("backend", "add", second.address, "--yes"))
         self.assertEqual(self.all_contents(a), before)
         self.assertTrue(keys_on(second) and keys_on(second, 5))
         self.assert_no_copies(a, [first, second])
-        wait_until(lambda: [one["kind"] for one in a.proxy.status()["incidents"]["active"]
-                            if one["kind"] != "overloaded"] == ["drift"], "only the drift")
+        wait_until(
+            lambda: [one["kind"] for one in a.proxy.status()["incidents"]["active"] if one["kind"] != "overloaded"]
+            == ["drift"],
+            "only the drift",
+        )
 
     @slow
     def test_clients_see_no_error_and_no_wrong_reply_through_each_change(self):
         for consistency in "none", "async", "all":
             with self.subTest(consistency):
                 first, second, third = self.nodes(3, consistency)
-                members = self.found_with_nodes([first, second], consistency, [consistency + one for one in "abc"],
-                                                **self.PATIENT)
+                members = self.found_with_nodes(
+                    [first, second], consistency, [consistency + one for one in "abc"], **self.PATIENT
+                )
                 a = members[0]
                 self.fill(a)
-                changes = [("add", *(one.address for one in third)), ("weight", first[0].address, "3"),
-                           ("remove", second[0].address, "--whole-shard"), ("add", *(one.address for one in second))]
+                changes = [
+                    ("add", *(one.address for one in third)),
+                    ("weight", first[0].address, "3"),
+                    ("remove", second[0].address, "--whole-shard"),
+                    ("add", *(one.address for one in second)),
+                ]
                 with CheckedLoad([one.proxy.address() for one in members]) as load:
                     for change in changes:
                         self.ok(a.cli("backend", *change, *self.LONG_PAUSE, "--yes"))
@@ -81,7 +104,7 @@ class Changes(MigrationTest):
     @slow
     def test_a_replaced_backend_keeps_its_place_and_its_keys(self):
         (first,), (second,), (third,) = self.nodes(3)
-        a, = self.found_with_nodes([[first], [second]], distribution="modula")
+        (a,) = self.found_with_nodes([[first], [second]], distribution="modula")
         self.fill(a)
         had = keys_on(first)
         self.ok(a.cli("backend", "replace", first.address, third.address, "--yes"))
@@ -94,7 +117,7 @@ class Changes(MigrationTest):
     @slow
     def test_consumer_groups_that_work_during_the_migration_keep_their_state(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **self.SLOW, **self.PATIENT)
+        (a,) = self.found_with_nodes([[first]], **self.SLOW, **self.PATIENT)
         self.fill(a)
         streams = [f"jobs:{n}" for n in range(12)]
         with Resp(a.proxy.address()) as client:
@@ -118,7 +141,7 @@ class Changes(MigrationTest):
     @slow
     def test_a_flush_or_a_swap_during_the_copy_starts_it_again(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **self.SLOW)
+        (a,) = self.found_with_nodes([[first]], **self.SLOW)
         self.fill(a, 3000)
         self.begin(a, "add", second.address)
         wait_until(lambda: keys_on(second), "the first copies")
@@ -137,21 +160,30 @@ class Changes(MigrationTest):
     def test_keys_migrate_between_servers_that_refuse_the_dumps_of_each_other(self):
         first = self.shard_server(program=newer_redis("8.8"))
         second, third = self.shard_server(program=valkey()), self.shard_server()
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         before = self.fill_all_types(a)
         with Resp(a.proxy.address()) as client:
             client.ask("FUNCTION", "LOAD", LIBRARY)
             for change in ("add", second.address), ("add", third.address), ("remove", first.address):
                 self.ok(a.cli("backend", *change, "--yes"))
                 self.assertEqual(self.all_contents(a), before, change)
-            self.assertEqual([client.ask("FCALL", "fetch", 1, f"expiring:{n}") for n in range(20)],
-                             [b"%d" % n for n in range(20)])
+            self.assertEqual(
+                [client.ask("FCALL", "fetch", 1, f"expiring:{n}") for n in range(20)], [b"%d" % n for n in range(20)]
+            )
 
     @slow
     def test_keys_migrate_between_servers_with_strict_limits_and_a_renamed_command(self):
-        options = ("--timeout", "3", "--client-output-buffer-limit", "normal 1mb 0 0", "--rename-command", "CLIENT", "c-1")
+        options = (
+            "--timeout",
+            "3",
+            "--client-output-buffer-limit",
+            "normal 1mb 0 0",
+            "--rename-command",
+            "CLIENT",
+            "c-1",
+        )
         first, second, third = self.nodes(3, options=options)
-        a, = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=15)
+        (a,) = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=15)
         self.fill(a, 2000)
         with Resp(a.proxy.address()) as client:
             client.ask_all([("SET", f"large:{n}", os.urandom(100_000)) for n in range(100)])
@@ -162,20 +194,28 @@ class Changes(MigrationTest):
     @slow
     def test_keys_and_fields_keep_their_time_to_live_at_a_target_with_another_clock(self):
         first = self.shard_server(program=newer_redis("7.4"))
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         with Resp(a.proxy.address()) as client:
             for n in range(20):
-                client.ask_all([("HSET", f"h:{n}", "f", 1), ("HEXPIRE", f"h:{n}", 300, "FIELDS", 1, "f"), ("SET", f"s:{n}", 1, "EX", 300)])
+                client.ask_all(
+                    [
+                        ("HSET", f"h:{n}", "f", 1),
+                        ("HEXPIRE", f"h:{n}", 300, "FIELDS", 1, "f"),
+                        ("SET", f"s:{n}", 1, "EX", 300),
+                    ]
+                )
             with mock.patch.dict(os.environ, self.set_clock("target", 600)):
                 second = self.shard_server(program=newer_redis("7.4"))
             self.ok(a.cli("backend", "replace", first.address, second.address, "--yes"))
-            left = [client.ask("TTL", f"s:{n}") for n in range(20)] + [client.ask("HTTL", f"h:{n}", "FIELDS", 1, "f")[0] for n in range(20)]
+            left = [client.ask("TTL", f"s:{n}") for n in range(20)] + [
+                client.ask("HTTL", f"h:{n}", "FIELDS", 1, "f")[0] for n in range(20)
+            ]
         self.assertEqual([one for one in left if not 200 < one <= 300], [])
 
     @slow
     def test_a_full_server_gets_relief(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         self.fill(a)
         with Resp(first.address) as server:
             server.ask("CONFIG", "SET", "maxmemory", 1)
@@ -187,7 +227,7 @@ class Changes(MigrationTest):
     def test_pools_that_share_a_server_keep_their_own_databases(self):
         (first,), (second,) = self.nodes(2)
         self.other_pools = {"other": {"backends": [{"address": first.address, "db": 3}]}}
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         self.fill(a)
         with Resp(a.proxy.address("other")) as client:
             client.ask_all([("SET", f"key:{n}", "other") for n in range(100)])
@@ -202,9 +242,9 @@ class Plans(MigrationTest):
         return done.stderr
 
     def test_the_plan_tells_keys_bytes_and_room_and_changes_nothing(self):
-        (first,), = self.nodes(1)
+        ((first,),) = self.nodes(1)
         second = self.shard_server("--maxmemory", "100mb")
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         self.fill(a)
         with Resp(first.address) as direct:
             direct.ask("SET", "key:0", 0)
@@ -217,7 +257,7 @@ class Plans(MigrationTest):
 
     def test_a_migration_that_would_not_finish_is_refused(self):
         first, second = self.shard_server("--unixsocket", self.path("first.sock")), self.shard_server()
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         self.fill(a)
         with Resp(second.address) as server:
             server.ask("ACL", "SETUSER", "default", "-restore", "-client|kill")
@@ -233,7 +273,7 @@ class Plans(MigrationTest):
     @slow
     def test_keys_that_a_target_has_already_are_deleted_or_served_only_on_request(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         self.fill(a)
         self.ok(a.cli("backend", "add", second.address, "--no-migrate", "--yes"))
         hidden = wait_until(lambda: self.missing(a), "the new ring")
@@ -256,7 +296,7 @@ class Plans(MigrationTest):
     @slow
     def test_a_dead_server_leaves_only_without_its_keys_and_an_absent_one_waits(self):
         (first,), (second,), (third,) = self.nodes(3)
-        a, = self.found_with_nodes([[first], [second]])
+        (a,) = self.found_with_nodes([[first], [second]])
         self.fill(a)
         self.ok(a.cli("backend", "drain", second.address, "--yes"))
         self.assertIn("is drained", self.refusal(a, "add", third.address))
@@ -274,9 +314,9 @@ class Plans(MigrationTest):
 
     @slow
     def test_a_target_that_fills_up_cancels_the_migration_before_it_evicts(self):
-        (first,), = self.nodes(1)
+        ((first,),) = self.nodes(1)
         second = self.shard_server("--maxmemory", "4mb", "--maxmemory-policy", "allkeys-lru")
-        a, = self.found_with_nodes([[first]])
+        (a,) = self.found_with_nodes([[first]])
         with Resp(a.proxy.address()) as client:
             client.ask_all([("SET", f"large:{n}", b"%05d" % n * 600) for n in range(4000)])
         done = a.cli("backend", "add", second.address, "--skip-check", "--yes")

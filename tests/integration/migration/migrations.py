@@ -29,8 +29,7 @@ class CheckedLoad:
         self.errors = []
         self.wrong = []
         self.replies = 0
-        self.possible = [{f"load:{number}:{key}": {None} for key in range(keys)}
-                         for number in range(len(addresses))]
+        self.possible = [{f"load:{number}:{key}": {None} for key in range(keys)} for number in range(len(addresses))]
         self.ends = threading.Event()
         self.addresses = addresses
 
@@ -48,7 +47,7 @@ class CheckedLoad:
         client = None
         keys = list(possible)
         doubted = {key: set() for key in keys}  # a write with an unknown outcome may run late
-        for number in range(10 ** 9):
+        for number in range(10**9):
             if self.ends.wait(0.002):
                 break
             key = dice.choice(keys)
@@ -76,8 +75,12 @@ class CheckedLoad:
     def wrong_at_end(self, address):
         """Returns the wrong replies so far, and those to one more read of each key."""
         with Resp(address) as client:
-            return self.wrong + [(key, value, values) for possible in self.possible for key, values in possible.items()
-                                 if (value := client.ask("GET", key)) not in values]
+            return self.wrong + [
+                (key, value, values)
+                for possible in self.possible
+                for key, values in possible.items()
+                if (value := client.ask("GET", key)) not in values
+            ]
 
 
 class MigrationTest(ShardsTest):
@@ -121,8 +124,11 @@ class MigrationTest(ShardsTest):
 
     def wait_for_state(self, member, state):
         """Returns the migration, once it is in this state and has a runner."""
-        return wait_until(lambda: (now := self.migration(member)).get("state") == state and now.get("runner") and now,
-                          f"the migration to be {state}", 40)
+        return wait_until(
+            lambda: (now := self.migration(member)).get("state") == state and now.get("runner") and now,
+            f"the migration to be {state}",
+            40,
+        )
 
     def wait_for_end(self, member, seconds=60):
         """Returns the pool's last migration."""
@@ -134,9 +140,13 @@ class MigrationTest(ShardsTest):
         """Yields a function that returns when the pause has begun. A connection to `source` poses as a
         proxy that has missed the pause, so the pause then lasts 100 ms."""
         with Resp(source.address) as client, Resp(source.address) as late:
+
             def name_of_worker():
-                names = [field[5:] for field in client.ask("CLIENT", "LIST").split() if field.startswith(b"name=q:proxy:")]
+                names = [
+                    field[5:] for field in client.ask("CLIENT", "LIST").split() if field.startswith(b"name=q:proxy:")
+                ]
                 return next((name for name in names if b"/" in name), None)
+
             pool = wait_until(name_of_worker, "a connection of a worker").split(b"/")[1].split(b":")[0]
             late.ask("CLIENT", "SETNAME", b"q:proxy:late:4000000000/" + pool + b":0")
             before = client.ask("ZSCORE", "~q:fence", pool)
@@ -146,6 +156,7 @@ class MigrationTest(ShardsTest):
                 while client.ask("ZSCORE", "~q:fence", pool) == before:
                     self.assertLess(time.monotonic(), deadline, "no pause")
                     time.sleep(0.002)
+
             yield wait_for_pause
 
     def assert_no_copies(self, member, primaries):

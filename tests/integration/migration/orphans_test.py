@@ -84,8 +84,11 @@ class Orphans(cluster.ClusterTest):
             server.freeze()
 
         def post(**body):
-            request = urllib.request.Request(f"http://{proxy.admin}/api/v1/orphans", json.dumps(body).encode(),
-                                             {"Authorization": f"Bearer {proxy.token()}"})
+            request = urllib.request.Request(
+                f"http://{proxy.admin}/api/v1/orphans",
+                json.dumps(body).encode(),
+                {"Authorization": f"Bearer {proxy.token()}"},
+            )
             with urllib.request.urlopen(request) as page:
                 return json.load(page)
 
@@ -112,14 +115,20 @@ class Orphans(cluster.ClusterTest):
 
     @slow
     def test_old_values_do_not_come_back_in_a_cluster(self):
-        member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s", "on_eject": "rehash"})
+        (member,) = self.found(
+            "a", {"backends": [self.redis().address], "request_timeout": "60s", "on_eject": "rehash"}
+        )
         self.add_and_remove(member.proxy, self.redis().address, Redis)
 
     @slow
     def test_a_weight_leaves_orphans_in_every_database_but_that_of_another_pool(self):
         first, second = self.redis().address, self.redis().address
-        proxy = self.quorate({"p": {"backends": [first, second], **LONG_TIMEOUTS},
-                              "q": {"backends": [{"address": first, "db": 5}], **LONG_TIMEOUTS}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [first, second], **LONG_TIMEOUTS},
+                "q": {"backends": [{"address": first, "db": 5}], **LONG_TIMEOUTS},
+            }
+        )
         Redis.write(proxy.address(), b"v", 3)
         Redis.write(proxy.address("q"), b"v")
         plan = json.loads(self.backend(proxy, "weight", second, 3, "--dry-run", "-o", "json"))
@@ -134,10 +143,13 @@ class Orphans(cluster.ClusterTest):
     def test_keys_that_are_in_use_in_another_way_are_not_deleted(self):
         alias = self.path("alias")
         server, other = self.redis("--unixsocket", alias).address, self.redis().address
-        proxy = self.quorate({"p": {"backends": [server], **LONG_TIMEOUTS},
-                              "q": {"backends": [other], "distribution": "random", **LONG_TIMEOUTS}})
-        for address, why in [("unix:" + alias, "under another address"),
-                             (other, "pool q uses this server")]:
+        proxy = self.quorate(
+            {
+                "p": {"backends": [server], **LONG_TIMEOUTS},
+                "q": {"backends": [other], "distribution": "random", **LONG_TIMEOUTS},
+            }
+        )
+        for address, why in [("unix:" + alias, "under another address"), (other, "pool q uses this server")]:
             Redis.write(address, b"v")
             add = ("add", address, "--pool", "p", "--yes")
             wait_until(lambda: why in self.backend(proxy, *add, "--dry-run"), why)
@@ -149,17 +161,23 @@ class Orphans(cluster.ClusterTest):
     def test_a_server_with_two_addresses_keeps_its_keys(self):
         self.run_flags = ["--allow-hidden-keys"]
         second = neighbour_of(f"{HOST}:0").removesuffix(":0")
-        for protocol, kind, server in [("memcached", Memcached, self.memcached("-l", second)),
-                                       ("redis", Redis, self.redis("--bind", HOST, second))]:
+        for protocol, kind, server in [
+            ("memcached", Memcached, self.memcached("-l", second)),
+            ("redis", Redis, self.redis("--bind", HOST, second)),
+        ]:
             alias, common = neighbour_of(server.address), {"protocol": protocol, **LONG_TIMEOUTS}
             other = (self.memcached() if kind is Memcached else self.redis()).address
-            for pools in [{"p": {"backends": [server.address, alias], **common}},
-                          {"p": {"backends": [server.address, other], **common}, "q": {"backends": [alias], **common}}]:
+            for pools in [
+                {"p": {"backends": [server.address, alias], **common}},
+                {"p": {"backends": [server.address, other], **common}, "q": {"backends": [alias], **common}},
+            ]:
                 with self.subTest(protocol=protocol, pools=len(pools)):
                     proxy = self.quorate(pools)
                     used = proxy.address(list(pools)[-1])
                     kind.write(used, b"live")
-                    self.assertIn("under another address", self.backend(proxy, "orphans", "-p", "p", "--delete", code=1))
+                    self.assertIn(
+                        "under another address", self.backend(proxy, "orphans", "-p", "p", "--delete", code=1)
+                    )
                     self.assertEqual(kind.count(used, b"live"), len(KEYS))
 
     @slow
@@ -167,10 +185,20 @@ class Orphans(cluster.ClusterTest):
         for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
             with self.subTest(protocol):
                 addresses = [start().address, start().address]
-                before, after = (self.quorate({"p": {
-                    "protocol": protocol, **LONG_TIMEOUTS,
-                    "backends": [{"name": name, "address": address} for name, address in zip(names, addresses)]}})
-                    for names in ("ab", "ba"))
+                before, after = (
+                    self.quorate(
+                        {
+                            "p": {
+                                "protocol": protocol,
+                                **LONG_TIMEOUTS,
+                                "backends": [
+                                    {"name": name, "address": address} for name, address in zip(names, addresses)
+                                ],
+                            }
+                        }
+                    )
+                    for names in ("ab", "ba")
+                )
                 kind.write(before.address(), b"live")
                 self.assertIn("the data of another address", self.backend(after, "orphans", "--delete", code=1))
                 self.assertEqual(kind.count(before.address(), b"live"), len(KEYS))
@@ -180,13 +208,17 @@ class Orphans(cluster.ClusterTest):
         for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
             with self.subTest(protocol):
                 shard = [start().address, start().address]
-                owner, = self.found("a" if kind is Redis else "b",
-                                    {"protocol": protocol, "consistency": "async", "backends": [shard], **LONG_TIMEOUTS})
+                (owner,) = self.found(
+                    "a" if kind is Redis else "b",
+                    {"protocol": protocol, "consistency": "async", "backends": [shard], **LONG_TIMEOUTS},
+                )
                 wait_until(lambda: "All is well" in owner.cli("status").stdout, "the shard")
                 kind.write(owner.proxy.address(), b"live")
                 other = self.quorate({"p": {"protocol": protocol, "backends": [start().address], **LONG_TIMEOUTS}})
-                self.assertIn("the data of a pool with replicas",
-                              self.backend(other, "add", shard[0], "--yes", "--delete-orphans", code=1))
+                self.assertIn(
+                    "the data of a pool with replicas",
+                    self.backend(other, "add", shard[0], "--yes", "--delete-orphans", code=1),
+                )
                 self.assertEqual(kind.count(owner.proxy.address(), b"live"), len(KEYS))
 
     @slow
@@ -195,8 +227,9 @@ class Orphans(cluster.ClusterTest):
         living, dead = servers[0].address, servers[2].address
         servers[2].kill()
         self.assertIn(f"not counted on {dead}", self.backend(proxy, "weight", living, 2, "--dry-run"))
-        self.assertIn("the ring was not changed",
-                      self.backend(proxy, "weight", living, 2, "--yes", "--delete-orphans", code=1))
+        self.assertIn(
+            "the ring was not changed", self.backend(proxy, "weight", living, 2, "--yes", "--delete-orphans", code=1)
+        )
         self.backend(proxy, "remove", dead, "--yes", "--delete-orphans")
         self.assertIsNone(proxy.backend_state(dead))
 
@@ -224,7 +257,9 @@ class Orphans(cluster.ClusterTest):
         Redis.write(members[0].proxy.address(), b"old")
         members[0].end()
         b, c = (member.proxy for member in members[1:])
-        wait_until(lambda: members[2].cli("backend", "weight", servers[0].address, "3", "--yes").returncode == 0, "a leader")
+        wait_until(
+            lambda: members[2].cli("backend", "weight", servers[0].address, "3", "--yes").returncode == 0, "a leader"
+        )
         wait_until(lambda: all((self.incident(proxy) or "").startswith("has ") for proxy in (b, c)), "the count")
         for server in servers:
             with Resp(server.address) as client:
@@ -253,8 +288,10 @@ class Orphans(cluster.ClusterTest):
             with open(config) as file:
                 head = file.read().split("[pool.p]")[0]
             settings = {"protocol": "redis", "backends": servers, **pool, **more}
-            self.write("quorate.toml", head + "[pool.p]\n" + "".join(
-                f"{key} = {harness.toml(value)}\n" for key, value in settings.items()))
+            self.write(
+                "quorate.toml",
+                head + "[pool.p]\n" + "".join(f"{key} = {harness.toml(value)}\n" for key, value in settings.items()),
+            )
             self.assertEqual(proxy.reload().returncode, 0)
             self.assertIsNotNone(self.incident(proxy))
             wait_until(lambda: self.incident(proxy).startswith("has "), "the count")

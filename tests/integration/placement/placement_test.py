@@ -17,15 +17,32 @@ import unittest
 from harness import QUORATE, die_with_parent, main, slow
 
 OWNERS = os.path.join(os.path.dirname(QUORATE), "twemproxy_owners")
-HASHES = ["one_at_a_time", "md5", "crc16", "crc32", "crc32a", "fnv1_64", "fnv1a_64", "fnv1_32",
-          "fnv1a_32", "hsieh", "murmur", "jenkins"]
+HASHES = [
+    "one_at_a_time",
+    "md5",
+    "crc16",
+    "crc32",
+    "crc32a",
+    "fnv1_64",
+    "fnv1a_64",
+    "fnv1_32",
+    "fnv1a_32",
+    "hsieh",
+    "murmur",
+    "jenkins",
+]
 KEYS = 10_000
 CLIENT_TIMEOUT = 20  # seconds to wait for a server
 
 
 def start(*command):
-    return subprocess.Popen(command, preexec_fn=die_with_parent, stdin=subprocess.DEVNULL,
-                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return subprocess.Popen(
+        command,
+        preexec_fn=die_with_parent,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
 
 
 def free_address(port=0):
@@ -92,7 +109,7 @@ class Redis:
 
     def set_all(self, keys, batch=200):
         for begin in range(0, len(keys), batch):
-            part = keys[begin:begin + batch]
+            part = keys[begin : begin + batch]
             self.connection.sendall(b"".join(self.encode(b"SET", key, b"v") for key in part))
             for _ in part:
                 assert self.reply() == b"OK"
@@ -106,15 +123,15 @@ def make_keys(count, seed):
     while len(keys) < count:
         form = len(keys) % 5
         if form == 0:
-            keys.add(b"key:%d" % chosen.randrange(10 ** 9))
+            keys.add(b"key:%d" % chosen.randrange(10**9))
         elif form == 1:
             keys.add(chosen.randbytes(chosen.randint(1, 60)))
         elif form == 2:
             keys.add(b"user:{%d}:%d" % (chosen.randrange(1000), chosen.randrange(1000)))
         elif form == 3:
-            keys.add(b"x{}%d{a}" % chosen.randrange(10 ** 9) + chosen.choice([b"", b"}", b"{"]))
+            keys.add(b"x{}%d{a}" % chosen.randrange(10**9) + chosen.choice([b"", b"}", b"{"]))
         else:
-            keys.add("clé:€:%d".encode() % chosen.randrange(10 ** 9))
+            keys.add("clé:€:%d".encode() % chosen.randrange(10**9))
     return sorted(keys)
 
 
@@ -140,10 +157,12 @@ class NutcrackerTest(unittest.TestCase):
         return self.children[-1]
 
     def start_redis(self, address):
-        where = (["--port", "0", "--unixsocket", address[5:]] if address.startswith("unix:") else
-                 ["--bind", address.rsplit(":", 1)[0], "--port", address.rsplit(":", 1)[1]])
-        child = self.start("redis-server", *where, "--save", "", "--appendonly", "no", "--dir",
-                           self.folder)
+        where = (
+            ["--port", "0", "--unixsocket", address[5:]]
+            if address.startswith("unix:")
+            else ["--bind", address.rsplit(":", 1)[0], "--port", address.rsplit(":", 1)[1]]
+        )
+        child = self.start("redis-server", *where, "--save", "", "--appendonly", "no", "--dir", self.folder)
         server = Redis(address)
         self.addCleanup(server.close)
         self.assertEqual(server.ask(b"PING"), b"PONG")
@@ -162,8 +181,19 @@ class NutcrackerTest(unittest.TestCase):
     def start_nutcracker(self):
         self.statistics = free_address()
         host, port = self.statistics.split(":")
-        self.start("nutcracker", "-c", self.path("nutcracker.yml"), "-a", host, "-s", port, "-i",
-                   "50", "-o", self.path("nutcracker.log"))
+        self.start(
+            "nutcracker",
+            "-c",
+            self.path("nutcracker.yml"),
+            "-a",
+            host,
+            "-s",
+            port,
+            "-i",
+            "50",
+            "-o",
+            self.path("nutcracker.log"),
+        )
 
     def pool(self, name):
         client = Redis(f"unix:{self.path(name)}.sock")
@@ -174,9 +204,13 @@ class NutcrackerTest(unittest.TestCase):
 
     def owners(self, pool, keys, off_the_ring=()):
         """Returns {address: the keys that the server owns}."""
-        done = subprocess.run([OWNERS, self.path("nutcracker.yml"), pool, *off_the_ring],
-                              input="".join(key.hex() + "\n" for key in keys), text=True,
-                              stdout=subprocess.PIPE, check=True)
+        done = subprocess.run(
+            [OWNERS, self.path("nutcracker.yml"), pool, *off_the_ring],
+            input="".join(key.hex() + "\n" for key in keys),
+            text=True,
+            stdout=subprocess.PIPE,
+            check=True,
+        )
         owned = {}
         addresses = done.stdout.splitlines()
         self.assertEqual(len(addresses), len(keys))
@@ -201,8 +235,10 @@ class NutcrackerTest(unittest.TestCase):
         addresses += [free_address(11211), f"unix:{self.path('backend.sock')}"]
         servers = {address: self.start_redis(address)[1] for address in addresses}
         a, b, c, d, e, f = [address.removeprefix("unix:") for address in addresses]
-        lists = {"plain": [f"{a}:1", f"{b}:1", f"{c}:1", f"{d}:1", f"{e}:1", f"{f}:1"],
-                 "weighted": [f"{a}:1 zebra", f"{b}:7", f"{c}:3 ant", f"{d}:100 x", f"{f}:2"]}
+        lists = {
+            "plain": [f"{a}:1", f"{b}:1", f"{c}:1", f"{d}:1", f"{e}:1", f"{f}:1"],
+            "weighted": [f"{a}:1 zebra", f"{b}:7", f"{c}:3 ant", f"{d}:100 x", f"{f}:2"],
+        }
         pools = {}
         for hash_name in HASHES:
             for distribution in ("ketama", "modula"):
@@ -242,10 +278,20 @@ class NutcrackerTest(unittest.TestCase):
         addresses = [free_address() for _ in range(5)]
         started = {address: self.start_redis(address) for address in addresses}
         name = f"eject-{distribution}"
-        self.write_pools({name: (["redis: true", f"distribution: {distribution}",
-                                  "auto_eject_hosts: true", "server_failure_limit: 1",
-                                  "server_retry_timeout: 600000"],
-                                 [f"{address}:{i + 1}" for i, address in enumerate(addresses)])})
+        self.write_pools(
+            {
+                name: (
+                    [
+                        "redis: true",
+                        f"distribution: {distribution}",
+                        "auto_eject_hosts: true",
+                        "server_failure_limit: 1",
+                        "server_retry_timeout: 600000",
+                    ],
+                    [f"{address}:{i + 1}" for i, address in enumerate(addresses)],
+                )
+            }
+        )
         self.start_nutcracker()
         keys = make_keys(KEYS, seed=2)
         self.check_pool(name, {a: server for a, (_, server) in started.items()}, keys)
@@ -274,8 +320,19 @@ class NutcrackerTest(unittest.TestCase):
     def test_memcached(self):
         addresses = [free_address() for _ in range(3)]
         for address in addresses:
-            self.start("memcached", "-u", "nobody", "-l", address.split(":")[0], "-p",
-                       address.split(":")[1], "-U", "0", "-m", "16")
+            self.start(
+                "memcached",
+                "-u",
+                "nobody",
+                "-l",
+                address.split(":")[0],
+                "-p",
+                address.split(":")[1],
+                "-U",
+                "0",
+                "-m",
+                "16",
+            )
             connect(address).close()
         self.write_pools({"m": (["hash: jenkins"], [f"{address}:1" for address in addresses])})
         self.start_nutcracker()
@@ -317,13 +374,18 @@ class NutcrackerTest(unittest.TestCase):
     def takes(self, text, command):
         with open(self.path("tried.yml"), "w") as file:
             file.write(text)
-        return subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                              check=False).returncode == 0
+        return (
+            subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False).returncode == 0
+        )
 
 
 def pool(settings, servers=("127.0.0.1:2:1",), listen="127.0.0.1:1"):
-    return (f"p:\n  listen: {listen}\n" + "".join(f"  {line}\n" for line in settings) +
-            "  servers:\n" + "".join(f"   - {server}\n" for server in servers))
+    return (
+        f"p:\n  listen: {listen}\n"
+        + "".join(f"  {line}\n" for line in settings)
+        + "  servers:\n"
+        + "".join(f"   - {server}\n" for server in servers)
+    )
 
 
 ACCEPTED = [
@@ -389,7 +451,7 @@ DIFFERENT = [
     (pool(["servers: h:1:1"]), True, False),  # nutcracker merges the two lists
     (pool([], ["h:1:1 " + "n" * 83]), True, False),  # nutcracker reads past a buffer
     (pool(["reuseport: true"]), False, True),  # added to twemproxy after 0.5.0
-    (pool(["hash_tag: \"  \""]), True, False),  # a tag of blanks
+    (pool(['hash_tag: "  "']), True, False),  # a tag of blanks
     (pool([], listen="/tmp/x 0abc"), True, False),  # nutcracker reads the 0
     (pool([], ["h:1:1000001", "g:1:1"]), True, False),  # beyond quorate's limit of weights
 ]

@@ -14,8 +14,7 @@ from harness import HOST, QUORATE, connect, effort, free_port, run, slow, toml, 
 from harness.fakes import SERVE, FakeRedis
 from harness.resp import Error, Resp, encode
 
-QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_interval": "50ms",
-         "probe_timeout": "50ms"}
+QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_interval": "50ms", "probe_timeout": "50ms"}
 
 
 class Held(FakeRedis):
@@ -40,8 +39,7 @@ class Life(harness.Test):
     def held_pool(self, **others):
         backend = Held()
         self.addCleanup(backend.close)
-        return backend, self.quorate({"p": {"backends": [backend.address],
-                                            "request_timeout": "1h"}}, **others)
+        return backend, self.quorate({"p": {"backends": [backend.address], "request_timeout": "1h"}}, **others)
 
 
 class End(Life):
@@ -86,8 +84,7 @@ class End(Life):
         self.assertTrue(client.at_end())
 
     def test_during_shutdown_delay_the_proxy_is_unready_and_serves(self):
-        proxy = self.quorate({"p": {"backends": [self.redis().address]}},
-                             top={"shutdown_delay": "1h"})
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"shutdown_delay": "1h"})
         old = self.client(proxy.address())
         proxy.signal(signal.SIGTERM)
         wait_until(lambda: proxy.get("/readyz")[0] == 503, "it to be unready")
@@ -117,9 +114,10 @@ class Addresses(Life):
     def test_unix_sockets_with_their_mode(self):
         path, default = self.path("p.sock"), self.path("q.sock")
         server = self.redis()
-        pools = {"p": {"listen": "unix:" + path, "unix_mode": "0600", "backends": [server.address]},
-                 "q": {"listen": ["unix:" + default, f"{HOST}:{free_port()}"],
-                       "backends": [server.address]}}
+        pools = {
+            "p": {"listen": "unix:" + path, "unix_mode": "0600", "backends": [server.address]},
+            "q": {"listen": ["unix:" + default, f"{HOST}:{free_port()}"], "backends": [server.address]},
+        }
         proxy = self.quorate(pools)
         self.assertEqual(stat.S_IMODE(os.stat(path).st_mode), 0o600)
         self.assertEqual(stat.S_IMODE(os.stat(default).st_mode), 0o660)
@@ -151,8 +149,9 @@ class Addresses(Life):
 
     def test_why_it_does_not_start_is_on_the_terminal_though_the_log_is_a_file(self):
         server = self.redis()
-        config = self.config({"p": {"listen": server.address, "backends": [self.redis().address]}},
-                             log={"file": self.path("the.log")})
+        config = self.config(
+            {"p": {"listen": server.address, "backends": [self.redis().address]}}, log={"file": self.path("the.log")}
+        )
         done = run(QUORATE, "run", "--config", config)
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stderr, "^quorate: .*Address already in use \\(pool p\\)\n$")
@@ -217,11 +216,24 @@ class Limits(Life):
 
     def test_too_few_descriptors_are_told_at_start(self):
         server = self.redis()
-        config = self.config({"p": {"backends": [server.address], "max_clients": 5000,
-                                    "pinned_connections": 5000}})
+        config = self.config({"p": {"backends": [server.address], "max_clients": 5000, "pinned_connections": 5000}})
         ready = self.path("ready-few")
-        child = self.spawn(["bash", "-c", 'ulimit -n 300; exec "$@"', "bash", QUORATE, "run", "--config",
-                            config, "--ready-file", ready], self.path("few.log"), env=self.env)
+        child = self.spawn(
+            [
+                "bash",
+                "-c",
+                'ulimit -n 300; exec "$@"',
+                "bash",
+                QUORATE,
+                "run",
+                "--config",
+                config,
+                "--ready-file",
+                ready,
+            ],
+            self.path("few.log"),
+            env=self.env,
+        )
         wait_until(lambda: os.path.exists(ready), "quorate to start")
         line = next(one for one in child.log().splitlines() if "file descriptors" in one)
         self.assertIn("limit=300", line)
@@ -232,12 +244,28 @@ class Limits(Life):
 
     def test_with_no_descriptor_left_clients_are_turned_away_and_nothing_ends(self):
         if harness.SANITIZED:
-            self.skipTest("needs a build without UBSan, which looks at memory through a pipe, and reports that it has none")
+            self.skipTest(
+                "needs a build without UBSan, which looks at memory through a pipe, and reports that it has none"
+            )
         server = self.redis()
         config = self.config({"p": {"backends": [server.address]}}, top={"workers": 1})
         ready = self.path("ready-none")
-        child = self.spawn(["bash", "-c", 'ulimit -n 64; exec "$@"', "bash", QUORATE, "run", "--config",
-                            config, "--ready-file", ready], self.path("none.log"), env=self.env)
+        child = self.spawn(
+            [
+                "bash",
+                "-c",
+                'ulimit -n 64; exec "$@"',
+                "bash",
+                QUORATE,
+                "run",
+                "--config",
+                config,
+                "--ready-file",
+                ready,
+            ],
+            self.path("none.log"),
+            env=self.env,
+        )
         wait_until(lambda: os.path.exists(ready), "quorate to start")
         with open(ready) as file:
             address = json.load(file)["pools"]["p"][0]
@@ -310,8 +338,9 @@ class Reload(Life):
         self.assertIn('unknown key "nonsence"', done.stderr)
         self.assertIn("nothing was changed", done.stderr)
         proxy.signal(signal.SIGHUP)
-        wait_until(lambda: len(proxy.events("reload refused, the old configuration stays")) == 2,
-                   "SIGHUP to be refused, too")
+        wait_until(
+            lambda: len(proxy.events("reload refused, the old configuration stays")) == 2, "SIGHUP to be refused, too"
+        )
         self.assertEqual(self.client(proxy.address()).ask("SET", "a", "v"), b"OK")
         self.rewrite(proxy, "\nnonsence = 1", "")
         self.assertIn("2s", proxy.reload().stdout)
@@ -349,10 +378,10 @@ class Reload(Life):
                     for turn in itertools.count():
                         if stop.is_set():
                             return
-                        commands = [("SET", f"c{number}:{turn}:{i}", "v" * (70_000 if i == 7 else 9))
-                                    for i in range(10)]
-                        commands += [("INCR", f"n{number}"), ("MGET", "a", "b", "c", "d", "e"),
-                                     ("PING",)]
+                        commands = [
+                            ("SET", f"c{number}:{turn}:{i}", "v" * (70_000 if i == 7 else 9)) for i in range(10)
+                        ]
+                        commands += [("INCR", f"n{number}"), ("MGET", "a", "b", "c", "d", "e"), ("PING",)]
                         wrong = [one for one in client.ask_all(commands) if isinstance(one, Error)]
                         if wrong:
                             problems.append(wrong)
@@ -376,8 +405,10 @@ class Reload(Life):
                     wait_until(lambda n=turn: len(proxy.events("reloaded")) == n + 1, "SIGHUP")
                 wait_until(lambda n=at: sum(asked) > n + 100 or problems, "work to go on")
                 # Removing a backend that is not connected yet would fail its queued requests.
-                wait_until(lambda n=len(new): problems or 2 * n <= proxy.metric(
-                    "quorate_backend_connections"), "both workers to be connected to all")
+                wait_until(
+                    lambda n=len(new): problems or 2 * n <= proxy.metric("quorate_backend_connections"),
+                    "both workers to be connected to all",
+                )
         finally:
             stop.set()
             for thread in threads:
@@ -387,8 +418,10 @@ class Reload(Life):
         # The proxy keeps no connection to a removed backend; only the test is connected.
         if effort(20) % 2 == 0:
             direct = self.client(servers[3].address)
-            wait_until(lambda: len(direct.ask("CLIENT", "LIST").splitlines()) == 1,
-                       "the removed one's connections to be closed")
+            wait_until(
+                lambda: len(direct.ask("CLIENT", "LIST").splitlines()) == 1,
+                "the removed one's connections to be closed",
+            )
 
 
 class Admin(Life):
@@ -418,8 +451,9 @@ class Admin(Life):
 
     def test_metrics_are_valid_and_count(self):
         redis, memcached = self.redis(), self.memcached()
-        proxy = self.quorate({"p": {"backends": [redis.address]},
-                              "m": {"protocol": "memcached", "backends": [memcached.address]}})
+        proxy = self.quorate(
+            {"p": {"backends": [redis.address]}, "m": {"protocol": "memcached", "backends": [memcached.address]}}
+        )
         client = self.client(proxy.address())
         for i in range(50):
             client.ask("SET", f"k{i}", "v" * i)
@@ -432,16 +466,14 @@ class Admin(Life):
         self.assertGreaterEqual(proxy.metric("quorate_backend_replies_total", pool="p"), 50)
         self.assertEqual(proxy.metric("quorate_backend_replies_total", pool="m"), 1)
         self.assertEqual(proxy.metric("quorate_clients", pool="p"), 1)
-        self.assertGreaterEqual(
-            proxy.metric("quorate_backend_latency_seconds_count", pool="p"), 50)
+        self.assertGreaterEqual(proxy.metric("quorate_backend_latency_seconds_count", pool="p"), 50)
         self.assert_valid_metrics(proxy.get("/metrics")[1])
 
     def test_scrapes_under_load_from_many_at_once(self):
         proxy, _ = self.redis_pool(2)
         client = self.client(proxy.address())
         results = []
-        threads = [threading.Thread(target=lambda: results.append(proxy.get("/metrics")[0]))
-                   for _ in range(20)]
+        threads = [threading.Thread(target=lambda: results.append(proxy.get("/metrics")[0])) for _ in range(20)]
         for thread in threads:
             thread.start()
         for i in range(effort(300)):
@@ -450,24 +482,19 @@ class Admin(Life):
             thread.join()
         self.assertEqual(results, [200] * 20)
 
-
     def test_no_two_backends_have_the_same_series(self):
         server = self.redis()
-        proxy = self.quorate({"p": {"backends": [
-            server.address, {"address": server.address, "name": "one", "db": 1}]}})
-        samples = [line.rsplit(" ", 1)[0] for line in proxy.get("/metrics")[1].splitlines()
-                   if not line.startswith("#")]
+        proxy = self.quorate({"p": {"backends": [server.address, {"address": server.address, "name": "one", "db": 1}]}})
+        samples = [line.rsplit(" ", 1)[0] for line in proxy.get("/metrics")[1].splitlines() if not line.startswith("#")]
         self.assertEqual(len(samples), len(set(samples)))
         self.assertEqual(proxy.metric("quorate_backend_up", backend=f"{server.address} (one)"), 1)
-        self.assertEqual({backend["address"] for backend in proxy.status()["pools"][0]["backends"]},
-                         {server.address})
+        self.assertEqual({backend["address"] for backend in proxy.status()["pools"][0]["backends"]}, {server.address})
 
 
 class Log(Life):
     def test_one_event_a_line_in_json_with_the_same_fields(self):
         server = self.redis()
-        proxy = self.quorate({"p": {"backends": [server.address], "eject_after": 0, **QUICK}},
-                             log={"format": "json"})
+        proxy = self.quorate({"p": {"backends": [server.address], "eject_after": 0, **QUICK}}, log={"format": "json"})
         server.kill()
         client = self.client(proxy.address())
         wait_until(lambda: "backend down" in proxy.log(), "the log to say so")
@@ -475,21 +502,24 @@ class Log(Life):
         lines = [json.loads(line) for line in proxy.log().splitlines()]
         self.assertTrue(all({"time", "level", "event"} <= set(line) for line in lines))
         down = next(line for line in lines if line["event"] == "backend down")
-        self.assertEqual((down["level"], down["pool"], down["backend"]),
-                         ("warn", "p", server.address))
+        self.assertEqual((down["level"], down["pool"], down["backend"]), ("warn", "p", server.address))
 
     def test_a_name_that_does_not_resolve_is_told_from_a_server_that_does_not_answer(self):
         closed = f"{HOST}:{free_port()}"
-        proxy = self.quorate({"p": {"backends": ["nobody.invalid:1", closed],
-                                    "probe_interval": "1s", "probe_timeout": "1s"}}, ready=False)
+        proxy = self.quorate(
+            {"p": {"backends": ["nobody.invalid:1", closed], "probe_interval": "1s", "probe_timeout": "1s"}},
+            ready=False,
+        )
 
         def whys():
-            return {backend: why for backend, why in
-                    re.findall(r'"backend down".* backend=(\S+) why="(.*)"', proxy.log())}
+            return {
+                backend: why for backend, why in re.findall(r'"backend down".* backend=(\S+) why="(.*)"', proxy.log())
+            }
 
         wait_until(lambda: len(whys()) == 2, "both to be probed")
-        self.assertRegex(whys()["nobody.invalid:1"],
-                         "^nobody.invalid does not resolve: |^the DNS lookup timed out$|^no answer")
+        self.assertRegex(
+            whys()["nobody.invalid:1"], "^nobody.invalid does not resolve: |^the DNS lookup timed out$|^no answer"
+        )
         self.assertEqual(whys()[closed], "connection refused")
 
     def test_a_file_is_opened_again_on_sighup(self):
@@ -503,8 +533,10 @@ class Log(Life):
 
     def test_passwords_are_in_no_line(self):
         server = self.redis("--requirepass", "hush-hush")
-        proxy = self.quorate({"p": {"backends": [{"address": server.address, "password": "hush-hush"}],
-                                    "password": "also-secret"}}, log={"level": "trace"})
+        proxy = self.quorate(
+            {"p": {"backends": [{"address": server.address, "password": "hush-hush"}], "password": "also-secret"}},
+            log={"level": "trace"},
+        )
         client = self.client(proxy.address())
         self.assertEqual(client.ask("AUTH", "also-secret"), b"OK")
         self.assertEqual(client.ask("SET", "a", "v"), b"OK")

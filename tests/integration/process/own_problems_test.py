@@ -36,6 +36,7 @@ class OwnProblems(ShardsTest):
                 with contextlib.closing(http.client.HTTPConnection(proxy.admin, timeout=30 * TIME_FACTOR)) as admin:
                     admin.request("POST", "/api/v1/reload", headers={"Authorization": f"Bearer {proxy.token()}"})
                     self.assertIn(b"xxx", admin.getresponse().read())
+
         refuse_reloads(150)
         seen = bytearray()
 
@@ -47,6 +48,7 @@ class OwnProblems(ShardsTest):
             except BlockingIOError:
                 pass
             return b'event="log lines dropped" lines=' in seen
+
         fcntl.fcntl(reader, fcntl.F_SETPIPE_SZ, 1 << 20)
         wait_until(reports_the_loss, "the count of the dropped lines")
 
@@ -70,6 +72,7 @@ class OwnProblems(ShardsTest):
             wait_until(lambda: not select.select([writer], [], [], 0)[0], "the read to begin")
             self.assertEqual(proxy.get("/metrics")[0], 200)
             return writer
+
         block_a_reload().close()
         wait_until(lambda: proxy.events("reloaded"), "the reload to end")
         block_a_reload()
@@ -105,6 +108,7 @@ class OwnProblems(ShardsTest):
                     return client.ask(*words)
             except EOFError:
                 return None
+
         wait_until(lambda: ask("SET", "before", "v") == b"OK", "a write")
         primary = self.primary_of(member, servers)
         with Resp(f"{HOST}:{next(one.port for one in servers if one is not primary)}") as replica:
@@ -143,6 +147,7 @@ class OwnProblems(ShardsTest):
             time.sleep(0.2)
             proxy.thaw()
             time.sleep(0.03)
+
         for _ in range(12):
             starve()
         wait_until(lambda: starve() or "this host is overloaded" in proxy.get("/api/v1/status")[1], "the incident")
@@ -160,8 +165,11 @@ class OwnProblems(ShardsTest):
 
     def with_fake_dns(self):
         """Returns a script that runs a Redis server, which can then resolve its primary's name."""
-        script = self.write("redis", f"#!/bin/sh\nLD_PRELOAD={self.env['LD_PRELOAD']} "
-                                     f"FAKE_DNS_FILE={self.path('hosts')} exec redis-server \"$@\"\n")
+        script = self.write(
+            "redis",
+            f"#!/bin/sh\nLD_PRELOAD={self.env['LD_PRELOAD']} "
+            f"FAKE_DNS_FILE={self.path('hosts')} exec redis-server \"$@\"\n",
+        )
         os.chmod(script, 0o700)
         return script
 

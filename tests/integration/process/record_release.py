@@ -25,21 +25,48 @@ from process.recordings import READS, placement, read_values
 from quorum.moves import MovesTest
 
 WRITES = [
-    ("SET", "string", "text"), ("APPEND", "string", " and more"), ("SETRANGE", "string", 0, "T"),
-    ("INCRBY", "number", 41), ("INCRBYFLOAT", "number", 1.5), ("SET", "deleted", "x"),
-    ("DEL", "deleted"), ("SET", "expiring", "x", "PXAT", 4102444800000),
-    ("HSET", "hash", "f", 1, "g", 2), ("HDEL", "hash", "g"), ("RPUSH", "list", "a", "b", "c"),
-    ("LPOP", "list"), ("SADD", "set", "a", "b"), ("SREM", "set", "b"), ("SPOP", "absent"),
-    ("ZADD", "sorted", 1, "a", 2, "b"), ("ZINCRBY", "sorted", 2, "a"),
-    ("XADD", "stream", "1-1", "f", "v"), ("XGROUP", "CREATE", "stream", "group", 0),
+    ("SET", "string", "text"),
+    ("APPEND", "string", " and more"),
+    ("SETRANGE", "string", 0, "T"),
+    ("INCRBY", "number", 41),
+    ("INCRBYFLOAT", "number", 1.5),
+    ("SET", "deleted", "x"),
+    ("DEL", "deleted"),
+    ("SET", "expiring", "x", "PXAT", 4102444800000),
+    ("HSET", "hash", "f", 1, "g", 2),
+    ("HDEL", "hash", "g"),
+    ("RPUSH", "list", "a", "b", "c"),
+    ("LPOP", "list"),
+    ("SADD", "set", "a", "b"),
+    ("SREM", "set", "b"),
+    ("SPOP", "absent"),
+    ("ZADD", "sorted", 1, "a", 2, "b"),
+    ("ZINCRBY", "sorted", 2, "a"),
+    ("XADD", "stream", "1-1", "f", "v"),
+    ("XGROUP", "CREATE", "stream", "group", 0),
     ("EVAL", "return redis.call('set', KEYS[1], ARGV[1])", 1, "scripted", "x"),
-    ("WATCH", "queued"), ("MULTI",), ("INCR", "queued"), ("INCR", "queued"), ("EXEC",),
-    ("MSET", "first", 1, "second", 2)]
-CODEC = {"compress_prefixes": ["compressed"], "encrypt_prefixes": ["encrypted"],
-         "encrypt_keys": [base64.b64encode(b"the key of the recorded releases").decode()]}
+    ("WATCH", "queued"),
+    ("MULTI",),
+    ("INCR", "queued"),
+    ("INCR", "queued"),
+    ("EXEC",),
+    ("MSET", "first", 1, "second", 2),
+]
+CODEC = {
+    "compress_prefixes": ["compressed"],
+    "encrypt_prefixes": ["encrypted"],
+    "encrypt_keys": [base64.b64encode(b"the key of the recorded releases").decode()],
+}
 STRINGS = {"plain": "text", "encrypted": "secret", "compressed": "long" * 300}
-NAMES = {peer.MEMBER: "member", peer.REQUEST: "request", peer.RESPONSE: "response",
-         peer.FORWARD: "forward", peer.FORWARD_REPLY: "reply", peer.TIME: "time", peer.STATS: "stats"}
+NAMES = {
+    peer.MEMBER: "member",
+    peer.REQUEST: "request",
+    peer.RESPONSE: "response",
+    peer.FORWARD: "forward",
+    peer.FORWARD_REPLY: "reply",
+    peer.TIME: "time",
+    peer.STATS: "stats",
+}
 LONGEST_FRAME = 8192
 FRAMES_OF_A_SHAPE = 2
 
@@ -49,7 +76,7 @@ class Tap(Links):
 
     def __init__(self):
         self.connections = {}  # Pair: (the dialer's bytes, the listener's bytes)
-        self.streams = {}      # Way: its entry in `connections`
+        self.streams = {}  # Way: its entry in `connections`
         super().__init__()
 
     def _pump(self, pair):
@@ -71,7 +98,7 @@ def frames_in(data):
     while at + 5 <= len(data):
         length, kind = struct.unpack_from("<IB", data, at)
         if at + 4 + length <= len(data):
-            frames.append((kind, bytes(data[at + 5:at + 4 + length])))
+            frames.append((kind, bytes(data[at + 5 : at + 4 + length])))
         at += 4 + length
     return frames
 
@@ -107,12 +134,14 @@ class Recording(MovesTest):
         backends = [one.address for one in servers]
         caches = [self.redis() for _ in range(3)]
         pool = {"backends": backends[:3], "consistency": "quorum", "replicas": 3}
-        self.other_pools = {"cache": {"backends": [one.address for one in caches[:2]]},
-                            "byzantine": {"backends": backends[3:7], "consistency": "byzantine", "mac_key": MAC_KEY},
-                            "all": {"backends": [backends[7:]], "consistency": "all", **CODEC}}
+        self.other_pools = {
+            "cache": {"backends": [one.address for one in caches[:2]]},
+            "byzantine": {"backends": backends[3:7], "consistency": "byzantine", "mac_key": MAC_KEY},
+            "all": {"backends": [backends[7:]], "consistency": "all", **CODEC},
+        }
 
         # A recovery writes a snapshot, which the other voters then receive.
-        a, = self.found("a", pool, tap)
+        (a,) = self.found("a", pool, tap)
         a.end()
         self.ok(run(QUORATE, "member", "recover", "--config", a.config, "--force"))
         a.start()
@@ -123,8 +152,9 @@ class Recording(MovesTest):
         for name in "bc":
             listen = f"{HOST}:{free_port()}"
             addresses[name] = tap.front(name, listen)
-            members.append(self.member(name, pool, listen=listen, advertise=addresses[name],
-                                       join=[addresses["a"]]).start())
+            members.append(
+                self.member(name, pool, listen=listen, advertise=addresses[name], join=[addresses["a"]]).start()
+            )
             self.wait_for_voters(members, [one.name for one in members])
         wait_until(lambda: all(self.serves(one) for one in [*members, observer]), "all to serve", 30)
 
@@ -148,10 +178,15 @@ class Recording(MovesTest):
         self.wait_until_settled(members)
         self.wait_until_the_same(servers[:3])
         status = a.proxy.status()
-        facts = {"rules": status["cluster"]["cluster_version"], "members": addresses,
-                 "pools": {"p": pool, **self.other_pools}, "cache": placement(a),
-                 "values": dict(zip((" ".join(words) for words in READS), values)),
-                 "servers": backends, "strings": STRINGS}
+        facts = {
+            "rules": status["cluster"]["cluster_version"],
+            "members": addresses,
+            "pools": {"p": pool, **self.other_pools},
+            "cache": placement(a),
+            "values": dict(zip((" ".join(words) for words in READS), values)),
+            "servers": backends,
+            "strings": STRINGS,
+        }
         for member in (observer, *reversed(members)):
             member.end()
 

@@ -2,10 +2,20 @@
 
 import json
 
-READS = [("GET", "string"), ("GET", "number"), ("GET", "deleted"), ("PEXPIRETIME", "expiring"),
-         ("HGETALL", "hash"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"),
-         ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"), ("XRANGE", "stream", "-", "+"),
-         ("GET", "scripted"), ("GET", "queued"), ("MGET", "first", "second")]
+READS = [
+    ("GET", "string"),
+    ("GET", "number"),
+    ("GET", "deleted"),
+    ("PEXPIRETIME", "expiring"),
+    ("HGETALL", "hash"),
+    ("LRANGE", "list", "0", "-1"),
+    ("SMEMBERS", "set"),
+    ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"),
+    ("XRANGE", "stream", "-", "+"),
+    ("GET", "scripted"),
+    ("GET", "queued"),
+    ("MGET", "first", "second"),
+]
 
 
 def read_values(client, reads=READS):
@@ -14,7 +24,10 @@ def read_values(client, reads=READS):
 
 def placement(member):
     """Returns the parts of the pool "cache" that do not depend on the health of its servers."""
-    pool, = [one for one in json.loads(member.get("/api/v1/ring")[1])["pools"]
-             if one["name"] == "cache"]
-    return {"hash": pool["hash"], "distribution": pool["distribution"], "points": pool["points"],
-            "backends": {one["name"]: [one["address"], one["weight"]] for one in pool["members"]}}
+    (pool,) = [one for one in json.loads(member.get("/api/v1/ring")[1])["pools"] if one["name"] == "cache"]
+    return {
+        "hash": pool["hash"],
+        "distribution": pool["distribution"],
+        "points": pool["points"],
+        "backends": {one["name"]: [one["address"], one["weight"]] for one in pool["members"]},
+    }

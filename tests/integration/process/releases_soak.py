@@ -55,8 +55,7 @@ class Soak(Faults):
         self.addCleanup(self.links.close)
         self.draw = random.Random(int(os.environ.get("SEED", "1")))
         self.servers = [self.redis() for _ in range(5)]
-        pool = {"backends": [one.address for one in self.servers], "consistency": "quorum",
-                "replicas": 3}
+        pool = {"backends": [one.address for one in self.servers], "consistency": "quorum", "replicas": 3}
         self.all = self.found("abc", pool, self.links)
         self.observer = self.join("o", self.all, pool, role="observer")
         everybody = [*self.all, self.observer]
@@ -66,8 +65,11 @@ class Soak(Faults):
 
         # max_cluster_version keeps the way back open, even when all proxies happen to be new.
         self.change_release(self.all[0], QUORATE, self.old_version)
-        wait_until(lambda: [self.all[0].members().get(name, {}).get("release") for name in "abc"] ==
-                   [release_of(one.program) for one in self.all], "each member's release")
+        wait_until(
+            lambda: [self.all[0].members().get(name, {}).get("release") for name in "abc"]
+            == [release_of(one.program) for one in self.all],
+            "each member's release",
+        )
         faults = [*self.faults(), self.leader_changes]
         self.draw.shuffle(faults)
         turns = 0
@@ -89,18 +91,25 @@ class Soak(Faults):
             self.go_on(self.load, 15)
             self.assertIn("because of observer o", self.all[0].cli("member", "list").stderr)
         self.change_release(self.observer, QUORATE)
-        wait_until(lambda: all(one.member_status()["cluster_version"] == new_version for one in everybody),
-                   "the version to rise", 60)
-        wait_until(lambda: {row["release"] for row in self.all[0].members().values()} ==
-                   {release_of(QUORATE)}, "each proxy's release")
+        wait_until(
+            lambda: all(one.member_status()["cluster_version"] == new_version for one in everybody),
+            "the version to rise",
+            60,
+        )
+        wait_until(
+            lambda: {row["release"] for row in self.all[0].members().values()} == {release_of(QUORATE)},
+            "each proxy's release",
+        )
         for proxy in self.proxies:
             self.assertIsNone(MISUNDERSTANDINGS.search(proxy.log()), proxy.log_path)
 
         if new_version > self.old_version:
             for member in (self.observer, self.all[2]):
                 self.install(member, BEFORE)
-                wait_until(lambda member=member: "is too old for this cluster" in member.proxy.log(),
-                           f"{member.name} to be refused")
+                wait_until(
+                    lambda member=member: "is too old for this cluster" in member.proxy.log(),
+                    f"{member.name} to be refused",
+                )
                 self.go_on(self.load, 2)
                 self.assertNotIn("stopped", member.member_status())
                 self.change_release(member, QUORATE)

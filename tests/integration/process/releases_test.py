@@ -34,21 +34,30 @@ class Recorded(QuorumTest):
             except OSError:
                 time.sleep(0.1)
                 return False
+
         wait_until(is_locked, "another run of this test to end", 120)
 
     def recover(self, member, pool):
         """The servers have restarted, so their data counts only when an operator says so."""
-        wait_until(lambda: "4096 of 4096 slots have a majority again" in
-                   member.cli("pool", "recover", "-p", pool, "--dry-run").stdout, "the plan", 30)
+        wait_until(
+            lambda: "4096 of 4096 slots have a majority again"
+            in member.cli("pool", "recover", "-p", pool, "--dry-run").stdout,
+            "the plan",
+            30,
+        )
         # The last server's restart may be noticed only now. The command is then refused for a moment.
-        wait_until(lambda: member.cli("pool", "recover", "-p", pool, "--yes", "--no-wait").returncode == 0, "the recovery", 30)
+        wait_until(
+            lambda: member.cli("pool", "recover", "-p", pool, "--yes", "--no-wait").returncode == 0, "the recovery", 30
+        )
 
     def assert_strings(self, address, strings):
         with Resp(address) as client:
             for key, value in strings.items():
+
                 def read():
                     reply = client.ask("GET", key)
                     return not isinstance(reply, Error) and [reply]
+
                 self.assertEqual(wait_until(read, f"the value of {key}", 30), [value.encode()])
 
     def start_from(self, release):
@@ -57,21 +66,31 @@ class Recorded(QuorumTest):
             facts = json.load(file)
         self.reserve(facts["members"]["a"])
         self.other_pools = {name: pool for name, pool in facts["pools"].items() if name != "p"}
-        a, b = [self.member(name, facts["pools"]["p"], listen=facts["members"][name],
-                            data_dir=self.path(name), join=[facts["members"]["c"]]) for name in "ab"]
+        a, b = [
+            self.member(
+                name,
+                facts["pools"]["p"],
+                listen=facts["members"][name],
+                data_dir=self.path(name),
+                join=[facts["members"]["c"]],
+            )
+            for name in "ab"
+        ]
         a.start()
         self.assertEqual(placement(a), facts["cache"], "from the last map, without a quorum")
         for number, address in enumerate(facts["servers"]):
-            self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb",
-                       address=address)
+            self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb", address=address)
         b.start()
         self.wait_for_voters([a, b], "abc")
         self.assertEqual(a.member_status()["cluster_version"], facts["rules"])
 
         self.recover(a, "p")
         # On a busy host the leader can change, and the outcome is then unknown.
-        wait_until(lambda: a.cli("member", "remove", "c", "--yes").returncode == 0 or a.members().keys() == {"a", "b"},
-                   "the removal", 30)
+        wait_until(
+            lambda: a.cli("member", "remove", "c", "--yes").returncode == 0 or a.members().keys() == {"a", "b"},
+            "the removal",
+            30,
+        )
         self.wait_for_voters([a, b], "ab")
         # The command is refused until the leader has a recent report of each member.
         wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the new version")
@@ -80,21 +99,24 @@ class Recorded(QuorumTest):
             wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
             self.assertEqual(placement(member), facts["cache"])
             with Resp(member.proxy.address()) as client:
-                self.assertEqual(read_values(client, [one.split() for one in facts["values"]]),
-                                 list(facts["values"].values()))
+                self.assertEqual(
+                    read_values(client, [one.split() for one in facts["values"]]), list(facts["values"].values())
+                )
             for pool in ("byzantine", "all"):
                 self.assert_strings(member.proxy.address(pool), facts["strings"])
 
 
 for one in sorted(os.listdir(RELEASES)):
+
     def case(self, release=one):
         self.start_from(release)
+
     setattr(Recorded, f"test_a_cluster_goes_on_from_the_files_of_release_{one}", slow(case))
 
 
 class Unsupported(QuorumTest):
     def test_a_peer_of_an_older_release_must_pass_through_0_3_0(self):
-        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
+        (a,) = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
         self.assertEqual(a.member_status()["cluster_version"], 3, "a lower limit counts as 3")
         for release, program in (("0.1.0", None), ("0.2.0", (2, b"0.2.0"))):
             with self.assertRaisesRegex(PermissionError, f"runs release {release}.* must pass through release 0.3.0"):
@@ -138,8 +160,7 @@ class ClusterVersions(QuorumTest):
         self.assertEqual(member.proxy.metric("quorate_member_outdated"), 1)
 
     def test_the_version_waits_for_members_and_observers_and_then_refuses_who_is_too_old(self):
-        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
-                "replicas": 3}
+        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum", "replicas": 3}
         members = a, b, c = self.found("abc", pool, max_cluster_version=3)
         observer = self.join("o", members, pool, role="observer", max_cluster_version=3)
         release = run(QUORATE, "--version").stdout.split()[1]
@@ -153,12 +174,17 @@ class ClusterVersions(QuorumTest):
         self.assertEqual((refused.returncode, "because of member c" in refused.stderr), (1, True))
 
         self.restart(c, None)
-        wait_until(lambda: self.leader(members).member_status().get("version_waits_for") ==
-                   [f"observer o (release {release} with cluster version 3)"], "only the observer to be old")
+        wait_until(
+            lambda: self.leader(members).member_status().get("version_waits_for")
+            == [f"observer o (release {release} with cluster version 3)"],
+            "only the observer to be old",
+        )
         wait_until(lambda: self.leader(members).proxy.metric("quorate_cluster_version_held") == 1, "the metric")
-        wait_until(lambda: {name: (row["release"], row["known_cluster_version"])
-                            for name, row in b.members().items()} ==
-                   {**dict.fromkeys("abc", (release, newest)), "o": (release, 3)}, "the releases")
+        wait_until(
+            lambda: {name: (row["release"], row["known_cluster_version"]) for name, row in b.members().items()}
+            == {**dict.fromkeys("abc", (release, newest)), "o": (release, 3)},
+            "the releases",
+        )
         self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+3\s+-$")
         self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +3\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
@@ -166,8 +192,9 @@ class ClusterVersions(QuorumTest):
         self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-version", "--dry-run")))
         self.ok(a.cli("member", "raise-version", "--yes"))
         for member in members:
-            wait_until(lambda member=member: member.proxy.metric("quorate_cluster_version") ==
-                       newest, "the newest version")
+            wait_until(
+                lambda member=member: member.proxy.metric("quorate_cluster_version") == newest, "the newest version"
+            )
         self.wait_until_too_old(observer)
         with Resp(observer.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
@@ -178,8 +205,11 @@ class ClusterVersions(QuorumTest):
 
     def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_version(self):
         a, _, c = self.found_at_version_1({"backends": [self.redis().address]})
-        a.pools["p2"] = {**a.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}",
-                         "distribution": "libmemcached-consistent"}
+        a.pools["p2"] = {
+            **a.pools["p"],
+            "listen": f"{harness.HOST}:{harness.free_port()}",
+            "distribution": "libmemcached-consistent",
+        }
         self.restart(a, None)
         why = "pool p2: not served, because its settings need cluster version 2 and the cluster uses version 1"
         wait_until(lambda: "[-]" + why in a.get("/readyz?verbose")[1], "the reason")
@@ -208,7 +238,7 @@ class ClusterVersions(QuorumTest):
         self.assertEqual(c.proxy.status()["pools"][0]["settings"]["min_up"], 2)
 
     def test_a_recovery_keeps_the_version_and_it_rises_by_itself_after_the_upgrade(self):
-        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=3)
+        (a,) = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=3)
 
         def rules_after_recovery():
             a.end()

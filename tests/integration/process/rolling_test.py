@@ -24,9 +24,11 @@ class RollingTest(MovesTest):
 
     def wait_for_shares(self, members):
         """Waits until the slots are spread over exactly these members."""
+
         def spread():
             shares = [self.owned(one) for one in members]
             return sum(shares) == 4096 and min(shares) > 3000 / len(members)
+
         wait_until(spread, "every member to own its share of the slots", 40)
 
     def cluster(self, names):
@@ -36,8 +38,9 @@ class RollingTest(MovesTest):
         return members
 
     def observer_of(self, members):
-        observer = self.join("o", members, {**members[0].pools["p"], "listen": f"{HOST}:{free_port()}"},
-                             role="observer")
+        observer = self.join(
+            "o", members, {**members[0].pools["p"], "listen": f"{HOST}:{free_port()}"}, role="observer"
+        )
         observer.proxy.wait_until_ready()
         return observer
 
@@ -113,14 +116,24 @@ class Upgrades(RollingTest):
     @slow
     def test_the_only_member_is_upgraded_while_its_old_process_serves_a_blocked_client(self):
         def pair():
-            return [[self.redis("--repl-diskless-sync-delay", "0", "--dir",
-                                tempfile.mkdtemp(dir=self.folder)).address for _ in range(2)]]
-        self.other_pools = {mode: {"consistency": mode, "backends": pair()}
-                            for mode in ("async", "all")}
+            return [
+                [
+                    self.redis("--repl-diskless-sync-delay", "0", "--dir", tempfile.mkdtemp(dir=self.folder)).address
+                    for _ in range(2)
+                ]
+            ]
+
+        self.other_pools = {mode: {"consistency": mode, "backends": pair()} for mode in ("async", "all")}
         (member,) = self.cluster("a")
-        wait_until(lambda: all(one["shards"][0]["replicas"][0]["stage"] == "in-sync"
-                               for one in member.proxy.status()["pools"] if one["name"] != "p"),
-                   "the replicas to be in sync", 40)
+        wait_until(
+            lambda: all(
+                one["shards"][0]["replicas"][0]["stage"] == "in-sync"
+                for one in member.proxy.status()["pools"]
+                if one["name"] != "p"
+            ),
+            "the replicas to be in sync",
+            40,
+        )
         load = CountingLoad(self, [member])
         with Resp(member.proxy.address()) as blocked, Resp(member.proxy.address()) as client:
             blocked.ask("PING")
@@ -149,8 +162,12 @@ class Upgrades(RollingTest):
 
             # The new process takes the data_dir, but it never finds the servers of this pool.
             member.cluster["data_dir"] = member.data_dir
-            member.pools["never"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                                     "discovery": "cluster", "backends": [f"{HOST}:{free_port()}"]}
+            member.pools["never"] = {
+                "protocol": "redis",
+                "listen": f"{HOST}:{free_port()}",
+                "discovery": "cluster",
+                "backends": [f"{HOST}:{free_port()}"],
+            }
             member.write_config()
             running = threads.submit(try_upgrade, proxy)
             wait_until(lambda: "log closed" in proxy.log(), "the old process to close its log", 40)

@@ -117,8 +117,11 @@ class Health(Test):
         proxy.end(signal.SIGTERM)
         self.assertEqual(run(QUORATE, "health", "--live", "--admin", proxy.admin).returncode, 4)
 
-        lonely = self.quorate({"p": {"backends": [f"{HOST}:{free_port()}"]}}, ready=False, top={
-            "cluster": {"member": "a", "role": "observer", "join": [f"{HOST}:{free_port()}"]}})
+        lonely = self.quorate(
+            {"p": {"backends": [f"{HOST}:{free_port()}"]}},
+            ready=False,
+            top={"cluster": {"member": "a", "role": "observer", "join": [f"{HOST}:{free_port()}"]}},
+        )
         done = run(QUORATE, "health", "--admin", lonely.admin)
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (1, "not ready"))
         self.assertEqual(run(QUORATE, "health", "--live", "--admin", lonely.admin).returncode, 0)

@@ -70,8 +70,13 @@ class Clients(WithClients):
         path = self.path("p.sock")
         proxy, (server,) = self.redis_pool(1, listen=[f"{HOST}:{free_port()}", f"unix:{path}"], users=USERS)
         login = ("AUTH", "app", "secret")
-        talker = self.client(proxy.address(), ("HELLO", 3, *login, "SETNAME", "talker"), ("SELECT", 3),
-                             ("CLIENT", "NO-EVICT", "on"), ("SET", "k", "three"))
+        talker = self.client(
+            proxy.address(),
+            ("HELLO", 3, *login, "SETNAME", "talker"),
+            ("SELECT", 3),
+            ("CLIENT", "NO-EVICT", "on"),
+            ("SET", "k", "three"),
+        )
         local = self.client(f"unix:{path}", login)
         silent, skipping, halfway = (self.client(proxy.address(), login) for _ in range(3))
         stranger = self.client(proxy.address())
@@ -106,8 +111,9 @@ class Clients(WithClients):
 
     def test_new_users_apply_as_in_a_reload(self):
         proxy, _ = self.redis_pool(1, users=USERS)
-        app, narrowed, gone = (self.client(proxy.address(), ("AUTH", user, "secret"))
-                               for user in ("app", "narrowed", "gone"))
+        app, narrowed, gone = (
+            self.client(proxy.address(), ("AUTH", user, "secret")) for user in ("app", "narrowed", "gone")
+        )
         self.rewrite(proxy, "app on >secret", "app on >other")
         self.rewrite(proxy, "narrowed on >secret ~*", "narrowed on >secret ~own*")
         self.rewrite(proxy, "user gone", "user come")
@@ -120,7 +126,9 @@ class Clients(WithClients):
         proxy, _ = self.memcached_pool(1, users="user app on >secret")
 
         def status(client, opcode, key, value=b""):
-            client.sendall(struct.pack("!BBHBBHIIQ", 0x80, opcode, len(key), 0, 0, 0, len(key + value), 0, 0) + key + value)
+            client.sendall(
+                struct.pack("!BBHBBHIIQ", 0x80, opcode, len(key), 0, 0, 0, len(key + value), 0, 0) + key + value
+            )
             code, size = struct.unpack("!6xHI12x", client.recv(24, socket.MSG_WAITALL))
             client.recv(size, socket.MSG_WAITALL)
             return code
@@ -160,8 +168,11 @@ class Clients(WithClients):
         for thread in threads:
             thread.join()
         self.assertEqual(pid_behind(client), proxy.pid)
-        wanted = [one for first in range(1, len(replies) // 8 * 6, 6)
-                  for one in (*range(first, first + 5), b"OK", b"QUEUED", [first + 5])]
+        wanted = [
+            one
+            for first in range(1, len(replies) // 8 * 6, 6)
+            for one in (*range(first, first + 5), b"OK", b"QUEUED", [first + 5])
+        ]
         self.assertTrue(replies and replies == wanted)
 
     def test_a_client_that_does_not_read_loses_no_reply(self):
@@ -189,7 +200,9 @@ class Clients(WithClients):
         first = upgrade(self, proxy)
         self.assertIn("clients handed over: 1\nclients still with the old process, for at most 30s: 4\n", first.stdout)
         second = upgrade(self, proxy)
-        self.assertEqual(plain.ask_all([("RPUSH", "list", "a"), ("PUBLISH", "news", "b"), ("SET", "k", "c")]), [1, 1, b"OK"])
+        self.assertEqual(
+            plain.ask_all([("RPUSH", "list", "a"), ("PUBLISH", "news", "b"), ("SET", "k", "c")]), [1, 1, b"OK"]
+        )
         self.assertEqual(blocked.read(), [b"list", b"a"])
         self.assertEqual(subscribed.read(), [b"message", b"news", b"b"])
         self.assertEqual(tracking.read(), [b"invalidate", [b"k"]])
@@ -200,8 +213,10 @@ class Clients(WithClients):
         self.assertEqual({pid_behind(one) for one in (blocked, subscribed, watching, tracking, plain)}, {proxy.pid})
 
     def test_at_drain_timeout_busy_clients_are_closed(self):
-        proxy = self.quorate({"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
-                             top={"drain_timeout": "1s"})
+        proxy = self.quorate(
+            {"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
+            top={"drain_timeout": "1s"},
+        )
         subscribed = self.client(proxy.address(), ("SUBSCRIBE", "news"))
         plain, blocked = self.client(proxy.address()), self.client(proxy.address())
         blocked.send("BLPOP", "list", 0)
@@ -237,7 +252,7 @@ class Clients(WithClients):
         self.client(proxy.address("old"), ("AUTH", "app", "secret"), ("CLIENT", "PAUSE", 600_000, "WRITE"))
         with open(proxy.config) as file:
             text = file.read()
-        self.write(proxy.config, text[:text.index("[pool.old]")])
+        self.write(proxy.config, text[: text.index("[pool.old]")])
         self.assertEqual(proxy.reload().returncode, 0)
         wait_until(lambda: proxy.events("pool removed"), "the pool to be removed")
         self.write(proxy.config, text.replace("[pool.old]", "[pool.new]"))
@@ -287,7 +302,9 @@ class Settings(WithClients):
             keys += more
         self.assertEqual(sorted(map(int, keys)), list(range(200)))
         self.rewrite(proxy, f', "{kept.address}"', "")
-        self.assertIn("warning: the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
+        self.assertIn(
+            "warning: the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr
+        )
         self.assertEqual(states(), ["up", "up", None, None])
 
     def test_a_pool_from_dns_keeps_its_ejected_backend(self):
@@ -303,16 +320,21 @@ class Settings(WithClients):
 
     def test_a_ready_proxy_stays_ready_although_a_later_pool_has_no_servers_yet(self):
         proxy, _ = self.redis_pool(1)
-        self.rewrite(proxy, "[pool.p]", f'[pool.q]\nlisten = "{HOST}:{free_port()}"\nprotocol = "redis"\n'
-                                        f'discovery = "cluster"\nbackends = ["{HOST}:1"]\n[pool.p]')
+        self.rewrite(
+            proxy,
+            "[pool.p]",
+            f'[pool.q]\nlisten = "{HOST}:{free_port()}"\nprotocol = "redis"\n'
+            f'discovery = "cluster"\nbackends = ["{HOST}:1"]\n[pool.p]',
+        )
         self.assertEqual(proxy.reload().returncode, 0)
         self.upgrade_all(proxy)
         self.assertEqual(proxy.get("/readyz")[0], 200)
 
     def test_the_new_file_may_have_other_pools_and_addresses(self):
         server, path, port = self.redis(), self.path("old.sock"), free_port()
-        proxy = self.quorate({"p": {"backends": [server.address]},
-                              "old": {"backends": [server.address], "listen": f"unix:{path}"}})
+        proxy = self.quorate(
+            {"p": {"backends": [server.address]}, "old": {"backends": [server.address], "listen": f"unix:{path}"}}
+        )
         stays, goes = self.client(proxy.address(), ("PING",)), self.client(f"unix:{path}", ("PING",))
         admin = proxy.admin
         self.rewrite(proxy, "[pool.old]", "[pool.new]")
@@ -339,15 +361,19 @@ class Failures(WithClients):
         self.assertEqual((done.returncode, done.stdout), (1, ""), done.stderr)
         self.assertIn(f"the old process (pid {self.proxy.pid}) goes on serving", done.stderr)
         with open(self.proxy.ready_file) as file:
-            self.assertEqual({json.load(file)["pid"], pid_behind(client), pid_behind(self.client(self.proxy.address()))},
-                             {self.proxy.pid})
+            self.assertEqual(
+                {json.load(file)["pid"], pid_behind(client), pid_behind(self.client(self.proxy.address()))},
+                {self.proxy.pid},
+            )
         return done.stderr
 
     def begin_slow_upgrade(self):
         """Returns the running command, and the pid of the new program, which waits for the file `go`."""
         started = self.path("started")
-        self.install_script(f'echo $$ > {started}.new; mv {started}.new {started}\n'
-                            f'until [ -e {self.path("go")} ]; do sleep 0.05; done; exec {QUORATE} "$@"')
+        self.install_script(
+            f"echo $$ > {started}.new; mv {started}.new {started}\n"
+            f'until [ -e {self.path("go")} ]; do sleep 0.05; done; exec {QUORATE} "$@"'
+        )
         command = self.spawn([QUORATE, "upgrade", "--admin", self.proxy.admin], self.path("command.log"), env=self.env)
         wait_until(lambda: os.path.exists(started), "the new program")
         with open(started) as file:
@@ -385,10 +411,17 @@ class Failures(WithClients):
         proxy = self.quorate({"a": never_ready, "p": {"backends": [server.address]}}, workers=1, ready=False)
         self.upgrade_all(proxy)
         self.rewrite(proxy, "workers = 1", "workers = 4")
-        self.rewrite(proxy, "[pool.p]", f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
-                                        f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]')
-        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.TIME_FACTOR)}s"],
-                             self.path("command.log"), env=self.env)
+        self.rewrite(
+            proxy,
+            "[pool.p]",
+            f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
+            f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]',
+        )
+        command = self.spawn(
+            [QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.TIME_FACTOR)}s"],
+            self.path("command.log"),
+            env=self.env,
+        )
 
         def has_ended():
             with Resp(proxy.address()) as client:
@@ -410,8 +443,12 @@ class Failures(WithClients):
             old.sendall(struct.pack("<IB", len(offer), 0) + offer)
             old.shutdown(socket.SHUT_WR)
             config = self.config({"p": {"backends": [f"{HOST}:1"]}}, "other.toml")
-            command = self.spawn(["sh", "-c", f"exec {QUORATE} run -c {config} --take-over 3 3<&0 </dev/null"],
-                                 self.path("new.log"), stdin=new, env=self.env)
+            command = self.spawn(
+                ["sh", "-c", f"exec {QUORATE} run -c {config} --take-over 3 3<&0 </dev/null"],
+                self.path("new.log"),
+                stdin=new,
+                env=self.env,
+            )
             wait_until(lambda: not command.runs(), "the new process to end")
         self.assertEqual(command.process.returncode, 1)
         self.assertIn("the old process has gone", command.log())
@@ -419,16 +456,18 @@ class Failures(WithClients):
     def test_a_sweep_for_orphans_must_end_first(self):
         proxy, servers = self.redis_pool(2, request_timeout="30s")
         servers[0].freeze()
-        request = urllib.request.Request(f"http://{proxy.admin}/api/v1/orphans", b'{"delete":true}',
-                                         {"Authorization": f"Bearer {proxy.token()}"})
+        request = urllib.request.Request(
+            f"http://{proxy.admin}/api/v1/orphans", b'{"delete":true}', {"Authorization": f"Bearer {proxy.token()}"}
+        )
         urllib.request.urlopen(request).close()
         self.assertIn("a sweep for orphans is running", try_upgrade(proxy).stderr)
         servers[0].thaw()
 
     def test_the_request_needs_the_token_and_names_no_program(self):
         def status(body, token):
-            request = urllib.request.Request(f"http://{self.proxy.admin}/api/v1/upgrade", body,
-                                             {"Authorization": f"Bearer {token}"})
+            request = urllib.request.Request(
+                f"http://{self.proxy.admin}/api/v1/upgrade", body, {"Authorization": f"Bearer {token}"}
+            )
             with self.assertRaises(urllib.error.HTTPError) as raised:
                 urllib.request.urlopen(request)
             return raised.exception.code
@@ -439,8 +478,10 @@ class Failures(WithClients):
         command, _ = self.begin_slow_upgrade()
         self.assertIn("an upgrade is running", self.refused())
         self.assertIn("an upgrade is running", self.proxy.reload().stderr)
-        self.assertIn("an upgrade is running", run(QUORATE, "backend", "add", f"{HOST}:1", "--yes", "--admin",
-                                                   self.proxy.admin, env=self.env).stderr)
+        self.assertIn(
+            "an upgrade is running",
+            run(QUORATE, "backend", "add", f"{HOST}:1", "--yes", "--admin", self.proxy.admin, env=self.env).stderr,
+        )
         self.proxy.signal(signal.SIGHUP)
         wait_until(lambda: self.proxy.events("the reload waits for the upgrade"), "the signal")
         self.write("go", "")
@@ -483,14 +524,17 @@ class Surroundings(WithClients):
             systemd.bind(self.path("notify"))
             systemd.settimeout(30 * harness.TIME_FACTOR)
             self.env["NOTIFY_SOCKET"] = self.path("notify")
-            activate = self.write("activate.py", f"""
+            activate = self.write(
+                "activate.py",
+                f"""
 import os, socket, sys
 sockets = [socket.create_server(("{HOST}", {port})), socket.create_server("{path}", family=socket.AF_UNIX)]
 assert [one.fileno() for one in sockets] == [3, 4]
 for one in sockets:
     one.set_inheritable(True)
 os.execve("{QUORATE}", sys.argv[1:], dict(os.environ, LISTEN_FDS="2", LISTEN_PID=str(os.getpid())))
-""")
+""",
+            )
             proxy = self.start_by(f'exec /usr/bin/python3 {activate} "$0" "$@"', config)
             self.assertEqual(len(proxy.events("socket from the service manager")), 2)
             self.upgrade_all(proxy)
@@ -507,8 +551,9 @@ os.execve("{QUORATE}", sys.argv[1:], dict(os.environ, LISTEN_FDS="2", LISTEN_PID
         unshare = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
         if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
             self.skipTest("needs the permission to create a pid namespace")
-        proxy = self.start_by(f'exec {" ".join(unshare)} {QUORATE} "$@"',
-                              self.config({"p": {"backends": [self.redis().address]}}))
+        proxy = self.start_by(
+            f'exec {" ".join(unshare)} {QUORATE} "$@"', self.config({"p": {"backends": [self.redis().address]}})
+        )
         proxy.expects_end = True
         self.addCleanup(proxy.kill)
         self.assertIn("this process has pid 1", try_upgrade(proxy).stderr)

@@ -41,6 +41,7 @@ def end_of(error):
 
 def persist(work):
     """Repeats work() while it certainly fails, as it may on a very slow machine."""
+
     def succeeds():
         try:
             return work()
@@ -48,6 +49,7 @@ def persist(work):
             if end_of(error) != "failed":
                 raise
             return False
+
     wait_until(succeeds, "a command to succeed", 60)
 
 
@@ -74,8 +76,7 @@ class Clerk(Background):
         try:
             took = 0
             # A slow machine gets less load, or it would do nothing but wait for locks.
-            while not self.stopping.wait(self.draw.uniform(0, 2 * self.pause) +
-                                         min(3 * took, 5 * self.pause)):
+            while not self.stopping.wait(self.draw.uniform(0, 2 * self.pause) + min(3 * took, 5 * self.pause)):
                 call = time.monotonic()
                 try:
                     end = self.work()
@@ -110,8 +111,7 @@ class Teller(Clerk):
 
     def work(self):
         among = self.draw.choice((BUSY_ACCOUNTS, len(ACCOUNTS)))
-        transfer = Transfer(len(self.transfers), *self.draw.sample(range(among), 2),
-                            self.draw.randint(1, 100))
+        transfer = Transfer(len(self.transfers), *self.draw.sample(range(among), 2), self.draw.randint(1, 100))
         source, target = ACCOUNTS[transfer.source], ACCOUNTS[transfer.target]
         with self.client.pipeline() as pipe:
             pipe.watch(source, target)
@@ -168,13 +168,14 @@ class Bank:
         self.draw = draw
         self.closing = threading.Event()
         self.failures = []
-        self.tellers = [Teller(self, member, teller_pause, f"ledger:{number}")
-                        for number, member in enumerate(2 * members)]
+        self.tellers = [
+            Teller(self, member, teller_pause, f"ledger:{number}") for number, member in enumerate(2 * members)
+        ]
         self.auditors = [Auditor(self, member, auditor_pause) for member in members]
         self.writers = [Writer(self, member, teller_pause, plain_key) for member in members]
         self.clerks = [*self.tellers, *self.auditors, *self.writers]
         for first in range(0, len(ACCOUNTS), 100):
-            opened = dict.fromkeys(ACCOUNTS[first:first + 100], OPENING_BALANCE)
+            opened = dict.fromkeys(ACCOUNTS[first : first + 100], OPENING_BALANCE)
             persist(lambda: self.tellers[0].client.mset(opened))
         for clerk in self.clerks:
             clerk.start()
@@ -188,14 +189,18 @@ class Bank:
         last = self.auditors[0]
         with last.client as client:
             persist(last.work)
-            ledgers = [[Transfer(*map(int, line.split())) for line in client.lrange(one.ledger, 0, -1)]
-                       for one in self.tellers]
+            ledgers = [
+                [Transfer(*map(int, line.split())) for line in client.lrange(one.ledger, 0, -1)] for one in self.tellers
+            ]
             client.connection_pool.disconnect()
         for teller, ledger in zip(self.tellers, ledgers):
             booked = collections.Counter(ledger)
             allowed = {"acknowledged": (1,), "unknown": (0, 1), "failed": (0,), "conflict": (0,)}
-            wrong = [(transfer, end, booked[transfer]) for transfer, end in teller.transfers.items()
-                     if booked[transfer] not in allowed[end]]
+            wrong = [
+                (transfer, end, booked[transfer])
+                for transfer, end in teller.transfers.items()
+                if booked[transfer] not in allowed[end]
+            ]
             test.assertEqual(wrong, [], "transfers, their ends, and how often they were booked")
         for auditor in self.auditors:
             self.judge_audits(test, auditor.audits, ledgers)
@@ -207,9 +212,10 @@ class Bank:
         for audit in audits:
             for teller, (length, earlier) in enumerate(zip(audit.lengths, audit.earlier)):
                 test.assertGreaterEqual(length, counted[teller], "a ledger has become shorter")
-                test.assertGreater(length, places[teller].get(earlier, -1),
-                                   "an audit has missed an acknowledged transfer")
-                for transfer in ledgers[teller][counted[teller]:length]:
+                test.assertGreater(
+                    length, places[teller].get(earlier, -1), "an audit has missed an acknowledged transfer"
+                )
+                for transfer in ledgers[teller][counted[teller] : length]:
                     balances[transfer.source] -= transfer.amount
                     balances[transfer.target] += transfer.amount
             counted = audit.lengths
@@ -219,4 +225,5 @@ class Bank:
         def ends(clerks):
             counts = sum((one.ends for one in clerks), collections.Counter())
             return ", ".join(f"{count} {end}" for end, count in sorted(counts.items()))
+
         return f"transfers: {ends(self.tellers)}; totals: {ends(self.auditors)}"

@@ -9,10 +9,18 @@ from quorum.stored_values import values_at
 class EffectsTest(QuorumTest):
     def pool_of(self, *programs):
         """Returns (member, servers). Each server trims streams in other steps."""
-        servers = [self.redis("--stream-node-max-entries", str(i + 1), program=program)
-                   for i, program in enumerate(programs)]
-        member, = self.found("a", {"backends": [one.address for one in servers], "replicas": 3,
-                                   "consistency": "quorum", "request_timeout": "30s"})
+        servers = [
+            self.redis("--stream-node-max-entries", str(i + 1), program=program) for i, program in enumerate(programs)
+        ]
+        (member,) = self.found(
+            "a",
+            {
+                "backends": [one.address for one in servers],
+                "replicas": 3,
+                "consistency": "quorum",
+                "request_timeout": "30s",
+            },
+        )
         wait_until(lambda: self.serves(member), "the pool to serve", 30)
         return member, servers
 
@@ -20,6 +28,7 @@ class EffectsTest(QuorumTest):
         def metas_at(server):
             with Resp(server.address) as client:
                 return tuple(client.ask("MGET", *["~q:m:" + key for key in keys]))
+
         wait_until(lambda: len({metas_at(one) for one in servers}) == 1, "the last writes", 60)
         first, *others = [values_at(one, keys) for one in servers]
         for other in others:

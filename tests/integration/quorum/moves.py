@@ -28,24 +28,29 @@ class MovesTest(QuorumTest):
 
     def wait_until_settled(self, members, seconds=60):
         try:
-            wait_until(lambda: self.settled(members), "all slots to be in their places, and all "
-                       "backends up", seconds)
+            wait_until(lambda: self.settled(members), "all slots to be in their places, and all backends up", seconds)
         except AssertionError as error:
             running = [one for one in members if one.runs()]
-            raise AssertionError(f"{error}\n" + "\n".join(
-                f"{one.name}: {self.replication(one)}" for one in running)) from None
+            raise AssertionError(
+                f"{error}\n" + "\n".join(f"{one.name}: {self.replication(one)}" for one in running)
+            ) from None
 
     def come_back(self, server, members):
         """Starts the server empty, and waits until the cluster has detected the restart."""
         server.start()
-        wait_until(lambda: any(one.state(server.address) == "joining" for one in members
-                               if one.runs()), "the group to notice", 30)
+        wait_until(
+            lambda: any(one.state(server.address) == "joining" for one in members if one.runs()),
+            "the group to notice",
+            30,
+        )
 
     def recover(self, member):
         """Repeats the command if a change of the leader has refused it."""
+
         def tried():
             done = member.cli("pool", "recover", "--yes")
             return "the leader has changed" not in done.stderr and done
+
         self.ok(wait_until(tried, "a leader that stays"))
 
     def contents(self, server):
@@ -59,10 +64,14 @@ class MovesTest(QuorumTest):
                 for meta, text in zip(metas, client.ask("MGET", *metas) if metas else []):
                     if text is None:
                         continue
-                    key = meta[len(META):]
-                    value = (sorted(client.ask("HGETALL", key)) if b"|h|" in text else
-                             client.ask("LRANGE", key, 0, -1) if b"|l|" in text else
-                             client.ask("DUMP", key))
+                    key = meta[len(META) :]
+                    value = (
+                        sorted(client.ask("HGETALL", key))
+                        if b"|h|" in text
+                        else client.ask("LRANGE", key, 0, -1)
+                        if b"|l|" in text
+                        else client.ask("DUMP", key)
+                    )
                     found[key] = (text, str(value))
                 if cursor == b"0":
                     return found
@@ -73,15 +82,16 @@ class MovesTest(QuorumTest):
         for server in servers:
             for key, state in self.contents(server).items():
                 everywhere.setdefault(key, []).append(state)
-        return {key: states for key, states in everywhere.items()
-                if len(states) != replicas or len(set(states)) != 1}
+        return {key: states for key, states in everywhere.items() if len(states) != replicas or len(set(states)) != 1}
 
     def wait_until_the_same(self, servers, replicas=3, seconds=60):
         """Waits until sweeps have repaired all differences and dropped misplaced copies. The load
         must be stopped."""
+
         def same():
             self.left = self.differences(servers, replicas)
             return not self.left
+
         try:
             wait_until(same, "all replicas to have the same", seconds)
         except AssertionError:

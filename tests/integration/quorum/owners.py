@@ -29,12 +29,18 @@ class OwnersTest(MovesTest):
         """Returns {slot: (term number, session, highest counter)}."""
         with Resp(server.address) as client:
             fields = client.ask("HGETALL", FENCE)
-        return {int(slot): tuple(map(int, text.replace(b"|", b":").split(b":")))
-                for slot, text in zip(fields[::2], fields[1::2]) if slot.isdigit()}
+        return {
+            int(slot): tuple(map(int, text.replace(b"|", b":").split(b":")))
+            for slot, text in zip(fields[::2], fields[1::2])
+            if slot.isdigit()
+        }
 
     def wait_for_owners(self, members):
-        wait_until(lambda: sum(self.replication(one)[0]["sweep"]["in_sync"]
-                               for one in members) == 4096, "all slots to be owned and swept", 60)
+        wait_until(
+            lambda: sum(self.replication(one)[0]["sweep"]["in_sync"] for one in members) == 4096,
+            "all slots to be owned and swept",
+            60,
+        )
 
     def write_key(self, client, server, key):
         """Returns the key's slot and term ("T:S") after setting the key to "v"."""
@@ -42,6 +48,6 @@ class OwnersTest(MovesTest):
         self.assertEqual(client.ask("SETRANGE", key, 0, "v"), 1)
         with Resp(server.address) as direct:
             meta = wait_until(lambda: direct.ask("GET", f"~q:m:{key}"), "the server to have it")
-        version = tuple(map(int, meta[1:meta.index(b"|")].split(b":")))
+        version = tuple(map(int, meta[1 : meta.index(b"|")].split(b":")))
         (slot,) = [slot for slot, fence in self.fences(server).items() if fence == version]
         return slot, "%d:%d" % version[:2]

@@ -28,10 +28,16 @@ class BankUnderFaults(MovesTest, NetworkTest):
     def test_the_total_never_differs_and_transfers_go_on(self):
         self.open_bank()
         self.delays = []
-        faults = [self.coordinator_dies, self.server_freezes, self.coordinator_freezes,
-                  self.server_dies, self.coordinator_loses_its_peers, self.server_is_cut_off,
-                  self.coordinator_is_cut_off,
-                  self.other_proxy_dies]
+        faults = [
+            self.coordinator_dies,
+            self.server_freezes,
+            self.coordinator_freezes,
+            self.server_dies,
+            self.coordinator_loses_its_peers,
+            self.server_is_cut_off,
+            self.coordinator_is_cut_off,
+            self.other_proxy_dies,
+        ]
         end = time.monotonic() + SECONDS
         for count in itertools.count():
             if count >= len(faults) and time.monotonic() > end:
@@ -52,16 +58,18 @@ class BankUnderFaults(MovesTest, NetworkTest):
         sys.setswitchinterval(0.0002)  # a busy clerk must not delay the relay
         self.links = Links()
         self.addCleanup(self.links.close)
-        self.servers = [Fronted(self.redis(), self.links, self.name_of_dialer)
-                        for _ in range(5 if IS_SOAK else 3)]
-        self.members = self.found("abc", {"backends": [one.address for one in self.servers],
-                                          "consistency": "quorum", "connect_timeout": "2s"},
-                                  self.links)
+        self.servers = [Fronted(self.redis(), self.links, self.name_of_dialer) for _ in range(5 if IS_SOAK else 3)]
+        self.members = self.found(
+            "abc",
+            {"backends": [one.address for one in self.servers], "consistency": "quorum", "connect_timeout": "2s"},
+            self.links,
+        )
         self.wait_until_settled(self.members)
         wait_until(lambda: all(self.serves(one) for one in self.members), "the pool to serve", 30)
         self.wait_for_transactions(self.members)
-        beside_records = next(key for key in map(str, itertools.count())
-                              if self.route(self.members[0], key)[b"slot"] == 0)
+        beside_records = next(
+            key for key in map(str, itertools.count()) if self.route(self.members[0], key)[b"slot"] == 0
+        )
         pauses = (0.01, 0.5) if IS_SOAK else (0.05, 1)
         self.bank = Bank(self.members, self.draw, beside_records, *pauses)
         self.addCleanup(self.bank.closing.set)
@@ -80,6 +88,7 @@ class BankUnderFaults(MovesTest, NetworkTest):
             time.sleep(0.05)
             self.assertEqual(self.bank.failures, [])
             return all(one.served_after(began) for one in clerks)
+
         try:
             wait_until(served, "transfers and totals to succeed", 60)
         except AssertionError as error:
@@ -90,31 +99,42 @@ class BankUnderFaults(MovesTest, NetworkTest):
         """All clerks of the other proxies are served while `member` is away. A total needs every
         account, so no lock of the lost proxy holds."""
         waited = self.wait_until_served([one for one in self.members if one is not member])
-        self.delays.append([max(waited.get(one, 0) for one in clerks)
-                            for clerks in (self.bank.writers, self.bank.tellers)])
+        self.delays.append(
+            [max(waited.get(one, 0) for one in clerks) for clerks in (self.bank.writers, self.bank.tellers)]
+        )
 
     def judge_delays(self):
         """Compares medians, because a busy machine can delay any single command."""
         writes, transfers = (sorted(column) for column in zip(*self.delays))
         middle = len(writes) // 2
-        print(f"      after the loss of a proxy, plain writes went on within {writes[middle]:.1f} s "
-              f"(at worst {writes[-1]:.1f} s), transfers within {transfers[middle]:.1f} s "
-              f"({transfers[-1]:.1f} s)")
+        print(
+            f"      after the loss of a proxy, plain writes went on within {writes[middle]:.1f} s "
+            f"(at worst {writes[-1]:.1f} s), transfers within {transfers[middle]:.1f} s "
+            f"({transfers[-1]:.1f} s)"
+        )
         if IS_SOAK:
             self.assertLess(transfers[middle], 2 * writes[middle] + TIME_FACTOR)
 
     def wait_until_nothing_is_left(self):
         """No server has a record, a list of locks, or a locked key."""
+
         def leftovers(server):
             with Resp(server.direct) as client:
                 metas = client.ask("KEYS", META + b"*")
-                return [*client.ask("KEYS", RECORDS + "*"), *client.ask("KEYS", LOCKS + "*"),
-                        *(name for name, meta in zip(metas, client.ask("MGET", *metas))
-                          if meta and meta.split(b"|", 3)[-1].startswith(b"L"))]
+                return [
+                    *client.ask("KEYS", RECORDS + "*"),
+                    *client.ask("KEYS", LOCKS + "*"),
+                    *(
+                        name
+                        for name, meta in zip(metas, client.ask("MGET", *metas))
+                        if meta and meta.split(b"|", 3)[-1].startswith(b"L")
+                    ),
+                ]
 
         def is_clean():
             time.sleep(0.2)
             return not any(map(leftovers, self.servers))
+
         try:
             wait_until(is_clean, "all locks and records to go", 60)
         except AssertionError as error:
@@ -140,8 +160,7 @@ class BankUnderFaults(MovesTest, NetworkTest):
 
     def coordinator_loses_its_peers(self):
         coordinator = self.transaction_coordinator(self.members)
-        self.links.isolate(coordinator.name,
-                           [one.name for one in self.members if one is not coordinator])
+        self.links.isolate(coordinator.name, [one.name for one in self.members if one is not coordinator])
         self.go_on_without(coordinator)
         self.links.heal()
 

@@ -54,10 +54,27 @@ class Batches(OwnersTest):
     def test_mixed_commands_get_the_replies_of_a_single_server(self):
         (member,), servers = self.quorum(proxies="a")
         self.wait_for_owners([member])
-        kinds = [("SET", "v"), ("INCRBY", 2 ** 53 + 1), ("HINCRBY", "n", -2 ** 53 - 1), ("HSET", "f", "v"),
-                 ("HDEL", "f", "n"), ("LPUSH", "v"), ("LPUSHX", "v"), ("LTRIM", 1, 0), ("SADD", "m"),
-                 ("ZADD", "XX", "INCR", 0.1, "m"), ("ZINCRBY", 0.1, "m"), ("ZREM", "m"), ("EXPIRE", 999),
-                 ("PERSIST",), ("DEL",), ("GET",), ("HGET", "n"), ("TYPE",), ("APPEND", "%s")]
+        kinds = [
+            ("SET", "v"),
+            ("INCRBY", 2**53 + 1),
+            ("HINCRBY", "n", -(2**53) - 1),
+            ("HSET", "f", "v"),
+            ("HDEL", "f", "n"),
+            ("LPUSH", "v"),
+            ("LPUSHX", "v"),
+            ("LTRIM", 1, 0),
+            ("SADD", "m"),
+            ("ZADD", "XX", "INCR", 0.1, "m"),
+            ("ZINCRBY", 0.1, "m"),
+            ("ZREM", "m"),
+            ("EXPIRE", 999),
+            ("PERSIST",),
+            ("DEL",),
+            ("GET",),
+            ("HGET", "n"),
+            ("TYPE",),
+            ("APPEND", "%s"),
+        ]
         pairs = [(first, second) for first in kinds for second in kinds]
         with Resp(member.proxy.address()) as client, Resp(self.redis().address) as plain:
             calls = script_calls(servers[0])
@@ -76,8 +93,9 @@ class Batches(OwnersTest):
                 with Resp(server.address) as direct:
                     wait_until(lambda: direct.ask("EXISTS", *"abcde") == 5, "the server to have them")
                     direct.ask("CONFIG", "SET", "maxmemory", 1)
-            replies = client.ask_all([("DEL", "a"), ("HDEL", "b", "f"), ("EXPIRE", "c", 999),
-                                      ("HSET", "d", "g", 1), ("SET", "e", 1)])
+            replies = client.ask_all(
+                [("DEL", "a"), ("HDEL", "b", "f"), ("EXPIRE", "c", 999), ("HSET", "d", "g", 1), ("SET", "e", 1)]
+            )
         self.assertEqual(replies[:3], [1, 1, 1])
         for reply in replies[3:]:
             self.assertIsInstance(reply, Error)
@@ -86,8 +104,14 @@ class Batches(OwnersTest):
     def test_a_batch_from_a_cut_connection_does_not_overwrite_a_later_write(self):
         servers = [self.redis() for _ in range(3)]
         holder = RequestHolder(self, servers[0])
-        members = self.found("a", {"backends": [holder.address, servers[1].address, servers[2].address],
-                                   "consistency": "quorum", "replicas": 3})
+        members = self.found(
+            "a",
+            {
+                "backends": [holder.address, servers[1].address, servers[2].address],
+                "consistency": "quorum",
+                "replicas": 3,
+            },
+        )
         self.wait_for_owners(members)
         with Resp(members[0].proxy.address()) as client, Resp(servers[0].address) as direct:
             late = wait_until(lambda: holder.held or not client.ask("SET", "k", MARK), "a batch to be held")

@@ -29,41 +29,81 @@ class BlockingPops(QuorumTest):
         members, _ = self.quorum(proxies="a")
         plain = self.redis()
         commands = [
-            ["RPUSH", "l", "1", "2", "3", "4"], ["BLPOP", "x", "l", "0"], ["BRPOP", "l", "0.01"],
-            ["BLMOVE", "l", "l", "LEFT", "RIGHT", "1"], ["BRPOPLPUSH", "l", "l", "1"],
-            ["BLMPOP", "1", "2", "x", "l", "LEFT", "COUNT", "5"], ["BLPOP", "l", "0.01"],
-            ["BLMPOP", "0.01", "1", "l", "LEFT"], ["BLMOVE", "l", "l", "LEFT", "LEFT", "0.01"],
-            ["BRPOPLPUSH", "l", "l", "0.01"], ["ZADD", "z", "1", "a", "2", "b", "3.5", "c"],
-            ["BZPOPMIN", "x", "z", "0"], ["BZPOPMAX", "z", "0"], ["BZMPOP", "0", "1", "z", "MIN"],
-            ["BZPOPMIN", "z", "0.01"], ["BZMPOP", "0.01", "1", "z", "MAX"],
-            ["SET", "str", "1"], ["BLPOP", "str", "0"], ["BZPOPMIN", "str", "0"],
-            ["BLPOP", "l", "x"], ["BLPOP", "l", "-1"], ["BLPOP", "l"], ["BLMPOP", "0", "x", "l", "LEFT"],
-            ["BLMPOP", "0", "1", "l"], ["BLMPOP", "0", "1", "l", "UP"], ["BLMPOP", "0", "0", "l", "LEFT"],
-            ["BLMPOP", "0", "1", "l", "LEFT", "COUNT", "0"], ["BZMPOP", "0", "1", "l", "LEFT"],
-            ["BLMOVE", "l", "l", "UP", "LEFT", "0"], ["BLPOP", "l", "1e400"], ["BLPOP", "l", "nan"],
-            ["XADD", "s", "1-1", "f", "v"], ["XADD", "s", "2-1", "f", "w"],
-            ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"], ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"],
+            ["RPUSH", "l", "1", "2", "3", "4"],
+            ["BLPOP", "x", "l", "0"],
+            ["BRPOP", "l", "0.01"],
+            ["BLMOVE", "l", "l", "LEFT", "RIGHT", "1"],
+            ["BRPOPLPUSH", "l", "l", "1"],
+            ["BLMPOP", "1", "2", "x", "l", "LEFT", "COUNT", "5"],
+            ["BLPOP", "l", "0.01"],
+            ["BLMPOP", "0.01", "1", "l", "LEFT"],
+            ["BLMOVE", "l", "l", "LEFT", "LEFT", "0.01"],
+            ["BRPOPLPUSH", "l", "l", "0.01"],
+            ["ZADD", "z", "1", "a", "2", "b", "3.5", "c"],
+            ["BZPOPMIN", "x", "z", "0"],
+            ["BZPOPMAX", "z", "0"],
+            ["BZMPOP", "0", "1", "z", "MIN"],
+            ["BZPOPMIN", "z", "0.01"],
+            ["BZMPOP", "0.01", "1", "z", "MAX"],
+            ["SET", "str", "1"],
+            ["BLPOP", "str", "0"],
+            ["BZPOPMIN", "str", "0"],
+            ["BLPOP", "l", "x"],
+            ["BLPOP", "l", "-1"],
+            ["BLPOP", "l"],
+            ["BLMPOP", "0", "x", "l", "LEFT"],
+            ["BLMPOP", "0", "1", "l"],
+            ["BLMPOP", "0", "1", "l", "UP"],
+            ["BLMPOP", "0", "0", "l", "LEFT"],
+            ["BLMPOP", "0", "1", "l", "LEFT", "COUNT", "0"],
+            ["BZMPOP", "0", "1", "l", "LEFT"],
+            ["BLMOVE", "l", "l", "UP", "LEFT", "0"],
+            ["BLPOP", "l", "1e400"],
+            ["BLPOP", "l", "nan"],
+            ["XADD", "s", "1-1", "f", "v"],
+            ["XADD", "s", "2-1", "f", "w"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"],
+            ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"],
             ["XREAD", "BLOCK", "0", "COUNT", "1", "STREAMS", "x", "s", "$", "0"],
-            ["XREAD", "COUNT", "1", "BLOCK", "10", "STREAMS", "x", "$"], ["XDEL", "s", "2-1"],
-            ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"], ["XREAD", "BLOCK", "0", "STREAMS", "str", "$"],
-            ["XREAD", "BLOCK", "10", "STREAMS", "s", "1-x"], ["XREAD", "BLOCK", "-1", "STREAMS", "s", "$"],
-            ["XREAD", "BLOCK", "x", "STREAMS", "s", "$"], ["XREAD", "BLOCK", "0", "STREAMS", "s"],
-            ["XREAD", "BLOCK", "0", "STREAMS", "block", "s", "0"], ["XREAD", "BLOCK", "0", "s", "0"],
-            ["XADD", "block", "5-5", "f", "v"], ["XREAD", "STREAMS", "block", "0"],
+            ["XREAD", "COUNT", "1", "BLOCK", "10", "STREAMS", "x", "$"],
+            ["XDEL", "s", "2-1"],
+            ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "str", "$"],
+            ["XREAD", "BLOCK", "10", "STREAMS", "s", "1-x"],
+            ["XREAD", "BLOCK", "-1", "STREAMS", "s", "$"],
+            ["XREAD", "BLOCK", "x", "STREAMS", "s", "$"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "s"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "block", "s", "0"],
+            ["XREAD", "BLOCK", "0", "s", "0"],
+            ["XADD", "block", "5-5", "f", "v"],
+            ["XREAD", "STREAMS", "block", "0"],
             ["XGROUP", "CREATE", "s", "g", "0"],
             ["XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", "s", ">"],
             ["XREADGROUP", "GROUP", "g", "c", "BLOCK", "10", "STREAMS", "s", ">"],
             ["XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", "s", "0"],
             ["XREADGROUP", "GROUP", "none", "c", "BLOCK", "0", "STREAMS", "s", ">"],
             ["XREADGROUP", "GROUP", "g", "c", "NOACK", "BLOCK", "10", "STREAMS", "s", ">"],
-            ["MULTI"], ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"],
-            ["XREAD", "BLOCK", "0", "STREAMS", "s", "$"], ["EXEC"],
-            ["MULTI"], ["BLPOP", "l", "0"], ["EXEC"],
-            ["MULTI"], ["RPUSH", "l", "1", "2", "3"], ["BLPOP", "l", "0"], ["BRPOP", "l", "0"],
-            ["BLMPOP", "0", "1", "l", "LEFT"], ["BLMPOP", "0", "1", "l", "LEFT"],
-            ["BLMOVE", "l", "l", "LEFT", "LEFT", "0"], ["EXEC"],
-            ["MULTI"], ["ZADD", "z", "1", "a", "2", "b"], ["BZPOPMIN", "z", "0"], ["BZPOPMAX", "z", "0"],
-            ["BZPOPMAX", "z", "0"], ["EXEC"],
+            ["MULTI"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "s", "$"],
+            ["EXEC"],
+            ["MULTI"],
+            ["BLPOP", "l", "0"],
+            ["EXEC"],
+            ["MULTI"],
+            ["RPUSH", "l", "1", "2", "3"],
+            ["BLPOP", "l", "0"],
+            ["BRPOP", "l", "0"],
+            ["BLMPOP", "0", "1", "l", "LEFT"],
+            ["BLMPOP", "0", "1", "l", "LEFT"],
+            ["BLMOVE", "l", "l", "LEFT", "LEFT", "0"],
+            ["EXEC"],
+            ["MULTI"],
+            ["ZADD", "z", "1", "a", "2", "b"],
+            ["BZPOPMIN", "z", "0"],
+            ["BZPOPMAX", "z", "0"],
+            ["BZPOPMAX", "z", "0"],
+            ["EXEC"],
         ]
         for protocol in ("2", "3"):
             replies = []
@@ -80,8 +120,10 @@ class BlockingPops(QuorumTest):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as waiter:
             for pusher in members:
-                for wait, push in ((("BLPOP", "q", "0"), ("RPUSH", "q", "x")),
-                                   (("BZPOPMIN", "none", "z", "0"), ("ZADD", "z", "1", "x"))):
+                for wait, push in (
+                    (("BLPOP", "q", "0"), ("RPUSH", "q", "x")),
+                    (("BZPOPMIN", "none", "z", "0"), ("ZADD", "z", "1", "x")),
+                ):
                     waiter.send(*wait)
                     self.wait_for(members, 1)
                     with Resp(pusher.proxy.address()) as client:
@@ -92,9 +134,10 @@ class BlockingPops(QuorumTest):
             self.assertIsNone(waiter.ask("BLPOP", "q", "0.3"))
             self.assertGreaterEqual(time.monotonic() - begin, 0.3)
             # Later commands of a pipeline wait for the blocking command.
-            self.assertEqual(waiter.ask_all([("BLPOP", "q", "0.05"), ("RPUSH", "q", "y"),
-                                             ("BLPOP", "q", "0"), ("PING",)]),
-                             [None, 1, [b"q", b"y"], b"PONG"])
+            self.assertEqual(
+                waiter.ask_all([("BLPOP", "q", "0.05"), ("RPUSH", "q", "y"), ("BLPOP", "q", "0"), ("PING",)]),
+                [None, 1, [b"q", b"y"], b"PONG"],
+            )
 
     @slow
     def test_who_waits_for_a_stream_gets_what_is_added_through_any_proxy_and_nothing_older(self):
@@ -103,8 +146,10 @@ class BlockingPops(QuorumTest):
             for number, adder in enumerate(members):
                 with Resp(adder.proxy.address()) as client:
                     client.ask("XADD", "s", f"1-{number}", "f", "old")
-                    for read in (("XREAD", "BLOCK", "0", "STREAMS", "none", "s", "$", "$"),
-                                 ("XREAD", "BLOCK", "0", "STREAMS", f"new{number}", "$")):
+                    for read in (
+                        ("XREAD", "BLOCK", "0", "STREAMS", "none", "s", "$", "$"),
+                        ("XREAD", "BLOCK", "0", "STREAMS", f"new{number}", "$"),
+                    ):
                         waiter.send(*read)
                         self.wait_for(members, 1)
                         key = read[4 if len(read) == 6 else 5]
@@ -116,8 +161,7 @@ class BlockingPops(QuorumTest):
             client.ask("XGROUP", "CREATE", "q", "g", "$", "MKSTREAM")
             waiters = [Resp(one.proxy.address()) for one in members]
             for number, one in enumerate(waiters):
-                one.send("XREADGROUP", "GROUP", "g", f"c{number}", "COUNT", "1", "BLOCK", "0",
-                         "STREAMS", "q", ">")
+                one.send("XREADGROUP", "GROUP", "g", f"c{number}", "COUNT", "1", "BLOCK", "0", "STREAMS", "q", ">")
             self.wait_for(members, 2)
             entries = [client.ask("XADD", "q", "*", "f", i) for i in range(2)]
             self.assertEqual(sorted(one.read()[0][1][0][0] for one in waiters), sorted(entries))
@@ -147,8 +191,7 @@ class BlockingPops(QuorumTest):
             one.ask("RPUSH", "a", *["end"] * len(threads))
         for thread in threads:
             thread.join()
-        self.assertEqual(collections.Counter(popped),
-                         collections.Counter(b"e%d" % i for i in range(count)))
+        self.assertEqual(collections.Counter(popped), collections.Counter(b"e%d" % i for i in range(count)))
 
     @slow
     def test_nothing_is_popped_for_who_is_gone(self):

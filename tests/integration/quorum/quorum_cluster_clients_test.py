@@ -9,8 +9,17 @@ import sys
 
 import harness
 from discovery.redis_nodes import SLOTS, slot_of
-from harness import (CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, QUORATE, die_with_parent, has_npm_clients, newest_redis_py,
-                     run, slow, wait_until)
+from harness import (
+    CLIENT_PROGRAMS,
+    NEEDS_NPM_CLIENTS,
+    QUORATE,
+    die_with_parent,
+    has_npm_clients,
+    newest_redis_py,
+    run,
+    slow,
+    wait_until,
+)
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
 
@@ -43,6 +52,7 @@ class OwnersTest(QuorumTest):
             first, *others = map(owners, members)
             is_whole = set(first) == {one.proxy.address() for one in members}
             return is_whole and all(other == first for other in others) and first
+
         return wait_until(agreed, "all proxies to name the same owners")
 
 
@@ -54,13 +64,13 @@ class Replies(OwnersTest):
         ids = {ask(one, "CLUSTER", "MYID"): one.proxy.address() for one in members}
         lines = [line.split() for line in ask(members[1], "CLUSTER", "NODES").splitlines()]
         self.assertEqual({words[0]: words[1].split(b"@")[0].decode() for words in lines}, ids)
-        self.assertEqual([ids[words[0]] for words in lines if b"myself" in words[2]],
-                         [members[1].proxy.address()])
+        self.assertEqual([ids[words[0]] for words in lines if b"myself" in words[2]], [members[1].proxy.address()])
         for _, ranges, _, (node,) in ask(members[2], "CLUSTER", "SHARDS"):
             self.assertEqual({by_slot[slot] for slot in ranges}, {ids[node[1]]})
         self.assertIn(b"cluster_known_nodes:3\r\ncluster_size:3", ask(members[0], "CLUSTER", "INFO"))
-        self.assertIn("All 16384 slots covered", self.ok(
-            run("redis-cli", "--cluster", "check", members[0].proxy.address())))
+        self.assertIn(
+            "All 16384 slots covered", self.ok(run("redis-cli", "--cluster", "check", members[0].proxy.address()))
+        )
 
         def needs_no_forward():
             before = forwards(members)
@@ -70,6 +80,7 @@ class Replies(OwnersTest):
                     if any(reply != b"OK" for reply in client.ask_all([("SET", key, 1) for key in own])):
                         return False
             return forwards(members) == before
+
         wait_until(needs_no_forward, "the owners to take their slots")
         with Resp(members[0].proxy.address()) as client:  # an ordinary client
             self.assertEqual(set(client.ask_all([("INCR", key) for key in KEYS])), {2})
@@ -99,8 +110,9 @@ class Changes(OwnersTest):
         members, _ = self.quorum(**OWNERS)
         by_slot = self.agreed_owners(members)
         a, b, c = members
-        observer = self.join("o", members, {key: value for key, value in a.pools["p"].items()
-                                            if key != "listen"}, role="observer")
+        observer = self.join(
+            "o", members, {key: value for key, value in a.pools["p"].items() if key != "listen"}, role="observer"
+        )
         observer.proxy.wait_until_ready()
         wait_until(lambda: owners(observer) == by_slot, "the observer to name the voters")
         self.assertIn(b"cluster_known_nodes:4\r\ncluster_size:3", ask(observer, "CLUSTER", "INFO"))
@@ -148,10 +160,20 @@ class Changes(OwnersTest):
                 commands[name] = (("node", os.path.join(CLIENT_PROGRAMS, "cluster.js"), name), {})
         else:
             self.skip_part(NEEDS_NPM_CLIENTS)
-        clients = {name: self.enterContext(subprocess.Popen(
-            [*command, host, port], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            stderr=subprocess.DEVNULL, env={**os.environ, **env}, preexec_fn=die_with_parent))
-            for name, (command, env) in commands.items()}
+        clients = {
+            name: self.enterContext(
+                subprocess.Popen(
+                    [*command, host, port],
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    text=True,
+                    stderr=subprocess.DEVNULL,
+                    env={**os.environ, **env},
+                    preexec_fn=die_with_parent,
+                )
+            )
+            for name, (command, env) in commands.items()
+        }
         values = itertools.count()
 
         def settle(running):
@@ -167,6 +189,7 @@ class Changes(OwnersTest):
                     if result != "ok\n":
                         print(result, end="")
                     return result == "ok\n" and forwards(running) == before
+
                 wait_until(goes_to_owners, f"{name} to find the {len(running)} owners")
 
         settle(members)

@@ -47,8 +47,14 @@ class DualRun(QuorumTest):
         self.assertGreater(asked, refused)
 
     def run_type(self, kind, protocol, plain, members):
-        works = Workload(kind, f"{SEED} {protocol} quorum", self.shas, [b"none"] * 3,
-                         tagged_only=kind == "transactions", may_spoil=kind != "transactions")
+        works = Workload(
+            kind,
+            f"{SEED} {protocol} quorum",
+            self.shas,
+            [b"none"] * 3,
+            tagged_only=kind == "transactions",
+            may_spoil=kind != "transactions",
+        )
         self.history, self.named = [], set()
         asked = refused = 0
         with Resp(plain.address) as server:
@@ -114,23 +120,31 @@ class OnOneKey(QuorumTest):
     def test_a_transaction_is_one_change_and_is_not_made_if_its_key_has_changed(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as one, Resp(members[1].proxy.address()) as other:
-            self.assertEqual(one.ask_all([("MULTI",), ("SET", "k", "1"), ("INCR", "k"),
-                                          ("LPUSH", "k", "x"), ("GET", "k"), ("EXEC",)])[-1][:2],
-                             [b"OK", 2])
-            for between, done in ((None, [3]), (("INCR", "k"), None), (("DEL", "k"), None),
-                                  (("SET", "other", "x"), [1])):
+            self.assertEqual(
+                one.ask_all(
+                    [("MULTI",), ("SET", "k", "1"), ("INCR", "k"), ("LPUSH", "k", "x"), ("GET", "k"), ("EXEC",)]
+                )[-1][:2],
+                [b"OK", 2],
+            )
+            for between, done in (
+                (None, [3]),
+                (("INCR", "k"), None),
+                (("DEL", "k"), None),
+                (("SET", "other", "x"), [1]),
+            ):
                 self.assertEqual(one.ask("WATCH", "k"), b"OK")
                 if between:
                     other.ask(*between)
-                self.assertEqual(one.ask_all([("MULTI",), ("INCR", "k"), ("EXEC",)]),
-                                 [b"OK", b"QUEUED", done], between)
+                self.assertEqual(one.ask_all([("MULTI",), ("INCR", "k"), ("EXEC",)]), [b"OK", b"QUEUED", done], between)
             # WATCH works in a pipeline, and can be cancelled.
-            self.assertEqual(one.ask_all([("WATCH", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1],
-                             [2])
-            self.assertEqual(one.ask_all([("WATCH", "k"), ("INCR", "k"), ("MULTI",), ("INCR", "k"),
-                                          ("EXEC",)])[-1], None)
-            self.assertEqual(one.ask_all([("WATCH", "k"), ("UNWATCH",), ("INCR", "k"), ("MULTI",),
-                                          ("INCR", "k"), ("EXEC",)])[-1], [5])
+            self.assertEqual(one.ask_all([("WATCH", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1], [2])
+            self.assertEqual(
+                one.ask_all([("WATCH", "k"), ("INCR", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1], None
+            )
+            self.assertEqual(
+                one.ask_all([("WATCH", "k"), ("UNWATCH",), ("INCR", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1],
+                [5],
+            )
             self.assertEqual(one.ask("WATCH", "none"), b"OK")
             self.assertEqual(one.ask_all([("MULTI",), ("SET", "none", "x"), ("EXEC",)])[-1], [b"OK"])
 
@@ -138,28 +152,71 @@ class OnOneKey(QuorumTest):
         members, _ = self.quorum(proxies="a")
         plain = self.redis()
         transactions = [
-            [("ZADD", "k", "1.5", "a", "2", "b"), ("ZRANGE", "k", "0", "-1", "WITHSCORES"),
-             ("ZMSCORE", "k", "a", "none"), ("ZSCORE", "k", "a"), ("ZRANK", "k", "none"),
-             ("ZADD", "k", "INCR", "1", "a"), ("ZPOPMIN", "k"), ("ZPOPMAX", "k", "5"), ("ZPOPMIN", "k")],
-            [("HSET", "k", "f", "1"), ("HMGET", "k", "f", "none"), ("HGETALL", "k"),
-             ("HINCRBY", "k", "f", "2"), ("HINCRBYFLOAT", "k", "f", "0.5"), ("HSCAN", "k", "0")],
-            [("RPUSH", "k", "1", "2"), ("LPOP", "k", "5"), ("LPOP", "k", "5"), ("LPOP", "k"),
-             ("LMPOP", "1", "k", "LEFT"), ("GET", "k"), ("LINDEX", "k", "0")],
-            [("XADD", "k", "1-1", "f", "v"), ("XADD", "k", "1-2", "g", "w"),
-             ("XGROUP", "CREATE", "k", "g", "0"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"),
-             ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"), ("XDEL", "k", "1-1"),
-             ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", "0"), ("XREAD", "STREAMS", "k", "0"),
-             ("XREAD", "STREAMS", "k", "9"), ("XRANGE", "k", "-", "+", "COUNT", "0"),
-             ("XACK", "k", "g", "1-1", "1-2"), ("XPENDING", "k", "g")],
-            [("GEOADD", "k", "13.361389", "38.115556", "a"), ("GEOPOS", "k", "a", "none"),
-             ("GEODIST", "k", "a", "none"), ("GEOHASH", "k", "a", "none")],
-            [("SET", "k", "5"), ("INCR", "k"), ("LPUSH", "k", "x"), ("GETSET", "k", "6"), ("GETDEL", "k"),
-             ("SET", "k", "7", "XX"), ("BITFIELD", "k", "OVERFLOW", "FAIL", "SET", "u8", "0", "300")],
+            [
+                ("ZADD", "k", "1.5", "a", "2", "b"),
+                ("ZRANGE", "k", "0", "-1", "WITHSCORES"),
+                ("ZMSCORE", "k", "a", "none"),
+                ("ZSCORE", "k", "a"),
+                ("ZRANK", "k", "none"),
+                ("ZADD", "k", "INCR", "1", "a"),
+                ("ZPOPMIN", "k"),
+                ("ZPOPMAX", "k", "5"),
+                ("ZPOPMIN", "k"),
+            ],
+            [
+                ("HSET", "k", "f", "1"),
+                ("HMGET", "k", "f", "none"),
+                ("HGETALL", "k"),
+                ("HINCRBY", "k", "f", "2"),
+                ("HINCRBYFLOAT", "k", "f", "0.5"),
+                ("HSCAN", "k", "0"),
+            ],
+            [
+                ("RPUSH", "k", "1", "2"),
+                ("LPOP", "k", "5"),
+                ("LPOP", "k", "5"),
+                ("LPOP", "k"),
+                ("LMPOP", "1", "k", "LEFT"),
+                ("GET", "k"),
+                ("LINDEX", "k", "0"),
+            ],
+            [
+                ("XADD", "k", "1-1", "f", "v"),
+                ("XADD", "k", "1-2", "g", "w"),
+                ("XGROUP", "CREATE", "k", "g", "0"),
+                ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"),
+                ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"),
+                ("XDEL", "k", "1-1"),
+                ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", "0"),
+                ("XREAD", "STREAMS", "k", "0"),
+                ("XREAD", "STREAMS", "k", "9"),
+                ("XRANGE", "k", "-", "+", "COUNT", "0"),
+                ("XACK", "k", "g", "1-1", "1-2"),
+                ("XPENDING", "k", "g"),
+            ],
+            [
+                ("GEOADD", "k", "13.361389", "38.115556", "a"),
+                ("GEOPOS", "k", "a", "none"),
+                ("GEODIST", "k", "a", "none"),
+                ("GEOHASH", "k", "a", "none"),
+            ],
+            [
+                ("SET", "k", "5"),
+                ("INCR", "k"),
+                ("LPUSH", "k", "x"),
+                ("GETSET", "k", "6"),
+                ("GETDEL", "k"),
+                ("SET", "k", "7", "XX"),
+                ("BITFIELD", "k", "OVERFLOW", "FAIL", "SET", "u8", "0", "300"),
+            ],
         ]
         for protocol in (2, 3):
             for commands in transactions:
-                with (self.subTest(commands[0][0], protocol=protocol), Resp(plain.address) as server,
-                      Resp(members[0].proxy.address()) as client):
+                with (
+                    self.subTest(commands[0][0], protocol=protocol),
+                    Resp(plain.address) as server,
+                    Resp(members[0].proxy.address()) as client,
+                ):
                     replies = []
                     for one in (server, client):
                         one.ask("HELLO", protocol)
@@ -178,17 +235,24 @@ class OnOneKey(QuorumTest):
             client.ask("HSET", "h", *[word for pair in fields.items() for word in pair])
             client.ask("SADD", "s", *fields)
             client.ask("ZADD", "z", *[word for field, i in fields.items() for word in (i, field)])
-            for words in (("HSCAN", "h", "0"), ("HSCAN", "h", "0", "COUNT", "7"), ("HSCAN", "h", "17"),
-                          ("ZSCAN", "z", "0", "MATCH", "*")):
+            for words in (
+                ("HSCAN", "h", "0"),
+                ("HSCAN", "h", "0", "COUNT", "7"),
+                ("HSCAN", "h", "17"),
+                ("ZSCAN", "z", "0", "MATCH", "*"),
+            ):
                 cursor, listed = other.ask(*words)
                 self.assertEqual(cursor, b"0")
                 self.assertEqual(dict(zip(listed[::2], listed[1::2])), fields)
             cursor, listed = other.ask("SSCAN", "s", "0", "MATCH", "f1*", "COUNT", "1")
-            self.assertEqual((cursor, set(listed)),
-                             (b"0", {field for field in fields if field.startswith(b"f1")}))
+            self.assertEqual((cursor, set(listed)), (b"0", {field for field in fields if field.startswith(b"f1")}))
             self.assertEqual(other.ask("HSCAN", "none", "0"), [b"0", []])
-            for words in (("HSCAN", "h", "x"), ("HSCAN", "h", "0", "COUNT", "0"),
-                          ("HSCAN", "h", "0", "COUNT"), ("SSCAN", "h", "0")):
+            for words in (
+                ("HSCAN", "h", "x"),
+                ("HSCAN", "h", "0", "COUNT", "0"),
+                ("HSCAN", "h", "0", "COUNT"),
+                ("SSCAN", "h", "0"),
+            ):
                 self.assertIsInstance(other.ask(*words), Error)
 
     @slow
@@ -199,8 +263,7 @@ class OnOneKey(QuorumTest):
             near = ("15", "37", "200", "km")
             self.assertEqual(client.ask("GEORADIUS", "geo", *near), [b"a", b"b"])
             self.assertEqual(client.ask("GEORADIUSBYMEMBER", "geo", "a", "1", "km"), [b"a"])
-            self.assertEqual(client.ask_all([("MULTI",), ("GEORADIUS", "geo", *near), ("EXEC",)])[-1],
-                             [[b"a", b"b"]])
+            self.assertEqual(client.ask_all([("MULTI",), ("GEORADIUS", "geo", *near), ("EXEC",)])[-1], [[b"a", b"b"]])
             script = "return redis.call('GeoRadius', KEYS[1], 15, 37, 200, 'km', unpack(ARGV))"
             self.assertEqual(client.ask("EVAL", script, "1", "geo"), [b"a", b"b"])
             for target in ("geo", "other", "~q:f:1"):  # the last key holds the servers' fences
@@ -218,27 +281,40 @@ class OnOneKey(QuorumTest):
     def test_whatever_a_script_returns_is_told_as_a_server_tells_it(self):
         members, _ = self.quorum(proxies="ab")
         plain = self.redis()
-        scripts = ["return redis.status_reply('a\\r\\n+b')", "return redis.status_reply(string.rep('x', 200))",
-                   "return redis.error_reply('MINE no\\r\\n+b')", "return {ok = 'x', err = 'MINE y'}",
-                   "return 0 * -1", "return 3.7", "return -3.7", "return 2 ^ 53", "return 1 / 0",
-                   "redis.call('set', KEYS[1], 'x') return {ok = true}", "return {double = 'x'}", "return {}",
-                   "return setmetatable({}, {__index = function() return 'x' end})", "return false",
-                   "return {1, {ok = 'a\\nb'}, 'c'}", "redis.setresp(3) return {double = 1 / 0}",
-                   "redis.setresp(3) return {map = {a = 1}}"]
+        scripts = [
+            "return redis.status_reply('a\\r\\n+b')",
+            "return redis.status_reply(string.rep('x', 200))",
+            "return redis.error_reply('MINE no\\r\\n+b')",
+            "return {ok = 'x', err = 'MINE y'}",
+            "return 0 * -1",
+            "return 3.7",
+            "return -3.7",
+            "return 2 ^ 53",
+            "return 1 / 0",
+            "redis.call('set', KEYS[1], 'x') return {ok = true}",
+            "return {double = 'x'}",
+            "return {}",
+            "return setmetatable({}, {__index = function() return 'x' end})",
+            "return false",
+            "return {1, {ok = 'a\\nb'}, 'c'}",
+            "redis.setresp(3) return {double = 1 / 0}",
+            "redis.setresp(3) return {map = {a = 1}}",
+        ]
         for protocol in (2, 3):
             with Resp(plain.address) as server, Resp(members[0].proxy.address()) as client:
                 for one in (server, client):
                     one.ask("HELLO", protocol)
                 for script in scripts:
                     with self.subTest(script, protocol=protocol):
-                        self.assertEqual(server.ask_raw("EVAL", script, "1", "k"),
-                                         client.ask_raw("EVAL", script, "1", "k"))
+                        self.assertEqual(
+                            server.ask_raw("EVAL", script, "1", "k"), client.ask_raw("EVAL", script, "1", "k")
+                        )
                         self.assertEqual(client.ask("PING"), b"PONG")
                 self.assertEqual(client.ask("GET", "k"), b"x")
                 # This expiry time is the largest possible.
-                self.assertEqual(client.ask("PEXPIREAT", "k", 2 ** 63 - 1), 1)
+                self.assertEqual(client.ask("PEXPIREAT", "k", 2**63 - 1), 1)
                 self.assertEqual(client.ask("EVAL", "return redis.call('GET', KEYS[1])", "1", "k"), b"x")
-                self.assertEqual(client.ask("PEXPIRETIME", "k"), 2 ** 63 - 1)
+                self.assertEqual(client.ask("PEXPIRETIME", "k"), 2**63 - 1)
 
     @slow
     def test_servers_that_are_full_say_so(self):
@@ -252,8 +328,10 @@ class OnOneKey(QuorumTest):
                 for one in (client, other):
                     for words in (("SET", "k", "y"), ("SET", "new", "y"), ("APPEND", "k", "y")):
                         reply = one.ask(*words)
-                        self.assertIn(wanted if words[0] == "SET" or limit else b"yy",
-                                      reply if isinstance(reply, bytes) else one.ask("GET", "k"))
+                        self.assertIn(
+                            wanted if words[0] == "SET" or limit else b"yy",
+                            reply if isinstance(reply, bytes) else one.ask("GET", "k"),
+                        )
                     self.assertIsNotNone(one.ask("GET", "k"))
 
     @slow
@@ -272,13 +350,13 @@ class OnOneKey(QuorumTest):
                             if direct.ask("EXISTS", key):
                                 found[key].add(server.address)
                 return all(len(addresses) == 3 for addresses in found.values())
+
             harness.wait_until(are_all_there, "the last of the three")
             for source in (["--admin", members[1].admin], ["--config", members[1].config]):
                 done = harness.run(harness.QUORATE, "ring", "where", *keys, *source, "-o", "json")
                 self.assertEqual(done.returncode, 0, done.stderr)
                 for one in json.loads(done.stdout):
-                    self.assertEqual({there["address"] for there in one["replicas"]},
-                                     found[one["key"]])
+                    self.assertEqual({there["address"] for there in one["replicas"]}, found[one["key"]])
             route = client.ask("QUORATE", "ROUTE", "k1")
             told = dict(zip(route[::2], route[1::2]))
             self.assertIn(told[b"owner"], (b"a", b"b"))
@@ -306,8 +384,7 @@ class OnOneKey(QuorumTest):
         members, _ = self.quorum(proxies="ab")
         keys = [f"many:{i}" for i in range(50_000)]
         there = range(0, len(keys), 1000)
-        with Resp(members[0].proxy.address()) as client, \
-                Resp(members[1].proxy.address()) as other:
+        with Resp(members[0].proxy.address()) as client, Resp(members[1].proxy.address()) as other:
             for i in there:
                 self.assertEqual(client.ask("SET", keys[i], i), b"OK")
             values = client.ask("MGET", *keys)
@@ -321,12 +398,13 @@ class OnOneKey(QuorumTest):
         members, _ = self.quorum(proxies="ab")
         for member in members:
             with Resp(member.proxy.address()) as client:
-                for words in (("XREAD", "BLOCK", "0", "X", "COUNT", "STREAMS", "k", "0"),
-                              ("XREAD", "COUNT", "STREAMS", "k", "0"),
-                              ("XREAD", "BLOCK", "0", "X", "COUNT", "STREAMS", "STREAMS", "k", "0"),
-                              ("XREAD", "X", "BLOCK", "STREAMS", "k", "STREAMS"),
-                              ("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "COUNT", "STREAMS",
-                               *["k"] * 7000, "0")):
+                for words in (
+                    ("XREAD", "BLOCK", "0", "X", "COUNT", "STREAMS", "k", "0"),
+                    ("XREAD", "COUNT", "STREAMS", "k", "0"),
+                    ("XREAD", "BLOCK", "0", "X", "COUNT", "STREAMS", "STREAMS", "k", "0"),
+                    ("XREAD", "X", "BLOCK", "STREAMS", "k", "STREAMS"),
+                    ("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "COUNT", "STREAMS", *["k"] * 7000, "0"),
+                ):
                     self.assertTrue(client.ask(*words).startswith(b"ERR"), words[:6])
                     client.ask("MULTI")
                     client.ask(*words)
@@ -409,9 +487,22 @@ class ExpiredKeys(QuorumTest):
         (member,), _ = self.quorum(proxies="a")
         client = self.enterContext(Resp(member.proxy.address()))
         plain = self.enterContext(Resp(self.redis().address))
-        forms = ["HSCAN {} 0", "SSCAN {} 0", "ZSCAN {} 0", "XPENDING {} g", "XINFO STREAM {}",
-                 "XINFO GROUPS {}", "XINFO CONSUMERS {} g", "LRANGE {} x y", "ZCOUNT {} x y",
-                 "GETBIT {} x", "XRANGE {} x y", "ZRANGE {} 0 1 OTHER", "HGETALL {}", "GET {}"]
+        forms = [
+            "HSCAN {} 0",
+            "SSCAN {} 0",
+            "ZSCAN {} 0",
+            "XPENDING {} g",
+            "XINFO STREAM {}",
+            "XINFO GROUPS {}",
+            "XINFO CONSUMERS {} g",
+            "LRANGE {} x y",
+            "ZCOUNT {} x y",
+            "GETBIT {} x",
+            "XRANGE {} x y",
+            "ZRANGE {} 0 1 OTHER",
+            "HGETALL {}",
+            "GET {}",
+        ]
         reads = {f"k{i}": form.format(f"k{i}").split() for i, form in enumerate(forms * 20)}
         for key in [*reads, "last"]:
             self.assertEqual(client.ask("SET", key, "v", "PX", 30), b"OK")
@@ -422,8 +513,7 @@ class ExpiredKeys(QuorumTest):
 
 class SilentClients(QuorumTest):
     def test_a_listing_obeys_client_reply_while_the_pool_has_no_slots(self):
-        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
-                "replicas": 3}
+        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum", "replicas": 3}
         member = self.member("a", pool, join=[f"{harness.HOST}:{harness.free_port()}"])
         member.start()
         client = self.enterContext(Resp(member.proxy.address()))

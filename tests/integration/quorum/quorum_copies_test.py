@@ -34,15 +34,22 @@ class Copies(QuorumTest):
         (member,), servers = self.quorum(proxies="a", options=DEBUG, busy_timeout="30s")
         noise = random.Random(1).randbytes(MiB // 2)
         client = Resp(member.proxy.address(), 60)
-        commands = [("SETBIT", "bits", 8 * 30 * MiB, 1), *[("XADD", "stream", "*", "f", noise)] * 28,
-                    ("XGROUP", "CREATE", "stream", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "stream", ">"),
-                    ("EVAL", NOISE + "redis.call('set', KEYS[1], noise)", 1, "text", noise, 26),
-                    ("SETRANGE", "text", 14 * MiB, noise), ("APPEND", "text", noise),
-                    ("EVAL", NOISE + "redis.call('hset', KEYS[1], 'small', 1, 'huge', noise)", 1, "hash", noise, 28),
-                    # MEMORY USAGE does not see the last element.
-                    ("RPUSH", "list", *[noise[:8000]] * 10), ("EVAL", NOISE + "redis.call('rpush', KEYS[1], noise)", 1, "list", noise, 28),
-                    ("PFADD", "counted", *range(5000)), ("PEXPIRE", "bits", 1_000_000),
-                    *[("SET", f"middling:{i}", noise[:400_000]) for i in range(effort(100))]]
+        commands = [
+            ("SETBIT", "bits", 8 * 30 * MiB, 1),
+            *[("XADD", "stream", "*", "f", noise)] * 28,
+            ("XGROUP", "CREATE", "stream", "g", 0),
+            ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "stream", ">"),
+            ("EVAL", NOISE + "redis.call('set', KEYS[1], noise)", 1, "text", noise, 26),
+            ("SETRANGE", "text", 14 * MiB, noise),
+            ("APPEND", "text", noise),
+            ("EVAL", NOISE + "redis.call('hset', KEYS[1], 'small', 1, 'huge', noise)", 1, "hash", noise, 28),
+            # MEMORY USAGE does not see the last element.
+            ("RPUSH", "list", *[noise[:8000]] * 10),
+            ("EVAL", NOISE + "redis.call('rpush', KEYS[1], noise)", 1, "list", noise, 28),
+            ("PFADD", "counted", *range(5000)),
+            ("PEXPIRE", "bits", 1_000_000),
+            *[("SET", f"middling:{i}", noise[:400_000]) for i in range(effort(100))],
+        ]
         for command in commands:
             self.assertNotIsInstance(client.ask(*command), Error, command[:2])
         keys = ["bits", "stream", "text", "hash", "list", "counted", "middling:0"]

@@ -38,8 +38,9 @@ class RandomChanges(EffectsTest):
                 self.expect_equal(servers, list(kinds))
         # No repair has hidden a difference: only a forgotten tombstone may have been a stale base.
         metrics = member.proxy.metrics()
-        stale, forgotten = [metrics[f'quorate_replication_{name}_total{{pool="p"}}']
-                            for name in ("stale_bases", "tombstones_dropped")]
+        stale, forgotten = [
+            metrics[f'quorate_replication_{name}_total{{pool="p"}}'] for name in ("stale_bases", "tombstones_dropped")
+        ]
         print(f"{stale:.0f} stale bases, {forgotten:.0f} forgotten tombstones")
         self.assertLessEqual(stale, forgotten)
 
@@ -61,8 +62,11 @@ class LargeValues(EffectsTest):
         def received():
             with Resp(servers[0].address) as direct:
                 lines = direct.ask("INFO", "stats").split()
-            return sum(int(line.split(b":")[1]) for line in lines if line.startswith(
-                (b"total_net_input_bytes", b"total_net_output_bytes")))
+            return sum(
+                int(line.split(b":")[1])
+                for line in lines
+                if line.startswith((b"total_net_input_bytes", b"total_net_output_bytes"))
+            )
 
         with Resp(member.proxy.address(), 120) as client:
             for i in range(10):  # 10 MB each
@@ -72,8 +76,9 @@ class LargeValues(EffectsTest):
             before = received()
             for i in range(6):
                 self.assertEqual(client.ask("EVAL", CALL, 1, "set", "SADD", i), 1)
-                self.assertEqual(client.ask_all([("MULTI",), ("SREM", "set", i), ("EXPIRE", "set", 900),
-                                                 ("EXEC",)])[-1], [1, 1])
+                self.assertEqual(
+                    client.ask_all([("MULTI",), ("SREM", "set", i), ("EXPIRE", "set", 900), ("EXEC",)])[-1], [1, 1]
+                )
                 self.assertEqual(len(client.ask("SPOP", "set")), 10_002)
                 self.assertNotIsInstance(client.ask("XADD", "stream", "*", "f", i), Error)
             self.assertEqual(client.ask("XTRIM", "stream", "MAXLEN", 15), 1)
@@ -83,10 +88,16 @@ class LargeValues(EffectsTest):
             # These effects are longer than a command may be, and then longer than their bound.
             self.assertEqual(client.ask("SADD", "set", *range(7000)), 7000)
             self.assertEqual(client.ask("SADD", "set", *range(7000, 14000)), 7000)
-            self.assertEqual(client.ask("EVAL", "return #redis.call('SPOP', KEYS[1], 8100)", 1, "set"),
-                             8100)
-            self.assertEqual(client.ask("EVAL", "for i = 1, 9 do redis.call('SADD', KEYS[1], "
-                                        "i .. string.rep('x', 2 ^ 20)) end return 9", 1, "set"), 9)
+            self.assertEqual(client.ask("EVAL", "return #redis.call('SPOP', KEYS[1], 8100)", 1, "set"), 8100)
+            self.assertEqual(
+                client.ask(
+                    "EVAL",
+                    "for i = 1, 9 do redis.call('SADD', KEYS[1], i .. string.rep('x', 2 ^ 20)) end return 9",
+                    1,
+                    "set",
+                ),
+                9,
+            )
             self.expect_equal(servers, ["set", "stream"])
 
     def test_a_server_whose_value_differs_is_found_by_its_length_and_repaired(self):

@@ -48,8 +48,7 @@ class LargeValues(QuorumTest):
         for size in (6 * MiB, effort(24) * MiB):
             value = bytes(range(256)) * (size // 256 - 1) + b"end"
             for member in members:
-                with self.subTest(size=size, member=member.name), \
-                        Resp(member.proxy.address(), 60) as client:
+                with self.subTest(size=size, member=member.name), Resp(member.proxy.address(), 60) as client:
                     begin = time.monotonic()
                     self.assertEqual(client.ask("RPUSH", "list", value), 1)
                     self.same(client.ask("LPOP", "list"), value)
@@ -60,12 +59,13 @@ class LargeValues(QuorumTest):
                     self.assertEqual(client.ask("EXISTS", "string"), 0)
                     self.same(client.ask("EVAL", ECHO, 1, "script", value), value)
                     self.assertEqual(client.ask("GET", "script"), b"%d" % len(value))
-                    print(f"{size // MiB} MiB through {member.name}: "
-                          f"{time.monotonic() - begin:.1f} s")
+                    print(f"{size // MiB} MiB through {member.name}: {time.monotonic() - begin:.1f} s")
         for writer in writers:
             writer.stop()
-            print(f"{writer.done} small writes through {writer.member.name}, the slowest took "
-                  f"{writer.slowest * 1000:.0f} ms")
+            print(
+                f"{writer.done} small writes through {writer.member.name}, the slowest took "
+                f"{writer.slowest * 1000:.0f} ms"
+            )
             self.assertEqual(writer.errors, [])
             self.assertGreater(writer.done, 20)
         self.assertEqual(self.connections_made(members), connected)

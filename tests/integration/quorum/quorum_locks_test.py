@@ -49,8 +49,13 @@ class Watch(LocksTest):
         for key in ("k", "l", "m", ""):
             both = [("SET", key, 5), ("DEL", key)]
             script = "redis.call('set', KEYS[1], 5) redis.call('del', KEYS[1])"
-            for changes in (both, [("SET", key, 5, "PX", 1)], [("RPUSH", key, 5), ("LPOP", key)],
-                            [("MULTI",), *both, ("EXEC",)], [("EVAL", script, 1, key)]):
+            for changes in (
+                both,
+                [("SET", key, 5, "PX", 1)],
+                [("RPUSH", key, 5), ("LPOP", key)],
+                [("MULTI",), *both, ("EXEC",)],
+                [("EVAL", script, 1, key)],
+            ):
                 for queued in ([("SET", key, 6)], []):
                     with self.subTest(changes=changes, queued=queued):
                         one.ask_all([("DEL", key), ("WATCH", key)])
@@ -88,8 +93,9 @@ class Publish(LocksTest):
             for freed in (0, 1, None):
                 latch = f"redisson_unlock_latch:{{{key}}}:1"
                 unlock = ("EVAL", UNLOCK, 3, key, "c", latch, "me", how)
-                self.assertEqual(client.ask_all([unlock, unlock, ("DEL", latch)]),
-                                 [freed, freed, int(freed is not None)])
+                self.assertEqual(
+                    client.ask_all([unlock, unlock, ("DEL", latch)]), [freed, freed, int(freed is not None)]
+                )
             self.assertEqual(heard(key), [(kind, b"0")])
 
             self.assertEqual(transact(client, (how, "c", "x"), ("INCR", key), (how, "c", "y")), [0, 1, 0])
@@ -107,23 +113,30 @@ class Publish(LocksTest):
         for key, value in (("k", b"2"), ("absent", None)):
             self.assertIn(MODE, client.ask("EVAL", two_keys, 2, key, "l"))
             self.assertEqual(client.ask("MGET", key, key, key, "l"), [value] * 3 + [b"2"])
-        for words in (("EVAL_RO", channel_first, 2, "c", "k", "x"), ("EVAL", channel_first, 2, "c", "k"),
-                      ("EVAL", "redis.call('publish', 'c', string.rep('x', 2 ^ 23))", 1, "k")):
+        for words in (
+            ("EVAL_RO", channel_first, 2, "c", "k", "x"),
+            ("EVAL", channel_first, 2, "c", "k"),
+            ("EVAL", "redis.call('publish', 'c', string.rep('x', 2 ^ 23))", 1, "k"),
+        ):
             self.assertIsInstance(client.ask(*words), Error)
         self.assertEqual(heard("k"), [])
 
         self.assertEqual(transact(client, ("PUBLISH", "c", "no key")), [0])
         self.assertEqual(listener.read()[2], b"no key")
         self.assertEqual(client.ask("EVAL", "return redis.call('publish', 'c', 2 ^ 52)", 0), 0)
-        self.assertEqual(listener.read()[2], b"%d" % 2 ** 52)
+        self.assertEqual(listener.read()[2], b"%d" % 2**52)
 
 
 class NewerCommands(LocksTest):
     def test_the_refusal_names_the_mode(self):
         members, _ = self.quorum(proxies="a")
         client = self.connect(members[0])
-        for words in (("HEXPIRE", "h", 9, "FIELDS", 1, "f"), ("waitaof", 0, 0, 0), ("DELEX", "k"),
-                      ("SET", "k", "v", "IFEQ", "w")):
+        for words in (
+            ("HEXPIRE", "h", 9, "FIELDS", 1, "f"),
+            ("waitaof", 0, 0, 0),
+            ("DELEX", "k"),
+            ("SET", "k", "v", "IFEQ", "w"),
+        ):
             self.assertIn(MODE, client.ask(*words))
             self.assertIn(b"EXECABORT", transact(client, words))
         self.assertIn(b"unknown command", client.ask("HEX"))
@@ -141,19 +154,22 @@ class Clocks(LocksTest):
                 self.assertIsNone(client.ask("SET", key, "second holder", "NX"))
 
     def test_locks_hold_whatever_the_clocks_of_proxies_say(self):
-        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
-                "replicas": 3}
+        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum", "replicas": 3}
         listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        members = [self.member(name, pool, listen=listen[name],
-                               bootstrap=["=".join(one) for one in listen.items()]) for name in listen]
+        members = [
+            self.member(name, pool, listen=listen[name], bootstrap=["=".join(one) for one in listen.items()])
+            for name in listen
+        ]
 
         def start(member, seconds):
             self.env = {**self.env, **self.set_clock(member.name, seconds)}
             member.start()
 
         def wait_for_skew(member, seconds):
-            wait_until(lambda: abs(member.proxy.metric("quorate_clock_skew_seconds") - seconds) < 300,
-                       "the metric to tell the skew")
+            wait_until(
+                lambda: abs(member.proxy.metric("quorate_clock_skew_seconds") - seconds) < 300,
+                "the metric to tell the skew",
+            )
 
         for member, seconds in zip(members, (0, 3600, -3600)):
             start(member, seconds)
@@ -177,23 +193,32 @@ class Clocks(LocksTest):
             server.kill()
             server.command[:0] = ["env", *map("=".join, self.set_clock(server.port, seconds).items())]
             server.start()
-        members = self.found("a", {"backends": [one.address for one in servers],
-                                   "consistency": "quorum", "replicas": 3})
+        members = self.found(
+            "a", {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
+        )
         wait_until(lambda: self.serves(members[0]), "the pool to serve", 30)
         client = self.connect(members[0])
         at = int(time.time()) + 600
-        ways = (lambda *words: transact(client, words)[0],
-                lambda *words: client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "k", *words))
+        ways = (
+            lambda *words: transact(client, words)[0],
+            lambda *words: client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "k", *words),
+        )
         for run in ways * 3:
             run("SET", "k", "x", "PX", self.LEASE_MS)
             self.assertAlmostEqual(run("PTTL", "k"), self.LEASE_MS, delta=300_000)
             self.assert_held(members, ["k"])
-            for words in (("EXPIREAT", "k", at), ("PEXPIREAT", "k", at * 1000, "NX"),
-                          ("SET", "k", "exat", "EXAT", at), ("GETEX", "k", "pxat", at * 1000)):
+            for words in (
+                ("EXPIREAT", "k", at),
+                ("PEXPIREAT", "k", at * 1000, "NX"),
+                ("SET", "k", "exat", "EXAT", at),
+                ("GETEX", "k", "pxat", at * 1000),
+            ):
                 client.ask("PERSIST", "k")
                 run(*words)
-                self.assertEqual([run("EXPIRETIME", "k"), run("PEXPIRETIME", "k"),
-                                  client.ask("PEXPIRETIME", "k")], [at, at * 1000, at * 1000])
+                self.assertEqual(
+                    [run("EXPIRETIME", "k"), run("PEXPIRETIME", "k"), client.ask("PEXPIRETIME", "k")],
+                    [at, at * 1000, at * 1000],
+                )
         self.assertAlmostEqual(int(ways[1]("TIME")[0]), time.time(), delta=300)
 
 

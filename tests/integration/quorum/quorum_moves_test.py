@@ -27,8 +27,12 @@ class Moves(MovesTest):
 
     def test_large_values_reach_a_backend_that_returns_in_parts(self):
         members, servers = self.quorum()
-        reads = {"l": ("LRANGE", "l", "0", "-1"), "e": ("SMEMBERS", "e"), "h": ("HGETALL", "h"),
-                 "z": ("ZRANGE", "z", "0", "-1", "WITHSCORES")}
+        reads = {
+            "l": ("LRANGE", "l", "0", "-1"),
+            "e": ("SMEMBERS", "e"),
+            "h": ("HGETALL", "h"),
+            "z": ("ZRANGE", "z", "0", "-1", "WITHSCORES"),
+        }
         with Resp(members[0].proxy.address(), 30) as client:
             for first in range(0, 20000, 1000):
                 numbers = range(first, first + 1000)
@@ -44,9 +48,13 @@ class Moves(MovesTest):
             with Resp(server.address, 30) as client:
                 found = client.ask(*words)
                 return sorted(found) if words[0] in ("SMEMBERS", "HGETALL") else found
+
         for words in reads.values():
-            wait_until(lambda words=words: elements(servers[0], words) == elements(servers[1], words),
-                       f"{words[1]} to be there", 30)
+            wait_until(
+                lambda words=words: elements(servers[0], words) == elements(servers[1], words),
+                f"{words[1]} to be there",
+                30,
+            )
         copies = sum(one.proxy.metric("quorate_replication_copies_total") for one in members)
         self.assertGreaterEqual(copies, 4)
 
@@ -66,6 +74,7 @@ class Moves(MovesTest):
                 self.assertEqual(slots["held"], slots["wanted"])
                 self.assertGreater(slots["held"], 2000)
             return state == "up" and replication["slots"]["in_place"] == 4096
+
         wait_until(ready, "the new backend to be ready", 60)
         self.assertIn("joining", states)
         self.go_on(record)
@@ -119,8 +128,10 @@ class Moves(MovesTest):
     def test_a_pool_that_lost_its_majority_goes_on_with_what_is_left_when_it_is_told_to(self):
         members, servers = self.quorum()
         with Resp(members[0].proxy.address()) as client:
+
             def serves():
                 return client.ask("SET", "new", "x") == b"OK"
+
             keys = [f"key {i}" for i in range(100)]
             for key in keys:
                 self.assertEqual(client.ask("SET", key, "old"), b"OK")
@@ -130,12 +141,14 @@ class Moves(MovesTest):
                 server.kill()
             for server in servers[:2]:
                 server.start()
-            wait_until(lambda: self.replication(members[0])[0]["slots"]["frozen"] == 4096,
-                       "the slots to be frozen", 30)
+            wait_until(lambda: self.replication(members[0])[0]["slots"]["frozen"] == 4096, "the slots to be frozen", 30)
             self.assertTrue(client.ask("GET", keys[0]).startswith(b"CLUSTERDOWN"))
             # Recovery has to wait until the cluster knows that these servers are empty.
-            wait_until(lambda: "4096 of 4096 slots: acknowledged writes that no remaining copy" in
-                       members[1].cli("pool", "recover", "--dry-run").stdout, "the plan")
+            wait_until(
+                lambda: "4096 of 4096 slots: acknowledged writes that no remaining copy"
+                in members[1].cli("pool", "recover", "--dry-run").stdout,
+                "the plan",
+            )
             self.recover(members[1])
             wait_until(serves, "the pool to serve")
             self.assertEqual([client.ask("GET", key) for key in keys], [b"old"] * len(keys))
@@ -145,18 +158,15 @@ class Moves(MovesTest):
             for server in servers[1:]:
                 server.kill()
             self.assertEqual(members[0].cli("pool", "recover", "--yes").returncode, 1)
-            self.ok(members[0].cli("pool", "recover", "--yes", "--without", servers[1].address,
-                                   servers[2].address))
+            self.ok(members[0].cli("pool", "recover", "--yes", "--without", servers[1].address, servers[2].address))
             wait_until(serves, "the pool to serve")
             self.assertEqual([client.ask("GET", key) for key in keys], [b"old"] * len(keys))
             # No server has any data left.
             servers[0].kill()
             for server in servers:
                 server.start()
-            wait_until(lambda: self.replication(members[0])[0]["slots"]["frozen"] == 4096,
-                       "the slots to be frozen", 30)
-            wait_until(lambda: members[2].cli("pool", "recover", "--yes").returncode == 0,
-                       "somebody to begin with")
+            wait_until(lambda: self.replication(members[0])[0]["slots"]["frozen"] == 4096, "the slots to be frozen", 30)
+            wait_until(lambda: members[2].cli("pool", "recover", "--yes").returncode == 0, "somebody to begin with")
             wait_until(serves, "the pool to serve")
             self.assertIsNone(client.ask("GET", keys[0]))
             self.wait_until_settled(members)
@@ -180,38 +190,45 @@ class Moves(MovesTest):
                         if key[number] in "mb":
                             direct.ask("EXPIRE", META + key.encode(), 100_000)
                     direct.ask("CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", 1)
-                    wait_until(lambda direct=direct: b",expires=0," in direct.ask("INFO", "keyspace"),
-                               "these to be evicted")
+                    wait_until(
+                        lambda direct=direct: b",expires=0," in direct.ask("INFO", "keyspace"), "these to be evicted"
+                    )
                     direct.ask("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 0)
                     # A new connection detects the eviction.
                     direct.ask("CLIENT", "KILL", "TYPE", "normal")
             proxy.thaw()
-            wait_until(lambda: all(one["state"] == "joining" for one in
-                                   self.replication(members[0])[1].values()),
-                       "none to count any more", 30)
+            wait_until(
+                lambda: all(one["state"] == "joining" for one in self.replication(members[0])[1].values()),
+                "none to count any more",
+                30,
+            )
             for server in servers:
                 with Resp(server.address) as direct:
                     direct.ask("CONFIG", "RESETSTAT")
-            wait_until(lambda: all("only copy" in self.replication(members[0])[1][one.address]
-                                   .get("refusal", "") for one in servers), "them to be spared", 30)
+            wait_until(
+                lambda: all(
+                    "only copy" in self.replication(members[0])[1][one.address].get("refusal", "") for one in servers
+                ),
+                "them to be spared",
+                30,
+            )
             self.recover(members[0])
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
             self.wait_until_settled(members)
             for key in keys:
                 left = b"x" if "-" in key else None
-                self.assertEqual((client.ask("GET", key), client.ask("HGET", key + "h", "f")),
-                                 (left, left), key)
+                self.assertEqual((client.ask("GET", key), client.ask("HGET", key + "h", "f")), (left, left), key)
                 self.assertEqual(client.ask("APPEND", key, "y"), 2 if left else 1, key)
         # A remaining meta shows that these keys existed.
         lost = [key for key in keys if "-" not in key and "v" in key]
         for key in lost:
-            wait_until(lambda key=key: f'newest value" pool=p key={key}\n' in proxy.log(),
-                       f"{key} to be named")
+            wait_until(lambda key=key: f'newest value" pool=p key={key}\n' in proxy.log(), f"{key} to be named")
         self.assertEqual(proxy.metric("quorate_replication_lost_keys_total"), 2 * len(lost))
 
     def test_when_all_lost_their_power_what_they_had_stored_counts_if_one_says_so(self):
-        members, servers = self.quorum(options=("--appendonly", "yes", "--appendfsync", "always",
-                                                "--appenddirname", "aof{}"))
+        members, servers = self.quorum(
+            options=("--appendonly", "yes", "--appendfsync", "always", "--appenddirname", "aof{}")
+        )
         with Resp(members[0].proxy.address()) as client:
             keys = [f"key {i}" for i in range(200)]
             for i, key in enumerate(keys):
@@ -225,16 +242,20 @@ class Moves(MovesTest):
 
             def why(member, server):
                 return self.replication(member)[1][server.address].get("refusal", "")
+
             for member in members:
-                wait_until(lambda member=member: all("only copy" in why(member, one)
-                                                     for one in servers), "them to be spared", 30)
+                wait_until(
+                    lambda member=member: all("only copy" in why(member, one) for one in servers),
+                    "them to be spared",
+                    30,
+                )
             self.assertTrue(client.ask("GET", keys[1]).startswith(b"CLUSTERDOWN"))
-            self.assertIn("4096 of 4096 slots have a majority again",
-                          self.ok(members[1].cli("pool", "recover", "--dry-run")))
+            self.assertIn(
+                "4096 of 4096 slots have a majority again", self.ok(members[1].cli("pool", "recover", "--dry-run"))
+            )
             self.recover(members[1])
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
-            self.assertEqual([client.ask("GET", key) for key in keys],
-                             [None, *[b"%d" % i for i in range(1, 200)]])
+            self.assertEqual([client.ask("GET", key) for key in keys], [None, *[b"%d" % i for i in range(1, 200)]])
             self.assertEqual(client.ask("HGET", "h", "f"), b"v")
             self.wait_until_settled(members)
             self.wait_until_the_same(servers)
@@ -267,8 +288,9 @@ class Links3(MovesTest):
         links = Links()
         self.addCleanup(links.close)
         servers = [self.redis() for _ in range(4)]
-        members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "consistency": "quorum", "replicas": 3}, links)
+        members = self.found(
+            "abc", {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}, links
+        )
         wait_until(lambda: all(self.serves(one) for one in members), "the pool to serve", 30)
         record = self.record(members)
         new = self.redis()
@@ -296,8 +318,7 @@ class Ends(MovesTest):
             self.go_on(record)
             members[0].start()
             wait_until(lambda: self.serves(members[0]), "it to serve again", 30)
-            wait_until(lambda: self.replication(members[0])[0]["owned_slots"] > 500,
-                       "it to own slots again", 30)
+            wait_until(lambda: self.replication(members[0])[0]["owned_slots"] > 500, "it to own slots again", 30)
         self.judge(record, members, 0.95)
         self.assertLess(record.count("unknown"), 5)  # nearly always none
 
@@ -310,8 +331,7 @@ class Ends(MovesTest):
             self.assertEqual(member.proxy.metric("quorate_backend_slots", kind="held"), 3 * 4096)
             self.assertEqual(member.proxy.metric("quorate_replication_unserved_slots"), 0)
             self.assertGreater(member.proxy.metric("quorate_replication_writes_total"), 0)
-            self.assertIn("[+]pool p: 4096 of 4096 slots in place",
-                          member.get("/readyz?verbose")[1])
+            self.assertIn("[+]pool p: 4096 of 4096 slots in place", member.get("/readyz?verbose")[1])
             text = member.get("/metrics")[1]
             done = harness.run("promtool", "check", "metrics", stdin=text)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -323,8 +343,7 @@ class Observers(MovesTest):
     @slow
     def test_an_observer_reads_and_forwards_and_finds_another_owner(self):
         members, servers = self.quorum()
-        pool = {"backends": [one.address for one in servers], "consistency": "quorum",
-                "replicas": 3}
+        pool = {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
         observer = self.join("o", members, pool, role="observer")
         wait_until(lambda: self.serves(observer), "the observer to serve", 30)
         self.assertEqual(self.replication(observer)[0]["owned_slots"], 0)
@@ -370,8 +389,9 @@ class Workers(MovesTest):
             member.kill()
         for client in clients:
             for i in range(20):
-                wait_until(lambda client=client, i=i: client.ask("SET", f"key {i}", "x") == b"OK",
-                           f"key {i} to be served")
+                wait_until(
+                    lambda client=client, i=i: client.ask("SET", f"key {i}", "x") == b"OK", f"key {i} to be served"
+                )
 
 
 if __name__ == "__main__":

@@ -13,13 +13,15 @@ class Replies(OwnersTest):
     def test_a_command_whose_reply_is_lost_ends_unknown_and_the_next_one_gets_its_own(self):
         cuts = threading.Semaphore(0)
         relays = [ReplyCutter(self, self.redis(), cuts) for _ in range(3)]
-        members = self.found("a", {"backends": [one.address for one in relays],
-                                   "consistency": "quorum", "replicas": 3})
+        members = self.found("a", {"backends": [one.address for one in relays], "consistency": "quorum", "replicas": 3})
         self.wait_for_owners(members)
         script = "redis.call('SET', KEYS[1], 1) return {ARGV[1]}"
         for protocol in (2, 3):
-            for commands in ([("SPOP", "s", 1)], [("EVAL", script, 1, "e", MARK)],
-                             [("MULTI",), ("SMEMBERS", "s"), ("DEL", "s"), ("EXEC",)]):
+            for commands in (
+                [("SPOP", "s", 1)],
+                [("EVAL", script, 1, "e", MARK)],
+                [("MULTI",), ("SMEMBERS", "s"), ("DEL", "s"), ("EXEC",)],
+            ):
                 with Resp(members[0].proxy.address()) as client:
                     client.ask("HELLO", protocol)
                     wait_until(lambda: client.ask("SADD", "s", MARK) == 0, "a member to pop")
@@ -35,8 +37,7 @@ class Replies(OwnersTest):
         members, _ = self.quorum(proxies="a")
         with Resp(members[0].proxy.address()) as client:
             client.ask("HELLO", 3)
-            error, after = client.ask_all([("EVAL", r'return 1 "\r\n+more"', 1, "k"),
-                                           ("ECHO", "next")])
+            error, after = client.ask_all([("EVAL", r'return 1 "\r\n+more"', 1, "k"), ("ECHO", "next")])
         self.assertIsInstance(error, Error)
         self.assertEqual(after, b"next")
 
@@ -47,17 +48,17 @@ class Owners(OwnersTest):
 
     def test_the_recorded_owner_takes_slots_back_from_a_proxy_that_gave_them_up(self):
         members, servers = self.quorum(proxies="ab")
-        wait_until(lambda: all(1000 < self.replication(one)[0]["owned_slots"] < 3000
-                               for one in members), "both proxies to have their slots")
+        wait_until(
+            lambda: all(1000 < self.replication(one)[0]["owned_slots"] < 3000 for one in members),
+            "both proxies to have their slots",
+        )
         self.wait_for_owners(members)
         fences = self.fences(servers[0])
         recorded, other = {session for _, session, _ in fences.values()}
-        taken = {slot: term + 5 for slot, (term, session, _) in fences.items()
-                 if session == recorded}
+        taken = {slot: term + 5 for slot, (term, session, _) in fences.items() if session == recorded}
         for server in servers:
             with Resp(server.address) as client:
-                client.ask_all([("HSET", FENCE, slot, f"{term}:{other}|0")
-                                for slot, term in taken.items()])
+                client.ask_all([("HSET", FENCE, slot, f"{term}:{other}|0") for slot, term in taken.items()])
         for member in members:  # the owner sees some of the fences through reads alone
             with Resp(member.proxy.address()) as client:
                 client.ask_all([("GET", i) for i in range(200)])
@@ -65,6 +66,7 @@ class Owners(OwnersTest):
         def are_back():
             now = self.fences(servers[0])
             return all(now[slot][1] == recorded for slot in taken)
+
         wait_until(are_back, "the recorded owner to have its slots again", 40)
         self.wait_for_owners(members)
 
@@ -89,8 +91,11 @@ class Owners(OwnersTest):
             for server in servers:
                 with Resp(server.address) as client:
                     client.ask("HSET", FENCE, 7, fence)
-            wait_until(lambda: unowned == member.get("/readyz?verbose")[1].count(
-                ": 1 of 4096 slots have no owner"), "/readyz to tell", 40)
+            wait_until(
+                lambda: unowned == member.get("/readyz?verbose")[1].count(": 1 of 4096 slots have no owner"),
+                "/readyz to tell",
+                40,
+            )
             self.assertEqual(member.proxy.metric("quorate_replication_unowned_slots"), unowned)
             self.assertEqual(self.replication(member)[0]["unowned_slots"], unowned)
             status = member.cli("status")
@@ -107,8 +112,7 @@ class OneBadServer(OwnersTest):
         self.bad = self.enterContext(Resp(self.servers[0].address))
 
     def named(self):
-        return [address for address, backend in self.replication(self.one)[1].items()
-                if "damage" in backend]
+        return [address for address, backend in self.replication(self.one)[1].items() if "damage" in backend]
 
     @slow
     def test_writes_go_on_whatever_its_fence_says_and_it_is_named_until_it_is_emptied(self):

@@ -24,8 +24,11 @@ class Soak(Faults):
         self.addCleanup(self.links.close)
         self.draw = random.Random(int(os.environ.get("SEED", "1")))
         self.servers = [self.redis() for _ in range(5)]
-        self.all = self.found("abc", {"backends": [one.address for one in self.servers],
-                                      "consistency": "quorum", "replicas": 3}, self.links)
+        self.all = self.found(
+            "abc",
+            {"backends": [one.address for one in self.servers], "consistency": "quorum", "replicas": 3},
+            self.links,
+        )
         wait_until(lambda: all(self.serves(one) for one in self.all), "the pool to serve", 30)
         self.load = self.record(self.all, clients=CLIENTS)
         windows = self.suffer(lambda: self.wait_until_settled(self.all, 120))

@@ -70,8 +70,7 @@ class Commands(QuorumTest):
             with Resp(member.proxy.address()) as client:
                 commands, expected = [], []
                 for i in range(200):
-                    commands += [("SET", f"p{i % 7}", i), ("GET", f"p{i % 7}"), ("INCR", "c"),
-                                 ("PING",)]
+                    commands += [("SET", f"p{i % 7}", i), ("GET", f"p{i % 7}"), ("INCR", "c"), ("PING",)]
                 replies = client.ask_all(commands)
                 first = replies[2] - 1
                 for i in range(200):
@@ -88,9 +87,10 @@ class Commands(QuorumTest):
         def write(name):
             with Resp(proxy.address()) as client:
                 for i in range(effort(150)):
-                    if client.ask("SET", name, value[i % 100 * 30_000:]) != b"OK":
+                    if client.ask("SET", name, value[i % 100 * 30_000 :]) != b"OK":
                         problems.append(client.seen)
                 client.ask("DEL", name)
+
         problems = []
         Threads(write, [f"large {i}" for i in range(4)]).join()
         self.assertEqual(problems, [])
@@ -99,9 +99,15 @@ class Commands(QuorumTest):
     def test_what_the_mode_cannot_do_is_refused_before_anything_is_sent(self):
         members, _ = self.quorum()
         with Resp(members[0].proxy.address()) as client:
-            for command in (("SUNION", "a", "b"), ("DEBUG", "SLEEP", 0),
-                            ("SET", "~q:x", "1"), ("GET", "~q:f:1"), ("SWAPDB", 0, 1),
-                            ("BITOP", "NOT", "a", "b"), ("NOSUCH", "a")):
+            for command in (
+                ("SUNION", "a", "b"),
+                ("DEBUG", "SLEEP", 0),
+                ("SET", "~q:x", "1"),
+                ("GET", "~q:f:1"),
+                ("SWAPDB", 0, 1),
+                ("BITOP", "NOT", "a", "b"),
+                ("NOSUCH", "a"),
+            ):
                 reply = client.ask(*command)
                 self.assertIsInstance(reply, Error, command)
             self.assertEqual(client.ask("PING"), b"PONG")
@@ -116,8 +122,14 @@ class Faults(QuorumTest):
             self.assertEqual(client.ask("PING"), b"PONG")
         for server in servers[1:]:
             server.kill()
-        for words in (("GET", "k"), ("SET", "k", 1), ("MGET", "k", "l"), ("WATCH", "k"),
-                      ("MSET", "k", 1, "l", 2), ("BLPOP", "k", 0)):
+        for words in (
+            ("GET", "k"),
+            ("SET", "k", 1),
+            ("MGET", "k", "l"),
+            ("WATCH", "k"),
+            ("MSET", "k", 1, "l", 2),
+            ("BLPOP", "k", 0),
+        ):
             with self.subTest(words), Resp(member.proxy.address()) as client:
                 self.assertRaises(EOFError, client.ask, *words)
 
@@ -198,6 +210,7 @@ class Faults(QuorumTest):
             done = self.leader(members).cli("backend", "list", "-o", "json")
             rows = json.loads(done.stdout) if done.returncode == 0 else []
             return next((row for row in rows if row["address"] == address), {}).get("refusal", "")
+
         with Resp(address) as server:
             server.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
             wait_until(lambda: "has evicted" in refusal(), "it to be dismissed")

@@ -66,7 +66,9 @@ WATCH s n | DEL s | UNWATCH | MULTI | SET new 1 | INCR n | EXEC | WATCH l | MULT
 WATCH s l | MSETNX s 1 new 2 | RENAMENX l h | COPY l other | MULTI | SET new 1 | EXEC
 """.strip().splitlines()
 # These stay refused. A pool with consistency = "all" serves them.
-NEEDS_ALL = [line.replace("KEY", "{t}") for line in """
+NEEDS_ALL = [
+    line.replace("KEY", "{t}")
+    for line in """
 SINTERSTORE KEYa KEYb KEYc
 SUNION KEYa KEYb
 ZUNIONSTORE KEYa 2 KEYb KEYc
@@ -82,7 +84,8 @@ MULTI | LMOVE KEYa KEYb LEFT LEFT
 MULTI | BLPOP KEYa KEYb 0
 MULTI | MSETNX KEYf 1 KEYg 2
 MULTI | EVAL return(1) 1 KEYa
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 
 
 def parse(line):
@@ -96,14 +99,22 @@ def raw_replies(client, commands):
 
 def values(client, keys):
     """Returns {key: (type, expiry time, value)}."""
-    readers = {b"none": "EXISTS {}", b"string": "GET {}", b"list": "LRANGE {} 0 -1",
-               b"set": "SMEMBERS {}", b"hash": "HGETALL {}", b"zset": "ZRANGE {} 0 -1 WITHSCORES",
-               b"stream": "XRANGE {} - +"}
+    readers = {
+        b"none": "EXISTS {}",
+        b"string": "GET {}",
+        b"list": "LRANGE {} 0 -1",
+        b"set": "SMEMBERS {}",
+        b"hash": "HGETALL {}",
+        b"zset": "ZRANGE {} 0 -1 WITHSCORES",
+        b"stream": "XRANGE {} - +",
+    }
     types = client.ask_all([("TYPE", key) for key in keys])
     times = client.ask_all([("PEXPIRETIME", key) for key in keys])
     found = client.ask_all([readers[kind].format(key).split() for key, kind in zip(keys, types)])
-    return {key: (kind, time, sorted(value) if kind == b"set" else value)
-            for key, kind, time, value in zip(keys, types, times, found)}
+    return {
+        key: (kind, time, sorted(value) if kind == b"set" else value)
+        for key, kind, time, value in zip(keys, types, times, found)
+    }
 
 
 class RandomCommands:
@@ -116,17 +127,27 @@ class RandomCommands:
 
     def fill_in(self, forms):
         choice = self.random.choice
-        words = {"V": lambda: choice("123x"), "SIDE": lambda: choice(("LEFT", "RIGHT")),
-                 "TIME": lambda: choice((1, LATER, LATER + 1, LATER + 2)), "K": lambda: choice(self.KEYS),
-                 **{kind.upper(): lambda kind=kind: choice(self.KEYS) if self.random.random() < 0.1
-                    else kind + choice("012") for kind in "slt"}}
+        words = {
+            "V": lambda: choice("123x"),
+            "SIDE": lambda: choice(("LEFT", "RIGHT")),
+            "TIME": lambda: choice((1, LATER, LATER + 1, LATER + 2)),
+            "K": lambda: choice(self.KEYS),
+            **{
+                kind.upper(): lambda kind=kind: choice(self.KEYS)
+                if self.random.random() < 0.1
+                else kind + choice("012")
+                for kind in "slt"
+            },
+        }
         return [words[word]() if word in words else word for word in choice(parse(forms))]
 
     def queued(self):
-        return self.fill_in("""SET S V | SET S V KEEPTTL | INCR S | GET S | GETDEL S | APPEND S V |
+        return self.fill_in(
+            """SET S V | SET S V KEEPTTL | INCR S | GET S | GETDEL S | APPEND S V |
             RPUSH L V V | LPUSH L V | LPOP L | LRANGE L 0 -1 | SADD T V V | SREM T V | SCARD T |
             HINCRBY h0 f V | PEXPIREAT K TIME | PERSIST K | PEXPIRETIME K | TYPE K | MGET S K S |
-            EXISTS K K K | MSET S V S V | DEL K K | UNLINK K | TOUCH K K | PING""")
+            EXISTS K K K | MSET S V S V | DEL K K | UNLINK K | TOUCH K K | PING"""
+        )
 
     def some(self):
         """Returns one command, or a whole transaction."""
@@ -134,9 +155,13 @@ class RandomCommands:
         if chance < 0.3:
             return [self.queued()]
         if chance < 0.75:
-            return [self.fill_in("""MSET S V S V S V | MSETNX S V S V | RENAME S S | RENAME L L |
+            return [
+                self.fill_in(
+                    """MSET S V S V S V | MSETNX S V S V | RENAME S S | RENAME L L |
                 RENAME T T | RENAMENX K K | COPY L L | COPY T T REPLACE | COPY S S REPLACE | SMOVE T T V |
-                SMOVE T T V | LMOVE L L SIDE SIDE | RPOPLPUSH L L | BLMOVE L L SIDE SIDE 0.001""")]
+                SMOVE T T V | LMOVE L L SIDE SIDE | RPOPLPUSH L L | BLMOVE L L SIDE SIDE 0.001"""
+                )
+            ]
         watch = [self.fill_in("WATCH K | WATCH K K K")] if chance < 0.85 else []
         if watch and chance < 0.8:  # a write that is certain to count as a change
             watch.append(self.fill_in("SET S V | MSET S V S V"))
@@ -168,12 +193,13 @@ class SeveralKeys(QuorumTest, ShardsTest):
         """Sends `commands` as one pipeline. `reader` is connected to another proxy."""
         wanted, got = raw_replies(server, commands), raw_replies(client, commands)
         for i, (one, other) in enumerate(zip(wanted, got)):
-            self.assertEqual(one, other, commands[max(0, i - 12):i + 1])
+            self.assertEqual(one, other, commands[max(0, i - 12) : i + 1])
         self.assertEqual(values(server, keys), values(reader, keys), commands)
 
     def wait_for_blocked(self, count):
         def blocked(client):
             return int(client.ask("INFO", "clients").split(b"blocked_clients:")[1].split()[0])
+
         wait_until(lambda: sum(map(blocked, self.clients)) == count, f"{count} blocked clients")
 
     @slow
@@ -186,9 +212,21 @@ class SeveralKeys(QuorumTest, ShardsTest):
     def test_what_goes_with_these_commands(self):
         members, self.servers = self.quorum(users=USERS)
         self.begin(members)
-        self.run_checks(self.order_of_a_connection, self.listings, self.expiry, self.watch_across_proxies,
-                        self.limits, self.blocking_moves, self.waking, self.tracking, self.rights,
-                        self.pause, self.reserved_keys, self.command_that_servers_deny, self.full_servers)
+        self.run_checks(
+            self.order_of_a_connection,
+            self.listings,
+            self.expiry,
+            self.watch_across_proxies,
+            self.limits,
+            self.blocking_moves,
+            self.waking,
+            self.tracking,
+            self.rights,
+            self.pause,
+            self.reserved_keys,
+            self.command_that_servers_deny,
+            self.full_servers,
+        )
         counts = [one.get("/metrics")[1] for one in members]
         self.assertRegex("".join(counts), r"quorate_replication_transactions_total\{.*\} [1-9]")
 
@@ -202,20 +240,21 @@ class SeveralKeys(QuorumTest, ShardsTest):
         commands += [["COPY", f"{key}:1", f"{key}:2"] for key in keys]
         names = [f"{key}{end}" for key in keys for end in ("", ":1", ":2")]
         self.assert_same(server, client, client, commands, names)
-        wanted = {key: (kind, -1 if time > 0 else time, value)  # the expiry is in the key's meta
-                  for key, (kind, time, value) in values(server, names).items()}
+        wanted = {
+            key: (kind, -1 if time > 0 else time, value)  # the expiry is in the key's meta
+            for key, (kind, time, value) in values(server, names).items()
+        }
         for replica in [self.connect(one.address) for one in servers]:
             wait_until(lambda replica=replica: values(replica, names) == wanted, "every replica's values")
 
     def test_what_stays_refused_names_the_mode_that_serves_it(self):
-        self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
-                                  "consistency": "quorum"}}
+        self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum"}}
         (member,) = self.found_with_shards(self.shard_servers(2))
         served, refused = self.connect(member.proxy.address()), self.connect(member.proxy.address("q"))
         for line in NEEDS_ALL:
             with self.subTest(line):
                 commands, end = parse(line), [["EXEC"]] if line.startswith("MULTI") else []
-                reply, *aborted = refused.ask_all(commands + end)[len(commands) - 1:]
+                reply, *aborted = refused.ask_all(commands + end)[len(commands) - 1 :]
                 self.assertIsInstance(reply, Error)
                 self.assertRegex(reply, b'consistency is "quorum".*consistency = "all"')
                 self.assertEqual([one[:9] for one in aborted], [b"EXECABORT"] * len(end))
@@ -243,17 +282,27 @@ class SeveralKeys(QuorumTest, ShardsTest):
     def order_of_a_connection(self):
         commands, wanted = [], []
         for i in range(30):
-            commands += parse(f"SET a{i} 1 | RENAME a{i} b{i} | INCR b{i} | MSET a{i} 7 c{i} 8 | SET c{i} 9 |"
-                              f"MGET a{i} b{i} c{i}")
+            commands += parse(
+                f"SET a{i} 1 | RENAME a{i} b{i} | INCR b{i} | MSET a{i} 7 c{i} 8 | SET c{i} 9 |MGET a{i} b{i} c{i}"
+            )
             wanted += [b"OK", b"OK", 2, b"OK", b"OK", [b"7", b"2", b"9"]]
         self.assertEqual(self.clients[0].ask_all(commands), wanted)
 
     def listings(self):
         for i, client in enumerate(self.clients * 3):
             keys = [b"k%d" % number for number in range(40)]
-            replies = client.ask_all([("MSET", *[word for key in keys for word in (key, i)]), ("DBSIZE",),
-                                      ("RENAME", "k0", "moved"), ("KEYS", "*"), ("DEL", *keys),
-                                      ("RENAME", "moved", "last"), ("RANDOMKEY",), ("DEL", "last")])
+            replies = client.ask_all(
+                [
+                    ("MSET", *[word for key in keys for word in (key, i)]),
+                    ("DBSIZE",),
+                    ("RENAME", "k0", "moved"),
+                    ("KEYS", "*"),
+                    ("DEL", *keys),
+                    ("RENAME", "moved", "last"),
+                    ("RANDOMKEY",),
+                    ("DEL", "last"),
+                ]
+            )
             self.assertEqual((replies[1], set(replies[3]), replies[6]), (40, {b"moved", *keys[1:]}, b"last"))
 
     def expiry(self):
@@ -268,8 +317,13 @@ class SeveralKeys(QuorumTest, ShardsTest):
     def watch_across_proxies(self):
         one, other, _ = self.clients
         keys = [f"w{i}" for i in range(200)]
-        for change, reply in (("GET w7", [1]), ("SET w7 x", None), ("RENAME w7 away", None),
-                              ("MSET w199 1 away 2", None), ("COPY w199 copy", [2])):
+        for change, reply in (
+            ("GET w7", [1]),
+            ("SET w7 x", None),
+            ("RENAME w7 away", None),
+            ("MSET w199 1 away 2", None),
+            ("COPY w199 copy", [2]),
+        ):
             self.assertEqual(one.ask_all([("WATCH", *keys[:150]), ("WATCH", *keys[100:])]), [b"OK"] * 2)
             other.ask(*change.split())
             self.assertEqual(one.ask_all(parse("MULTI | INCR count | EXEC"))[-1], reply, change)
@@ -281,8 +335,9 @@ class SeveralKeys(QuorumTest, ShardsTest):
         self.assertIn(b"1024", one.ask("MSET", *pairs))
         self.assertIn(b"1024", one.ask("WATCH", *keys))
         self.assertIsNone(one.ask_all(parse("MULTI | SET k0 v | EXEC"))[-1])
-        self.assertRegex(one.ask_all([["MULTI"], ["MSET", *pairs[:1000]], ["MSET", *pairs[1000:]], ["EXEC"]])[-1],
-                         b"^EXECABORT")
+        self.assertRegex(
+            one.ask_all([["MULTI"], ["MSET", *pairs[:1000]], ["MSET", *pairs[1000:]], ["EXEC"]])[-1], b"^EXECABORT"
+        )
         self.assertRegex(one.ask_all([["MULTI"], ["SET", "b", 1], ["DEL", *["a"] * 2700], ["EXEC"]])[-1], b"^EXECABORT")
         self.assertIn(b"8 MiB", one.ask("MSET", "k0", b"x" * 5 * MiB, "k1", b"x" * 5 * MiB))
         self.assertEqual(other.ask("DBSIZE"), 0)
@@ -329,8 +384,11 @@ class SeveralKeys(QuorumTest, ShardsTest):
     def waking(self):
         first, second = self.connect(self.addresses[0]), self.connect(self.addresses[0])
         for writer in self.clients[:2]:
-            for line in ("MULTI | RPUSH a x | RPUSH b x | EXEC", "RPUSH l x | COPY l a | RENAME l b",
-                         "RPUSH l x x | LMOVE l a LEFT LEFT | BRPOPLPUSH l b 0"):
+            for line in (
+                "MULTI | RPUSH a x | RPUSH b x | EXEC",
+                "RPUSH l x | COPY l a | RENAME l b",
+                "RPUSH l x x | LMOVE l a LEFT LEFT | BRPOPLPUSH l b 0",
+            ):
                 first.send("BLPOP", "a", 0)
                 second.send("BRPOPLPUSH", "b", "done", 0)
                 self.wait_for_blocked(2)
@@ -356,8 +414,13 @@ class SeveralKeys(QuorumTest, ShardsTest):
         client = self.connect(self.addresses[0])
         client.ask("AUTH", "narrow", "secret")
         self.clients[0].ask("SET", "shown:a", "x")
-        for line in ("MSET mine:a 1 other 2", "RENAME shown:a mine:a", "COPY shown:a other",
-                     "BLMOVE mine:a other LEFT LEFT 0", "WATCH mine:a other"):
+        for line in (
+            "MSET mine:a 1 other 2",
+            "RENAME shown:a mine:a",
+            "COPY shown:a other",
+            "BLMOVE mine:a other LEFT LEFT 0",
+            "WATCH mine:a other",
+        ):
             self.assertRegex(client.ask(*line.split()), b"^NOPERM", line)
         self.assertRegex(client.ask_all(parse("MULTI | SET mine:a 1 | SET other 1 | EXEC"))[-1], b"^EXECABORT")
         self.assertEqual(client.ask_all(parse("EXISTS mine:a | COPY shown:a mine:a")), [0, 1])
@@ -375,8 +438,14 @@ class SeveralKeys(QuorumTest, ShardsTest):
             self.assertEqual([writer.read() for _ in parse(line)][-1], reply)
 
     def reserved_keys(self):
-        for line in ("MSET a 1 ~q:t:0 x", "RENAME a ~q:m:a", "COPY ~q:t:0 a", "WATCH a ~q:t:0",
-                     "BRPOPLPUSH a ~q:l:0 0", "MULTI | SET a 1 | DEL b ~q:t:0"):
+        for line in (
+            "MSET a 1 ~q:t:0 x",
+            "RENAME a ~q:m:a",
+            "COPY ~q:t:0 a",
+            "WATCH a ~q:t:0",
+            "BRPOPLPUSH a ~q:l:0 0",
+            "MULTI | SET a 1 | DEL b ~q:t:0",
+        ):
             self.assertIn(b"the proxy's own", self.clients[0].ask_all(parse(line))[-1], line)
         self.assertRegex(self.clients[0].ask("EXEC"), b"^EXECABORT")
 
@@ -406,8 +475,13 @@ class SeveralKeys(QuorumTest, ShardsTest):
         for full in (servers[:2], servers):
             for server in full:
                 server.ask("CONFIG", "SET", "maxmemory", 1)
-            for line in ("SET a 2", "MSET a 2 b 2", "COPY a b", "LMOVE l m LEFT LEFT",
-                         "MULTI | INCR a | INCR b | EXEC"):
+            for line in (
+                "SET a 2",
+                "MSET a 2 b 2",
+                "COPY a b",
+                "LMOVE l m LEFT LEFT",
+                "MULTI | INCR a | INCR b | EXEC",
+            ):
                 self.assertIn(b"OOM", one.ask_all(parse(line))[-1], line)
                 self.assertEqual(values(other, keys), before, line)
         for server in servers:

@@ -9,7 +9,6 @@ from quorum.stored_values import KEYS, WRITES, values_at
 
 
 class VersionsTest(MovesTest):
-
     def write(self, member, *commands):
         with Resp(member.proxy.address()) as client:
             for words in commands:
@@ -17,8 +16,10 @@ class VersionsTest(MovesTest):
 
     def restart(self, server, members, program="redis-server", options=()):
         """Returns the empty replacement of `server`, once every member has detected the restart."""
+
         def run_ids():
             return {self.replication(one)[1][server.address].get("run_id") for one in members}
+
         before = run_ids()
         server.kill()
         new = self.redis(*options, address=server.address, program=program)
@@ -27,8 +28,11 @@ class VersionsTest(MovesTest):
 
     def wait_until_told(self, members, *texts):
         for member in members:
-            wait_until(lambda one=member: all(text in one.get("/readyz?verbose")[1] for text in texts),
-                       f"{member.name} to tell {texts}", 30)
+            wait_until(
+                lambda one=member: all(text in one.get("/readyz?verbose")[1] for text in texts),
+                f"{member.name} to tell {texts}",
+                30,
+            )
 
     def expect_refusal(self, server, members, why, client_data):
         """Checks that every member reports `why`, and with the token `client_data`, and that the resync stays incomplete."""
@@ -46,12 +50,18 @@ class VersionsTest(MovesTest):
 @slow
 class Versions(VersionsTest):
     def test_servers_are_upgraded_one_by_one_under_load_and_go_back(self):
-        releases = {"7.0": ("redis-server",), "7.4": (newer_redis("7.4"),),
-                    "8.8": (newer_redis("8.8"), ("--stream-idmp-duration", "86400"))}
+        releases = {
+            "7.0": ("redis-server",),
+            "7.4": (newer_redis("7.4"),),
+            "8.8": (newer_redis("8.8"), ("--stream-idmp-duration", "86400")),
+        }
         members, servers = self.quorum(proxies="a", request_timeout="20s")
         self.write(members[0], *WRITES)
-        wait_until(lambda: values_at(servers[0]) == values_at(servers[1]) == values_at(servers[2]),
-                   "all servers to have the values", 60)
+        wait_until(
+            lambda: values_at(servers[0]) == values_at(servers[1]) == values_at(servers[2]),
+            "all servers to have the values",
+            60,
+        )
         expected = values_at(servers[0])
         record = self.record(members, clients=3, pause=0.005)
 
@@ -69,8 +79,12 @@ class Versions(VersionsTest):
         change(1, "7.4")
         change(2, "7.4")
         change(0, "7.0")  # dies before its upgrade, and must resync from newer servers
-        self.wait_until_told(members, "[!]pool p: server versions differ: ",
-                             f"{servers[0].address} runs 7.0.", f"{servers[1].address} runs 7.4.")
+        self.wait_until_told(
+            members,
+            "[!]pool p: server versions differ: ",
+            f"{servers[0].address} runs 7.0.",
+            f"{servers[1].address} runs 7.4.",
+        )
         self.assertRegex(self.ok(members[0].cli("backend", "list")), rf"{servers[1].address}.*\s7\.4\.")
         change(0, "7.4")
         for number in range(3):
@@ -79,7 +93,9 @@ class Versions(VersionsTest):
 
         self.write(members[0], ("XADD", "orders", "IDMP", "shop", "order 1", "*", "a", 1))
         servers[0] = self.restart(servers[0], members, *releases["7.4"])
-        self.expect_refusal(servers[0], members, "a stream with idempotent producers (XADD IDMP) needs Redis 8.6", "key 'orders'")
+        self.expect_refusal(
+            servers[0], members, "a stream with idempotent producers (XADD IDMP) needs Redis 8.6", "key 'orders'"
+        )
         self.write(members[0], ("DEL", "orders"))
         expect_filled(servers[0])
         for number in range(3):
@@ -93,15 +109,15 @@ class FailedCopies(VersionsTest):
     def test_a_server_that_may_not_restore_counts_only_when_it_may(self):
         members, servers = self.quorum()
         self.write(members[0], ("HSET", "a\nhash", "f", "v"))
-        server = self.restart(servers[0], members,
-                              options="--user default on nopass ~* &* +@all -restore".split())
+        server = self.restart(servers[0], members, options="--user default on nopass ~* &* +@all -restore".split())
         for member in members:
             wait_until(lambda one=member: "refuses RESTORE" in one.cli("status").stdout, "the reason")
         with Resp(server.address) as direct:
             direct.ask("ACL", "SETUSER", "default", "(+restore ~~q:0)")  # enough for the trial
-        self.expect_refusal(server, members, "a server answers with", r"key 'a\x0ahash': ERR The user executing the script")
-        self.assertGreater(sum(one.proxy.metric("quorate_replication_failed_copies_total")
-                               for one in members), 0)
+        self.expect_refusal(
+            server, members, "a server answers with", r"key 'a\x0ahash': ERR The user executing the script"
+        )
+        self.assertGreater(sum(one.proxy.metric("quorate_replication_failed_copies_total") for one in members), 0)
         with Resp(server.address) as direct:
             direct.ask("ACL", "SETUSER", "default", "+restore")
             self.wait_until_settled(members)

@@ -14,8 +14,14 @@ class Faults(MovesTest):
     """A subclass sets `links`, `draw`, `servers`, `all` (the voters) and `load`."""
 
     def faults(self):
-        return [self.server_dies, self.server_freezes, self.proxy_dies, self.proxy_freezes,
-                self.proxy_is_cut_off, self.backend_is_replaced]
+        return [
+            self.server_dies,
+            self.server_freezes,
+            self.proxy_dies,
+            self.proxy_freezes,
+            self.proxy_is_cut_off,
+            self.backend_is_replaced,
+        ]
 
     def suffer(self, wait_until_healed):
         """Causes one fault after the other. Returns the beginning and the end of each."""
@@ -31,17 +37,21 @@ class Faults(MovesTest):
             wait_until_healed()
             windows.append((began, time.monotonic()))
             self.go_on(self.load, 1)
-        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}"
-                                   for name, count in counts.items()))
+        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}" for name, count in counts.items()))
         return windows
 
     def judge_availability(self, windows, unknown_each=2):
         """Each client may have `unknown_each` unknown outcomes for each fault."""
-        outside = [how for call, finish, how in self.load.times
-                   if not any(began <= finish and call <= over for began, over in windows)]
+        outside = [
+            how
+            for call, finish, how in self.load.times
+            if not any(began <= finish and call <= over for began, over in windows)
+        ]
         calm = outside.count("acknowledged") / max(1, len(outside))
-        print(f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
-              f"{self.load.count('unknown')} unknown in {len(windows)} faults")
+        print(
+            f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
+            f"{self.load.count('unknown')} unknown in {len(windows)} faults"
+        )
         self.assertGreaterEqual(calm, 0.99)
         self.assertLessEqual(self.load.count("unknown"), CLIENTS * unknown_each * len(windows))
 
@@ -82,7 +92,8 @@ class Faults(MovesTest):
     def backend_is_replaced(self):
         number = self.draw.randrange(5)
         new = self.redis()
-        self.ok(self.draw.choice(self.all).cli("backend", "replace", self.servers[number].address,
-                                               new.address, "--yes"))
+        self.ok(
+            self.draw.choice(self.all).cli("backend", "replace", self.servers[number].address, new.address, "--yes")
+        )
         self.servers[number].kill()
         self.servers[number] = new

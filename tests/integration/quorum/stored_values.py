@@ -2,7 +2,7 @@
 
 from harness.resp import Resp
 
-NUMBERS = [0, 127, 128, -1, -4096, 4096, -2**15, 2**15, -2**23, 2**23, -2**31, 2**31, -2**63]
+NUMBERS = [0, 127, 128, -1, -4096, 4096, -(2**15), 2**15, -(2**23), 2**23, -(2**31), 2**31, -(2**63)]
 WRITES = [
     ("SET", "string", b"\0\xff" * 100_000),
     ("PFADD", "hll", "a", "b"),
@@ -36,12 +36,19 @@ def fields(flat):
 def stream_of(client, key):
     """Returns the XINFO fields of a stream that every Redis version reports."""
     info = fields(client.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
-    groups = [(group[b"name"], group[b"last-delivered-id"], group[b"entries-read"], group[b"pending"],
-               [(one[b"name"], one[b"seen-time"], one[b"pending"])
-                for one in map(fields, group[b"consumers"])])
-              for group in map(fields, info[b"groups"])]
-    return groups, [info[name] for name in (b"entries", b"last-generated-id", b"entries-added",
-                                            b"max-deleted-entry-id")]
+    groups = [
+        (
+            group[b"name"],
+            group[b"last-delivered-id"],
+            group[b"entries-read"],
+            group[b"pending"],
+            [(one[b"name"], one[b"seen-time"], one[b"pending"]) for one in map(fields, group[b"consumers"])],
+        )
+        for group in map(fields, info[b"groups"])
+    ]
+    return groups, [
+        info[name] for name in (b"entries", b"last-generated-id", b"entries-added", b"max-deleted-entry-id")
+    ]
 
 
 def values_at(server, keys=KEYS):
@@ -53,8 +60,15 @@ def values_at(server, keys=KEYS):
             b"list": lambda key: client.ask("LRANGE", key, 0, -1),
             b"set": lambda key: set(client.ask("SMEMBERS", key)),
             b"hash": lambda key: fields(client.ask("HGETALL", key)),
-            b"zset": lambda key: {member: float(score) for member, score in
-                                  fields(client.ask("ZRANGE", key, 0, -1, "WITHSCORES")).items()},
-            b"stream": lambda key: stream_of(client, key)}
-        return {key: ((client.ask("GET", "~q:m:" + key) or b"").split(b"|")[1:3],
-                      readers[bytes(client.ask("TYPE", key))](key)) for key in keys}
+            b"zset": lambda key: {
+                member: float(score) for member, score in fields(client.ask("ZRANGE", key, 0, -1, "WITHSCORES")).items()
+            },
+            b"stream": lambda key: stream_of(client, key),
+        }
+        return {
+            key: (
+                (client.ask("GET", "~q:m:" + key) or b"").split(b"|")[1:3],
+                readers[bytes(client.ask("TYPE", key))](key),
+            )
+            for key in keys
+        }

@@ -23,23 +23,46 @@ class OneBackend(harness.Test):
     def test_the_replies_are_those_of_the_server_itself(self):
         proxy, (server,) = self.redis_pool(1)
         commands = [
-            ["RPUSH", "l", "1", "2", "3"], ["BLPOP", "x", "l", "0"], ["BRPOP", "l", "0.01"],
-            ["BLMOVE", "l", "m", "LEFT", "RIGHT", "1"], ["BRPOPLPUSH", "m", "l", "1"],
-            ["BLMPOP", "1", "2", "x", "l", "LEFT", "COUNT", "5"], ["BLPOP", "l", "0.01"],
-            ["BLMPOP", "0.01", "1", "l", "LEFT"], ["BLMOVE", "l", "m", "LEFT", "LEFT", "0.01"],
-            ["BRPOPLPUSH", "l", "m", "0.01"], ["ZADD", "z", "1", "a", "2", "b", "3.5", "c"],
-            ["BZPOPMIN", "x", "z", "0"], ["BZPOPMAX", "z", "0"], ["BZMPOP", "0", "1", "z", "MIN"],
-            ["BZPOPMIN", "z", "0.01"], ["BZMPOP", "0.01", "1", "z", "MAX"],
-            ["XADD", "s", "1-1", "f", "v"], ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"],
-            ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"], ["XGROUP", "CREATE", "s", "g", "0"],
+            ["RPUSH", "l", "1", "2", "3"],
+            ["BLPOP", "x", "l", "0"],
+            ["BRPOP", "l", "0.01"],
+            ["BLMOVE", "l", "m", "LEFT", "RIGHT", "1"],
+            ["BRPOPLPUSH", "m", "l", "1"],
+            ["BLMPOP", "1", "2", "x", "l", "LEFT", "COUNT", "5"],
+            ["BLPOP", "l", "0.01"],
+            ["BLMPOP", "0.01", "1", "l", "LEFT"],
+            ["BLMOVE", "l", "m", "LEFT", "LEFT", "0.01"],
+            ["BRPOPLPUSH", "l", "m", "0.01"],
+            ["ZADD", "z", "1", "a", "2", "b", "3.5", "c"],
+            ["BZPOPMIN", "x", "z", "0"],
+            ["BZPOPMAX", "z", "0"],
+            ["BZMPOP", "0", "1", "z", "MIN"],
+            ["BZPOPMIN", "z", "0.01"],
+            ["BZMPOP", "0.01", "1", "z", "MAX"],
+            ["XADD", "s", "1-1", "f", "v"],
+            ["XREAD", "BLOCK", "0", "STREAMS", "s", "0"],
+            ["XREAD", "BLOCK", "10", "STREAMS", "s", "$"],
+            ["XGROUP", "CREATE", "s", "g", "0"],
             ["XREADGROUP", "GROUP", "g", "c", "BLOCK", "10", "STREAMS", "s", ">"],
             ["XREADGROUP", "GROUP", "g", "c", "BLOCK", "10", "STREAMS", "s", ">"],
-            ["WAIT", "0", "10"], ["WAIT", "1", "10"], ["SET", "str", "1"], ["BLPOP", "str", "0"],
-            ["BLPOP", "l", "x"], ["BLPOP", "l", "-1"], ["BLPOP", "l"], ["BLMPOP", "0", "x", "l"],
-            ["BLPOP", "l", "1e400"], ["BLPOP", "l", "0x1"[:1] + ".01"], ["WAIT", "x", "1"],
-            ["WAIT", "1", "-1"], ["XREAD", "BLOCK", "-1", "STREAMS", "s", "$"],
-            ["XREAD", "BLOCK", "x", "STREAMS", "s", "$"], ["MULTI"], ["BLPOP", "l", "0"],
-            ["WAIT", "1", "0"], ["EXEC"],
+            ["WAIT", "0", "10"],
+            ["WAIT", "1", "10"],
+            ["SET", "str", "1"],
+            ["BLPOP", "str", "0"],
+            ["BLPOP", "l", "x"],
+            ["BLPOP", "l", "-1"],
+            ["BLPOP", "l"],
+            ["BLMPOP", "0", "x", "l"],
+            ["BLPOP", "l", "1e400"],
+            ["BLPOP", "l", "0x1"[:1] + ".01"],
+            ["WAIT", "x", "1"],
+            ["WAIT", "1", "-1"],
+            ["XREAD", "BLOCK", "-1", "STREAMS", "s", "$"],
+            ["XREAD", "BLOCK", "x", "STREAMS", "s", "$"],
+            ["MULTI"],
+            ["BLPOP", "l", "0"],
+            ["WAIT", "1", "0"],
+            ["EXEC"],
         ]
         for protocol in ("2", "3"):
             replies = []
@@ -73,8 +96,7 @@ class OneBackend(harness.Test):
         replica = self.redis()
         with Resp(replica.address) as direct:
             direct.ask("REPLICAOF", harness.HOST, server.port)
-            wait_until(lambda: b"master_link_status:up" in direct.ask("INFO", "replication"),
-                       "the replica")
+            wait_until(lambda: b"master_link_status:up" in direct.ask("INFO", "replication"), "the replica")
         with Resp(proxy.address()) as client, Resp(replica.address) as direct:
             for n in range(20):
                 client.send("SET", "k", n)
@@ -88,26 +110,23 @@ class OneBackend(harness.Test):
     def test_client_unblock_list_and_info(self):
         proxy, _ = self.redis_pool(1, workers=2)
         with Resp(proxy.address()) as other:
-            for how, said in (("TIMEOUT", None), ("ERROR", Error(
-                    b"UNBLOCKED client unblocked via CLIENT UNBLOCK"))):
+            for how, said in (("TIMEOUT", None), ("ERROR", Error(b"UNBLOCKED client unblocked via CLIENT UNBLOCK"))):
                 clients = [Resp(proxy.address()) for _ in range(8)]
                 ids = []
                 for client in clients:
                     ids.append(client.ask("CLIENT", "ID"))
                     client.send("BLPOP", "nothing", "0")
-                wait_until(lambda: b"blocked_clients:8\r\n" in other.ask("INFO", "clients"),
-                           "eight blocked clients")
+                wait_until(lambda: b"blocked_clients:8\r\n" in other.ask("INFO", "clients"), "eight blocked clients")
                 listed = other.ask("CLIENT", "LIST").decode()
                 self.assertEqual(listed.count(" flags=b "), 8)
-                self.assertEqual(other.ask("CLIENT", "UNBLOCK", 10 ** 9), 0)
+                self.assertEqual(other.ask("CLIENT", "UNBLOCK", 10**9), 0)
                 for one, client in zip(ids, clients):
                     self.assertEqual(other.ask("CLIENT", "UNBLOCK", one, how), 1)
                     self.assertEqual(client.read(), said)
                     self.assertEqual(client.ask("PING"), b"PONG")
                     self.assertEqual(other.ask("CLIENT", "UNBLOCK", one, how), 0)
                     client.close()
-                wait_until(lambda: b"blocked_clients:0\r\n" in other.ask("INFO", "clients"),
-                           "no blocked client")
+                wait_until(lambda: b"blocked_clients:0\r\n" in other.ask("INFO", "clients"), "no blocked client")
 
     @slow
     def test_a_thousand_blocked_clients_and_each_gets_one(self):
@@ -121,8 +140,9 @@ class OneBackend(harness.Test):
         for client in clients:
             client.send("BLPOP", "queue", "0")
         with Resp(proxy.address()) as other:
-            wait_until(lambda: b"blocked_clients:%d\r\n" % count in other.ask("INFO", "clients"),
-                       "all to be blocked", 60)
+            wait_until(
+                lambda: b"blocked_clients:%d\r\n" % count in other.ask("INFO", "clients"), "all to be blocked", 60
+            )
             self.assertEqual(proxy.metric("quorate_blocked_clients"), count)
             other.ask_all([["RPUSH", "queue", n] for n in range(count)])
             seen = sorted(int(client.read()[1]) for client in clients)
@@ -136,8 +156,10 @@ class OneBackend(harness.Test):
                 client.send("BLPOP", "queue", "0")
                 if client is not blocked[2]:
                     with Resp(fewer.address()) as asks:
-                        wait_until(lambda: asks.ask("CLIENT", "LIST").count(b"flags=b")
-                                   == blocked.index(client) + 1, "it to be blocked")
+                        wait_until(
+                            lambda: asks.ask("CLIENT", "LIST").count(b"flags=b") == blocked.index(client) + 1,
+                            "it to be blocked",
+                        )
             self.assertIn(b"pinned_connections", blocked[2].read())
 
 
@@ -162,7 +184,7 @@ class ManyBackends(harness.Test):
         def consume(number):
             try:
                 client = self.client()
-                keys = self.queues[number % 3:] + self.queues[:number % 3]
+                keys = self.queues[number % 3 :] + self.queues[: number % 3]
                 if number % 4 == 3:
                     keys = keys[:1]
                 while True:
@@ -207,16 +229,14 @@ class ManyBackends(harness.Test):
         with Resp(self.proxy.address()) as raw:
             raw.ask("HELLO", "3")
             raw.ask("RPUSH", b, "x", "y")
-            self.assertEqual(raw.ask("BLMPOP", "1", "3", a, b, c, "RIGHT", "COUNT", "2"),
-                             [b.encode(), [b"y", b"x"]])
+            self.assertEqual(raw.ask("BLMPOP", "1", "3", a, b, c, "RIGHT", "COUNT", "2"), [b.encode(), [b"y", b"x"]])
             self.assertEqual(raw.ask_raw("BLPOP", a, b, c, "0.05"), b"_\r\n")
 
     def test_a_push_wakes_who_waits_on_several_backends(self):
         client = self.client()
         for queue in self.queues * 2:
             got = []
-            thread = threading.Thread(
-                target=lambda: got.append(self.client().blpop(self.queues, 30)))
+            thread = threading.Thread(target=lambda: got.append(self.client().blpop(self.queues, 30)))
             thread.start()
             wait_until(lambda: b"flags=b" in self.listed(), "it to be blocked")
             client.rpush(queue, "x")
@@ -280,6 +300,7 @@ class ManyBackends(harness.Test):
             with open(self.proxy.config, "w") as file:
                 file.write(text.replace(old, new, 1))
             self.assertEqual(self.proxy.reload().returncode, 0)
+
         change("backends =", 'request_timeout = "1s"\nbackends =')
         self.ends_with(change, self.servers[0], self.queues[0])
         change('request_timeout = "1s"', 'busy_timeout = "1s"')
@@ -315,11 +336,12 @@ class ClientsThatLeave(harness.Test):
         with Resp(self.proxy.address()) as other:
             for n in range(effort(100)):
                 leaver = Resp(self.proxy.address())
-                leaver.send_raw(b"".join(
-                    encode("MULTI") + encode("SET", key, n) + encode("EXEC") for key in self.keys))
+                leaver.send_raw(b"".join(encode("MULTI") + encode("SET", key, n) + encode("EXEC") for key in self.keys))
                 leaver.close()
-                wait_until(lambda: all(other.ask("GET", key) == b"%d" % n for key in self.keys),
-                           f"the transactions of client {n}")
+                wait_until(
+                    lambda: all(other.ask("GET", key) == b"%d" % n for key in self.keys),
+                    f"the transactions of client {n}",
+                )
 
     def test_who_sends_no_more_gets_what_need_not_wait(self):
         first, second, third = self.keys

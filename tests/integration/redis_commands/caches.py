@@ -88,10 +88,12 @@ class Cache:
 
     def fill(self, keys):
         """Reads until the cache keeps all keys."""
+
         def keeps_all():
             self.read(keys)
             self.ask("PING")
             return all(key in self.kept for key in keys)
+
         wait_until(keeps_all, f"{type(self).__name__} to keep its keys")
 
 
@@ -118,16 +120,27 @@ class Rueidis(Cache):
     conda-forge do not have the library."""
 
     def connect(self, options):
-        hello, tracking, *_ = self.client.ask_all([
-            ("HELLO", "3"), ("CLIENT", "TRACKING", "ON", "OPTIN"),
-            ("CLIENT", "SETINFO", "LIB-NAME", "rueidis"), ("CLIENT", "SETINFO", "LIB-VER", "1.0.68")])
+        hello, tracking, *_ = self.client.ask_all(
+            [
+                ("HELLO", "3"),
+                ("CLIENT", "TRACKING", "ON", "OPTIN"),
+                ("CLIENT", "SETINFO", "LIB-NAME", "rueidis"),
+                ("CLIENT", "SETINFO", "LIB-VER", "1.0.68"),
+            ]
+        )
         assert hello[b"proto"] == 3 and tracking == b"OK", (hello, tracking)
         self.nodes = self.ask("CLUSTER", "SLOTS" if hello[b"version"] < b"8" else "SHARDS")
         self.failures = []
 
     def requests(self):
-        return b"".join(encode("CLIENT", "CACHING", "YES") + encode("MULTI") + encode("PTTL", key) +
-                        encode("GET", key) + encode("EXEC") for key in self.missing)
+        return b"".join(
+            encode("CLIENT", "CACHING", "YES")
+            + encode("MULTI")
+            + encode("PTTL", key)
+            + encode("GET", key)
+            + encode("EXEC")
+            for key in self.missing
+        )
 
     def take_replies(self):
         for key in self.missing:
@@ -173,9 +186,15 @@ class Load:
 
     def change(self, key):
         self.written += 1
-        return self.random.choice([("SET", key, self.written), ("SET", key, self.written),
-                                   ("APPEND", key, "+"), ("DEL", key),
-                                   ("SET", key, self.written, "PX", self.random.randint(1, 30))])
+        return self.random.choice(
+            [
+                ("SET", key, self.written),
+                ("SET", key, self.written),
+                ("APPEND", key, "+"),
+                ("DEL", key),
+                ("SET", key, self.written, "PX", self.random.randint(1, 30)),
+            ]
+        )
 
     def race(self, writers, disturb=lambda: None):
         """Changes half of the keys, each once: a second write would repair a lost invalidation."""
@@ -207,9 +226,13 @@ class Load:
             stale.clear()
             for cache in self.caches:
                 cache.listen()
-                stale.update({(type(cache).__name__, key): (value, values[key])
-                              for key, value in cache.kept.items()
-                              if value != values[key] and (also_missing or value is not None)})
+                stale.update(
+                    {
+                        (type(cache).__name__, key): (value, values[key])
+                        for key, value in cache.kept.items()
+                        if value != values[key] and (also_missing or value is not None)
+                    }
+                )
             return not stale
 
         try:

@@ -62,8 +62,9 @@ class Hello(Case):
                 server = self.redis(*options, program=program)
                 proxy = self.before(server, preconnect=False)
                 for protocol in 3, 2:
-                    self.assertEqual(list(self.hello(proxy, protocol).items()),
-                                     list(self.hello(server.address, protocol).items()))
+                    self.assertEqual(
+                        list(self.hello(proxy, protocol).items()), list(self.hello(server.address, protocol).items())
+                    )
 
     def test_hello_follows_each_upgrade_of_the_server(self):
         server = self.redis()
@@ -72,8 +73,10 @@ class Hello(Case):
             server.kill()
             server = self.redis(address=server.address, program=program)
             for proxy in eager, lazy:
-                wait_until(lambda: all(self.hello(proxy) == self.hello(server.address)
-                                       for _ in range(8)), "every worker to tell the new server")
+                wait_until(
+                    lambda: all(self.hello(proxy) == self.hello(server.address) for _ in range(8)),
+                    "every worker to tell the new server",
+                )
 
     def test_hello_tells_a_module_with_its_arguments(self):
         module = os.path.join(os.path.dirname(harness.QUORATE), "libprobe_module.so")
@@ -85,8 +88,9 @@ class Hello(Case):
 
     def test_a_mixed_pool_tells_what_holds_for_every_key(self):
         redis = self.redis(program=harness.newer_redis("8.8"))
-        north, south = (self.redis("--availability-zone", zone, program=harness.valkey())
-                        for zone in ("north", "south"))
+        north, south = (
+            self.redis("--availability-zone", zone, program=harness.valkey()) for zone in ("north", "south")
+        )
         for servers, changes in (((redis, north), {"modules": []}), ((south, north), {})):
             expected = {**self.hello(north.address), **changes}
             del expected["availability_zone"]
@@ -107,12 +111,16 @@ class Modes(Case):
 
     def test_no_touch_spares_keys_on_every_path_and_only_for_its_client(self):
         keys = [f"k{number}" for number in range(12)]
-        reads = [[("GET", "k0")], [("MGET", *keys)], [("GET", "large")],
-                 [("MULTI",), ("GET", "k1"), ("EXEC",)],
-                 [("EVAL", "return redis.call('GET', KEYS[1])", 1, "k2")],
-                 [("XREAD", "BLOCK", 1, "STREAMS", "stream", 0)],
-                 [("HELLO", 3), ("GET", "k3"), ("HELLO", 2)],
-                 [("CLIENT", "TRACKING", "ON"), ("GET", "k4"), ("CLIENT", "TRACKING", "OFF")]]
+        reads = [
+            [("GET", "k0")],
+            [("MGET", *keys)],
+            [("GET", "large")],
+            [("MULTI",), ("GET", "k1"), ("EXEC",)],
+            [("EVAL", "return redis.call('GET', KEYS[1])", 1, "k2")],
+            [("XREAD", "BLOCK", 1, "STREAMS", "stream", 0)],
+            [("HELLO", 3), ("GET", "k3"), ("HELLO", 2)],
+            [("CLIENT", "TRACKING", "ON"), ("GET", "k4"), ("CLIENT", "TRACKING", "OFF")],
+        ]
         for name, program in newest_programs():
             with self.subTest(name):
                 servers = [self.redis(*self.LFU, program=program) for _ in range(2)]
@@ -121,12 +129,13 @@ class Modes(Case):
                 self.assertEqual(quiet.ask("CLIENT", "NO-TOUCH", "ON"), b"OK")
                 for client in quiet, other:
                     client.ask("SELECT", 3)
-                other.ask_all([("SET", key, "v") for key in keys] +
-                              [("SET", "large", "v" * 300_000), ("XADD", "stream", "*", "a", 1)])
+                other.ask_all(
+                    [("SET", key, "v") for key in keys]
+                    + [("SET", "large", "v" * 300_000), ("XADD", "stream", "*", "a", 1)]
+                )
 
                 def uses():
-                    return sum(other.ask_all([("OBJECT", "FREQ", key)
-                                              for key in [*keys, "large", "stream"]]))
+                    return sum(other.ask_all([("OBJECT", "FREQ", key) for key in [*keys, "large", "stream"]]))
 
                 for commands in reads:
                     before = uses()
@@ -162,8 +171,10 @@ class Modes(Case):
     def test_no_touch_is_refused_if_a_backend_cannot_do_it(self):
         new = self.redis(program=harness.newer_redis("8.8"))
         mixed = self.before(new, self.redis())
-        wait_until(lambda: all(self.hello(mixed)["version"].startswith(b"7.0") for _ in range(8)),
-                   "both servers to be connected")
+        wait_until(
+            lambda: all(self.hello(mixed)["version"].startswith(b"7.0") for _ in range(8)),
+            "both servers to be connected",
+        )
         self.assertIn(b"unknown subcommand", self.client(mixed).ask("CLIENT", "NO-TOUCH", "ON"))
         self.client(new.address).ask("ACL", "SETUSER", "default", "-client|no-touch")
         client = self.client(self.before(new))
@@ -213,6 +224,7 @@ class Clients(Case):
 
     def outcome(self, asker, address, words):
         """Returns the replies to CLIENT LIST and KILL with a filter, and the clients that remain."""
+
         def names(reply):
             if isinstance(reply, Error):
                 return reply
@@ -220,8 +232,11 @@ class Clients(Case):
 
         clients, values = self.crowd(address)
         words = words.format(**values).split()
-        found = [names(asker.ask("CLIENT", "LIST", *words)), asker.ask("CLIENT", "KILL", *words),
-                 names(asker.ask("CLIENT", "LIST"))]
+        found = [
+            names(asker.ask("CLIENT", "LIST", *words)),
+            asker.ask("CLIENT", "KILL", *words),
+            names(asker.ask("CLIENT", "LIST")),
+        ]
         asker.ask("CLIENT", "KILL", "SKIPME", "yes")
         for client in clients.values():
             client.close()
@@ -234,8 +249,7 @@ class Clients(Case):
             askers = [self.client(address) for address in addresses]
             for words in self.FILTERS.strip().replace("\n", ";").split(";"):
                 with self.subTest(f"{name}: {words.strip()}"):
-                    expected, found = (self.outcome(asker, address, words)
-                                       for asker, address in zip(askers, addresses))
+                    expected, found = (self.outcome(asker, address, words) for asker, address in zip(askers, addresses))
                     self.assertEqual(found, expected)
 
     def test_a_line_has_the_fields_of_the_server(self):
@@ -248,8 +262,13 @@ class Clients(Case):
                     for client in clients.values():
                         self.addCleanup(client.close)
                     lines = map(fields, self.client(address).ask("CLIENT", "LIST").splitlines())
-                    lists.append({line["name"]: (list(line), [line.get(key) for key in same])
-                                  for line in lines if line["name"] in self.SETUPS})
+                    lists.append(
+                        {
+                            line["name"]: (list(line), [line.get(key) for key in same])
+                            for line in lines
+                            if line["name"] in self.SETUPS
+                        }
+                    )
                     if program == "redis-server":  # the server lacks these clients' last commands
                         del lists[-1]["library"], lists[-1]["elsewhere"]
                 self.assertEqual(lists[1], lists[0])
@@ -265,13 +284,29 @@ class Clients(Case):
         self.assertEqual(totals[1], totals[0])
 
     def test_the_newer_subcommands_answer_as_the_server_does(self):
-        commands = [one.split() for one in """
+        commands = [
+            one.split()
+            for one in """
             CLIENT NO-TOUCH; CLIENT NO-TOUCH x; CLIENT NO-TOUCH on x; client no-touch on; CLIENT NO-TOUCH off
             CLIENT CAPA; CLIENT CAPA x; CLIENT IMPORT-SOURCE on; CLIENT IMPORT-SOURCE off; CLIENT NO-SUCH
-            MULTI; CLIENT NO-TOUCH on; GET k; CLIENT CAPA redirect; EXEC; MULTI; CLIENT NO-TOUCH on; EXEC""".strip().replace("\n", ";").split(";")]
-        since_7_2 = [one.split(" ") for one in (
-            "CLIENT SETINFO lib-name", "CLIENT SETINFO x \t", "CLIENT SETINFO LIB-VER \t", "MULTI",
-            "CLIENT SETINFO lib-name py", "GET k", "EXEC", "CLIENT NO-EVICT on", "RESET")]
+            MULTI; CLIENT NO-TOUCH on; GET k; CLIENT CAPA redirect; EXEC; MULTI; CLIENT NO-TOUCH on; EXEC""".strip()
+            .replace("\n", ";")
+            .split(";")
+        ]
+        since_7_2 = [
+            one.split(" ")
+            for one in (
+                "CLIENT SETINFO lib-name",
+                "CLIENT SETINFO x \t",
+                "CLIENT SETINFO LIB-VER \t",
+                "MULTI",
+                "CLIENT SETINFO lib-name py",
+                "GET k",
+                "EXEC",
+                "CLIENT NO-EVICT on",
+                "RESET",
+            )
+        ]
         for name, program in programs():
             with self.subTest(name):
                 replies = []
@@ -283,17 +318,32 @@ class Clients(Case):
                 self.assertEqual(replies[1], replies[0])
 
     def test_the_rules_of_a_user_apply_to_the_newer_subcommands(self):
-        rules = ["+get", "+client", "+@all -client", "+@connection", "+@all -@slow", "+client|setinfo",
-                 "+@all -client|no-touch", "+client -client|setinfo -client|capa", "+client|id",
-                 "+client|setinfo -@all", "-client +@all"]
+        rules = [
+            "+get",
+            "+client",
+            "+@all -client",
+            "+@connection",
+            "+@all -@slow",
+            "+client|setinfo",
+            "+@all -client|no-touch",
+            "+client -client|setinfo -client|capa",
+            "+client|id",
+            "+client|setinfo -@all",
+            "-client +@all",
+        ]
         users = "user default on >secret ~* +@all\n" + "".join(
-            f"user u{number} on nopass ~* {rule}\n" for number, rule in enumerate(rules))
-        commands = [("CLIENT", "SETINFO", "lib-name", "py"), ("CLIENT", "NO-TOUCH", "on"),
-                    ("CLIENT", "CAPA", "redirect")]
+            f"user u{number} on nopass ~* {rule}\n" for number, rule in enumerate(rules)
+        )
+        commands = [
+            ("CLIENT", "SETINFO", "lib-name", "py"),
+            ("CLIENT", "NO-TOUCH", "on"),
+            ("CLIENT", "CAPA", "redirect"),
+        ]
         addresses = self.both(harness.valkey(), users=users)
         for login in [[("AUTH", f"u{number}", "x")] for number in range(len(rules))] + [[]]:
-            expected, found = ([reply.split()[0] for reply in self.client(address).ask_all(login + commands)]
-                               for address in addresses)
+            expected, found = (
+                [reply.split()[0] for reply in self.client(address).ask_all(login + commands)] for address in addresses
+            )
             self.assertEqual(found, expected, login)
 
     def test_a_client_of_a_unix_socket_has_its_flag(self):
@@ -308,14 +358,25 @@ class Quorum(QuorumTest):
     @slow
     def test_a_quorum_pool_tells_its_servers_and_takes_the_newer_subcommands(self):
         servers = [self.redis(program=harness.valkey()) for _ in range(3)]
-        member, = self.found("a", {"backends": [one.address for one in servers],
-                                   "consistency": "quorum", "replicas": 3})
+        (member,) = self.found(
+            "a", {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
+        )
         wait_until(lambda: self.serves(member), "the pool to serve", 30)
         with Resp(member.proxy.address()) as client:
             self.assertEqual(client.ask("HELLO", 3)[b"server"], b"valkey")
-            self.assertEqual(client.ask_all([("CLIENT", "SETINFO", "lib-name", "py"), ("CLIENT", "NO-TOUCH", "on"),
-                                             ("SET", "k", "v"), ("WATCH", "k"), ("GET", "k")]), [b"OK"] * 4 + [b"v"])
-            line = fields(client.ask("CLIENT", "LIST", "LIB-NAME", "py")[len("txt:"):])
+            self.assertEqual(
+                client.ask_all(
+                    [
+                        ("CLIENT", "SETINFO", "lib-name", "py"),
+                        ("CLIENT", "NO-TOUCH", "on"),
+                        ("SET", "k", "v"),
+                        ("WATCH", "k"),
+                        ("GET", "k"),
+                    ]
+                ),
+                [b"OK"] * 4 + [b"v"],
+            )
+            line = fields(client.ask("CLIENT", "LIST", "LIB-NAME", "py")[len("txt:") :])
             self.assertEqual((line["flags"], line["watch"]), ("T", "1"))
 
 

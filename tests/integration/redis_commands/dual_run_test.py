@@ -43,9 +43,14 @@ class DualRun:
 
     def run_type(self, kind, protocol):
         count = effort(4000)
-        works = Workload(kind, f"{SEED} {protocol} {self.count}", self.shas, self.dumps,
-                         tagged_only=self.count > 1 and kind == "transactions",
-                         may_spoil=kind != "transactions")
+        works = Workload(
+            kind,
+            f"{SEED} {protocol} {self.count}",
+            self.shas,
+            self.dumps,
+            tagged_only=self.count > 1 and kind == "transactions",
+            may_spoil=kind != "transactions",
+        )
         self.cuts = random.Random(SEED)
         self.history = []
         with Resp(self.plain.address) as plain, Resp(self.proxy.address()) as proxied:
@@ -75,7 +80,7 @@ class DualRun:
         at = 0
         while at < len(data):
             size = self.cuts.choice([1, 7, 100, 1000, 100000])
-            client.send_raw(data[at:at + size])
+            client.send_raw(data[at : at + size])
             at += size
         return [client.read_raw() for _ in commands]
 
@@ -90,8 +95,10 @@ class DualRun:
 def add_tests(cls):
     for kind in TYPES:
         for protocol in (2, 3):
+
             def test(self, kind=kind, protocol=protocol):
                 self.run_type(kind, protocol)
+
             name = f"test_{kind.replace(' ', '_')}_in_resp{protocol}_over_{cls.count}"
             setattr(cls, name, test if name == QUICK_CASE else slow(test))
     return cls

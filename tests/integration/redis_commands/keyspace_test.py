@@ -46,8 +46,7 @@ class Keyspace(harness.Test):
         for _ in self.scan("COUNT", "5"):
             self.assertLess(int(self.cursor), 2**53)
         self.assertEqual(self.client.ask("SCAN", "x"), b"ERR invalid cursor")
-        self.assertEqual(self.client.ask("SCAN", "0", "COUNT", "x"),
-                         b"ERR value is not an integer or out of range")
+        self.assertEqual(self.client.ask("SCAN", "0", "COUNT", "x"), b"ERR value is not an integer or out of range")
         self.assertEqual(self.client.ask("SCAN", str(2**53 - 1)), [b"0", []])
 
     def test_scan_finds_what_stays_while_other_keys_come_and_go(self):

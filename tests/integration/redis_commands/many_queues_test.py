@@ -38,11 +38,11 @@ class ManyQueues:
         client, producer = self.connect(proxy), self.connect(other)
         filled = sorted(random.Random(1).sample(range(len(QUEUES) - 1), 8)) + [len(QUEUES) - 1]
         for push, pop, popped in (
-                (["RPUSH", "x"], ["BLPOP", *QUEUES, "0"], [b"x"]),
-                (["RPUSH", "x"], ["BLMPOP", "0", len(QUEUES), *QUEUES, "RIGHT"], [[b"x"]]),
-                (["ZADD", "1", "x"], ["BZPOPMIN", *QUEUES, "0"], [b"x", b"1"]),
-                (["ZADD", "1", "x"], ["BZMPOP", "0", len(QUEUES), *QUEUES, "MAX", "COUNT", "2"],
-                 [[[b"x", b"1"]]])):
+            (["RPUSH", "x"], ["BLPOP", *QUEUES, "0"], [b"x"]),
+            (["RPUSH", "x"], ["BLMPOP", "0", len(QUEUES), *QUEUES, "RIGHT"], [[b"x"]]),
+            (["ZADD", "1", "x"], ["BZPOPMIN", *QUEUES, "0"], [b"x", b"1"]),
+            (["ZADD", "1", "x"], ["BZMPOP", "0", len(QUEUES), *QUEUES, "MAX", "COUNT", "2"], [[[b"x", b"1"]]]),
+        ):
             producer.ask_all([[push[0], QUEUES[number], *push[1:]] for number in reversed(filled)])
             for number in filled:
                 self.assertEqual(client.ask(*pop), [QUEUES[number], *popped])
@@ -65,6 +65,7 @@ class ManyQueues:
                     popped[int(event.data.read()[1])] += 1
                     event.data.send("BRPOP", *QUEUES, "0")
                 return sum(popped.values()) >= count
+
             wait_until(all_popped, "all elements", 60)
         self.assertEqual(popped, collections.Counter(range(count)))
         for client in clients:
@@ -84,7 +85,7 @@ class ManyQueues:
         with selectors.DefaultSelector() as ready:
             for client in clients:
                 ready.register(client.socket, selectors.EVENT_READ, client)
-            (event, _), = wait_until(lambda: ready.select(0.1), "the element")
+            ((event, _),) = wait_until(lambda: ready.select(0.1), "the element")
         self.assertEqual(event.data.read(), [QUEUES[-1], b"x"])
         self.assertIsNone(producer.ask("BRPOP", "none", "0.3"))
         used = calls(servers) - before
@@ -117,7 +118,7 @@ class ThreeBackends(ManyQueues, harness.Test):
         for server in servers:
             with Resp(server.address) as direct:
                 direct.ask("ACL", "SETUSER", "default", "-exists")
-        client, = self.block(proxy, 1)
+        (client,) = self.block(proxy, 1)
         self.connect(proxy).ask("LPUSH", QUEUES[-1], "x")
         self.assertEqual(client.read(), [QUEUES[-1], b"x"])
 

@@ -21,21 +21,56 @@ class OneBackend(harness.Test):
     """A subscriber receives the same bytes through the proxy as directly from the server."""
 
     CONVERSATIONS = [
-        [["SUBSCRIBE", "a", "b", "a"], ["PING"], ["PING", "x"], ["GET", "k"], ["CLIENT", "GETNAME"],
-         ["PSUBSCRIBE", "p*"], ["SSUBSCRIBE", "s"], ["UNSUBSCRIBE", "a", "nosuch"],
-         ["UNSUBSCRIBE", "b"], ["SUNSUBSCRIBE"], ["PUNSUBSCRIBE"], ["GET", "k"],
-         ["UNSUBSCRIBE"], ["PUNSUBSCRIBE"], ["SUNSUBSCRIBE"], ["PING"]],
-        [["SUBSCRIBE"], ["PSUBSCRIBE"], ["PUBLISH", "a"], ["SPUBLISH", "a"], ["PUBSUB"],
-         ["PUBSUB", "NOSUCH"], ["PUBSUB", "CHANNELS", "a", "b"], ["PUBSUB", "NUMPAT", "a"],
-         ["PUBSUB", "NUMSUB"], ["PUBSUB", "CHANNELS"], ["PUBSUB", "NUMPAT"],
-         ["PUBSUB", "SHARDCHANNELS", "x*"], ["PUBSUB", "SHARDNUMSUB", "a"],
-         ["PUBLISH", "a", "x"], ["SPUBLISH", "a", "x"]],
+        [
+            ["SUBSCRIBE", "a", "b", "a"],
+            ["PING"],
+            ["PING", "x"],
+            ["GET", "k"],
+            ["CLIENT", "GETNAME"],
+            ["PSUBSCRIBE", "p*"],
+            ["SSUBSCRIBE", "s"],
+            ["UNSUBSCRIBE", "a", "nosuch"],
+            ["UNSUBSCRIBE", "b"],
+            ["SUNSUBSCRIBE"],
+            ["PUNSUBSCRIBE"],
+            ["GET", "k"],
+            ["UNSUBSCRIBE"],
+            ["PUNSUBSCRIBE"],
+            ["SUNSUBSCRIBE"],
+            ["PING"],
+        ],
+        [
+            ["SUBSCRIBE"],
+            ["PSUBSCRIBE"],
+            ["PUBLISH", "a"],
+            ["SPUBLISH", "a"],
+            ["PUBSUB"],
+            ["PUBSUB", "NOSUCH"],
+            ["PUBSUB", "CHANNELS", "a", "b"],
+            ["PUBSUB", "NUMPAT", "a"],
+            ["PUBSUB", "NUMSUB"],
+            ["PUBSUB", "CHANNELS"],
+            ["PUBSUB", "NUMPAT"],
+            ["PUBSUB", "SHARDCHANNELS", "x*"],
+            ["PUBSUB", "SHARDNUMSUB", "a"],
+            ["PUBLISH", "a", "x"],
+            ["SPUBLISH", "a", "x"],
+        ],
         [["SUBSCRIBE", "a"], ["RESET"], ["GET", "k"], ["SUBSCRIBE", "a"], ["QUIT"]],
         [["SUBSCRIBE", "a"], ["NOSUCH"], ["SUBSCRIBE"], ["ECHO", "x"], ["SELECT", "1"]],
-        [["CLIENT", "TRACKING", "OFF"], ["CLIENT", "CACHING", "YES"], ["CLIENT", "TRACKINGINFO"],
-         ["CLIENT", "NO-EVICT", "ON"], ["CLIENT", "NO-EVICT", "x"], ["CLIENT", "NO-TOUCH", "ON"],
-         ["CLIENT", "REPLY", "x"], ["CLIENT", "GETREDIR"], ["CLIENT", "UNBLOCK", "999999"],
-         ["CLIENT", "UNBLOCK", "x"], ["CLIENT", "UNBLOCK", "1", "x"]],
+        [
+            ["CLIENT", "TRACKING", "OFF"],
+            ["CLIENT", "CACHING", "YES"],
+            ["CLIENT", "TRACKINGINFO"],
+            ["CLIENT", "NO-EVICT", "ON"],
+            ["CLIENT", "NO-EVICT", "x"],
+            ["CLIENT", "NO-TOUCH", "ON"],
+            ["CLIENT", "REPLY", "x"],
+            ["CLIENT", "GETREDIR"],
+            ["CLIENT", "UNBLOCK", "999999"],
+            ["CLIENT", "UNBLOCK", "x"],
+            ["CLIENT", "UNBLOCK", "1", "x"],
+        ],
     ]
 
     def test_the_replies_are_those_of_the_server_itself(self):
@@ -131,10 +166,8 @@ class ManyBackends(harness.Test):
         threads.join()
         for one in seen:
             for channel in channels:
-                numbers = [int(data) for name, data in one
-                           if name.decode() == channel and data != b"end"]
-                self.assertEqual(numbers, [n for n in range(rounds)
-                                           if channels[n % len(channels)] == channel])
+                numbers = [int(data) for name, data in one if name.decode() == channel and data != b"end"]
+                self.assertEqual(numbers, [n for n in range(rounds) if channels[n % len(channels)] == channel])
 
     def test_a_message_arrives_wherever_it_is_published(self):
         """Sends PUBLISH in a transaction, in a script, and directly to a backend."""
@@ -242,6 +275,7 @@ class ManyBackends(harness.Test):
                     return client.ask("SUBSCRIBE", by_owner[0][0])[0] == b"subscribe"
                 except EOFError:
                     return False
+
         self.servers[0].start()
         wait_until(subscribes, "the backend to be used again")
 
@@ -257,8 +291,7 @@ class Bounds(harness.Test):
         clients = []
         self.addCleanup(lambda: [client.close() for client in clients])
         for begin in range(0, count, 200):
-            batch = [Resp(proxy.address(), timeout=120)
-                     for _ in range(min(200, count - begin))]
+            batch = [Resp(proxy.address(), timeout=120) for _ in range(min(200, count - begin))]
             clients += batch
             for client in batch:
                 client.send("SUBSCRIBE", "everybody")

@@ -24,11 +24,17 @@ class AnyPool:
         return client
 
     def caches(self, address):
-        return [Cache(self, address), Rueidis(self, address), MgetCache(self, address),
-                RedirectedCache(self, address), Cache(self, address, "BCAST", "PREFIX", "key:")]
+        return [
+            Cache(self, address),
+            Rueidis(self, address),
+            MgetCache(self, address),
+            RedirectedCache(self, address),
+            Cache(self, address, "BCAST", "PREFIX", "key:"),
+        ]
 
     def check_modes(self, address, writer):
         """All keys share a slot, so an invalidation that must not come would precede the last."""
+
         def write(*keys):
             for key in keys:
                 self.assertEqual(writer.ask("SET", key, "x"), b"OK")
@@ -62,8 +68,7 @@ class AnyPool:
 
         for prefixes, others in ((["PREFIX", "{all}a"], set()), ([], {b"{all}b"})):
             cache = RedirectedCache(self, address, "BCAST", *prefixes)
-            self.assertEqual(cache.ask("CLIENT", "GETREDIR"),
-                             cache.ask("CLIENT", "TRACKINGINFO")[3])
+            self.assertEqual(cache.ask("CLIENT", "GETREDIR"), cache.ask("CLIENT", "TRACKINGINFO")[3])
             write("{all}b", "{all}a1")
             told = {key for key in cache.wait_for(b"{all}a1") if key != b"{all}a1"}
             self.assertEqual({key for key in told if key.startswith(b"{all}")}, others)
@@ -102,8 +107,10 @@ class AnyPool:
         for cache in load.caches:
             cache.fill(KEYS)
         self.assertGreater(load.compared, 200)
-        print(f"{load.written} writes, {load.compared} cached values compared, "
-              f"{sum(len(cache.told) for cache in load.caches)} invalidations")
+        print(
+            f"{load.written} writes, {load.compared} cached values compared, "
+            f"{sum(len(cache.told) for cache in load.caches)} invalidations"
+        )
 
 
 class InQuorumPool(AnyPool, QuorumTest):
@@ -130,22 +137,58 @@ class InQuorumPool(AnyPool, QuorumTest):
         members, _ = self.quorum(proxies="a", emulate_cluster=True)
         address, server = members[0].proxy.address(), self.redis()
         self.check_rueidis(address, self.client(address), True)
-        options = ["", "BCAST", "OPTIN", "OPTOUT", "OPTIN OPTOUT", "BCAST OPTIN", "PREFIX a", "NOLOOP",
-                   "BCAST PREFIX a", "BCAST PREFIX ab", "BCAST PREFIX b PREFIX bc"]
+        options = [
+            "",
+            "BCAST",
+            "OPTIN",
+            "OPTOUT",
+            "OPTIN OPTOUT",
+            "BCAST OPTIN",
+            "PREFIX a",
+            "NOLOOP",
+            "BCAST PREFIX a",
+            "BCAST PREFIX ab",
+            "BCAST PREFIX b PREFIX bc",
+        ]
         with Resp(address) as pool, Resp(server.address) as plain:
             for first in options:
                 for second in options:
-                    commands = [("CLIENT", "TRACKING", "ON", *first.split()),
-                                ("CLIENT", "TRACKING", "ON", *second.split()),
-                                ("CLIENT", "TRACKINGINFO"), ("CLIENT", "CACHING", "YES"),
-                                ("CLIENT", "GETREDIR"), ("CLIENT", "TRACKING", "OFF")]
+                    commands = [
+                        ("CLIENT", "TRACKING", "ON", *first.split()),
+                        ("CLIENT", "TRACKING", "ON", *second.split()),
+                        ("CLIENT", "TRACKINGINFO"),
+                        ("CLIENT", "CACHING", "YES"),
+                        ("CLIENT", "GETREDIR"),
+                        ("CLIENT", "TRACKING", "OFF"),
+                    ]
                     self.assertEqual(pool.ask_all(commands), plain.ask_all(commands), commands)
-            data = [("SET", "s", "text"), ("HSET", "h", "f", "1"), ("ZADD", "z", "1.5", "m"),
-                    ("RPUSH", "l", "a", "b"), ("SADD", "e", "m"), ("XADD", "x", "1-1", "f", "v")]
+            data = [
+                ("SET", "s", "text"),
+                ("HSET", "h", "f", "1"),
+                ("ZADD", "z", "1.5", "m"),
+                ("RPUSH", "l", "a", "b"),
+                ("SADD", "e", "m"),
+                ("XADD", "x", "1-1", "f", "v"),
+            ]
             self.assertEqual(pool.ask_all(data), plain.ask_all(data))
-            reads = ["GET k", "MGET k", "MGET k k", "HGETALL k", "HMGET k f g", "ZSCORE k m", "TYPE k",
-                     "ZRANGE k 0 -1 WITHSCORES", "LRANGE k 0 -1", "LRANGE k a b", "SMEMBERS k",
-                     "STRLEN k", "XRANGE k - +", "XREAD STREAMS k 0", "EXISTS k k", "HSCAN k 0"]
+            reads = [
+                "GET k",
+                "MGET k",
+                "MGET k k",
+                "HGETALL k",
+                "HMGET k f g",
+                "ZSCORE k m",
+                "TYPE k",
+                "ZRANGE k 0 -1 WITHSCORES",
+                "LRANGE k 0 -1",
+                "LRANGE k a b",
+                "SMEMBERS k",
+                "STRLEN k",
+                "XRANGE k - +",
+                "XREAD STREAMS k 0",
+                "EXISTS k k",
+                "HSCAN k 0",
+            ]
             for protocol in "23":
                 pool.ask("HELLO", protocol)
                 plain.ask("HELLO", protocol)
@@ -164,9 +207,10 @@ class InQuorumPool(AnyPool, QuorumTest):
             self.assertEqual(cache.kept, {})
         long = b"k" * 20_000
         for key, commands in (
-                (b"s", [("EVAL_RO", "return redis.call('get', KEYS[1])", 1, "s")]),
-                (b"t", [("MULTI",), ("GET", "t"), ("STRLEN", "t"), ("EXEC",)]),
-                (long, [("GET", long)])):
+            (b"s", [("EVAL_RO", "return redis.call('get', KEYS[1])", 1, "s")]),
+            (b"t", [("MULTI",), ("GET", "t"), ("STRLEN", "t"), ("EXEC",)]),
+            (long, [("GET", long)]),
+        ):
             cache.told.clear()
             for words in commands:
                 self.assertNotIsInstance(cache.ask(*words), Error)
@@ -180,7 +224,7 @@ class InQuorumPool(AnyPool, QuorumTest):
         modest.fill([b"k"])
         keys = [b"%016000d" % i for i in range(2200)]  # 32 MiB are enough for 2,046
         for begin in range(0, len(keys), 20):
-            greedy.read(keys[begin:begin + 20])
+            greedy.read(keys[begin : begin + 20])
         greedy.wait_for(keys[100])
         self.assertTrue(1000 < len(greedy.kept) <= 2100, len(greedy.kept))
         self.assertEqual((modest.ask("PING"), modest.kept), (b"PONG", {b"k": None}))
@@ -204,8 +248,12 @@ class InQuorumPool(AnyPool, QuorumTest):
                 sleepers.pop().close()
 
         def wait_until_healthy():
-            wait_until(lambda: all(members[1].state(one.address) == "up" for one in servers) and
-                       all(self.serves(one) for one in members), "the pool to be whole", 60)
+            wait_until(
+                lambda: all(members[1].state(one.address) == "up" for one in servers)
+                and all(self.serves(one) for one in members),
+                "the pool to be whole",
+                60,
+            )
 
         def kill_connections():
             for server in servers:
@@ -230,12 +278,13 @@ class InQuorumPool(AnyPool, QuorumTest):
             writers.append(self.client(members[2].proxy.address()))
             rounds("new owners", 2)
             servers.append(self.redis())
-            self.ok(members[1].cli("backend", "replace", servers.pop(0).address,
-                                   servers[-1].address, "--yes"))
+            self.ok(members[1].cli("backend", "replace", servers.pop(0).address, servers[-1].address, "--yes"))
             rounds("a replaced server", 2, slow_down)
             with Resp(servers[-1].address) as direct:
-                wait_until(lambda: b"tracking_total_prefixes:1" in direct.ask("INFO", "stats"),
-                           "BCAST to listen to the new server")
+                wait_until(
+                    lambda: b"tracking_total_prefixes:1" in direct.ask("INFO", "stats"),
+                    "BCAST to listen to the new server",
+                )
         self.check_that_values_are_kept(load)
 
 
@@ -300,8 +349,7 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
             for half in (keys[:3], keys[3:]):
                 load.race(writers)
                 for key in half:
-                    self.clients[source].ask("MIGRATE", harness.HOST, self.nodes[target].port, key, 0,
-                                             5000)
+                    self.clients[source].ask("MIGRATE", harness.HOST, self.nodes[target].port, key, 0, 5000)
             load.race(writers)
             load.judge(writers[0], "the keys have moved", also_missing=False)
             for key in keys:
@@ -314,11 +362,9 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
         writers[0].ask("FLUSHALL")
         load.judge(writers[0], "FLUSHALL")
         # A node ignores the failover of a replica that it does not know yet, or of an old epoch.
-        wait_until(lambda: len({self.roles(one) for one in self.clients}) == 1,
-                   "the nodes to agree on their roles", 40)
+        wait_until(lambda: len({self.roles(one) for one in self.clients}) == 1, "the nodes to agree on their roles", 40)
         self.assertEqual(self.clients[3].ask("CLUSTER", "FAILOVER"), b"OK")
-        wait_until(lambda: load.race(writers) or self.clients[3].ask("ROLE")[0] == b"master",
-                   "the planned failover")
+        wait_until(lambda: load.race(writers) or self.clients[3].ask("ROLE")[0] == b"master", "the planned failover")
         round_with("a planned failover")
         self.nodes[1].kill()
         self.assertEqual(self.clients[4].ask("CLUSTER", "FAILOVER", "TAKEOVER"), b"OK")

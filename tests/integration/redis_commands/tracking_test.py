@@ -185,8 +185,7 @@ class Redirected(harness.Test):
                         if protocol == "2":
                             listener.ask("SUBSCRIBE", "__redis__:invalidate")
                         client.ask("HELLO", "3")
-                        self.assertEqual(client.ask("CLIENT", "TRACKING", "ON", "REDIRECT", name),
-                                         b"OK")
+                        self.assertEqual(client.ask("CLIENT", "TRACKING", "ON", "REDIRECT", name), b"OK")
                         client.ask("GET", "k")
                         writer.ask("SET", "k", number)
                         told = listener.read()
@@ -194,12 +193,10 @@ class Redirected(harness.Test):
                         self.assertEqual(isinstance(told, Push), protocol == "3")
                         client.ask("GET", "k")
                         listener.close()
-                        wait_until(lambda: writer.ask("CLIENT", "LIST", "ID", name) == b"",
-                                   "the listener to be gone")
+                        wait_until(lambda: writer.ask("CLIENT", "LIST", "ID", name) == b"", "the listener to be gone")
                         writer.ask("SET", "k", "x")
                         self.assertEqual(client.read(), Push([b"tracking-redir-broken", name]))
-                        self.assertIn(b"broken_redirect",
-                                      client.ask("CLIENT", "TRACKINGINFO")[b"flags"])
+                        self.assertIn(b"broken_redirect", client.ask("CLIENT", "TRACKINGINFO")[b"flags"])
 
 
 class LostBackends(harness.Test):
@@ -223,8 +220,9 @@ class LostBackends(harness.Test):
     def test_keys_that_move_back_to_a_backend_are_invalid(self):
         """Another backend serves the ejected backend's keys, but sees no writes after the
         return."""
-        proxy, servers = self.redis_pool(3, workers=1, on_eject="rehash", eject_after=1,
-                                         probe_interval="100ms", probe_timeout="100ms")
+        proxy, servers = self.redis_pool(
+            3, workers=1, on_eject="rehash", eject_after=1, probe_interval="100ms", probe_timeout="100ms"
+        )
         key = self.keys_by_owner(proxy, servers, 1)[0][0]
         cache = Cache(proxy.address())
         self.addCleanup(cache.client.close)
@@ -236,8 +234,10 @@ class LostBackends(harness.Test):
             before = cache.flushed
             servers[0].start()
             wait_until(lambda: proxy.backend_state(servers[0].address) == "up", "the backend")
-            wait_until(lambda: writer.ask("SET", key, "back") and cache.read("other")
-                       and cache.flushed > before, "the invalidation")
+            wait_until(
+                lambda: writer.ask("SET", key, "back") and cache.read("other") and cache.flushed > before,
+                "the invalidation",
+            )
         self.assertNotIn(key, cache.kept)
 
     def test_bcast_hears_of_a_backend_that_was_away(self):

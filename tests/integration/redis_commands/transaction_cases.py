@@ -34,8 +34,9 @@ class Transactions:
                 direct.ask("SCRIPT", "FLUSH")
 
     def test_reset_behind_a_transaction_takes_nothing_back(self):
-        replies = self.client.ask_all([["MULTI"], ["SET", "a", "1"], ["EXEC"], ["RESET"],
-                                       ["GET", "a"], ["WATCH", "a"], ["RESET"]])
+        replies = self.client.ask_all(
+            [["MULTI"], ["SET", "a", "1"], ["EXEC"], ["RESET"], ["GET", "a"], ["WATCH", "a"], ["RESET"]]
+        )
         self.assertEqual(replies, [b"OK", b"QUEUED", [b"OK"], b"RESET", b"1", b"OK", b"RESET"])
 
     def test_exec_with_an_argument_ends_the_transaction(self):
@@ -45,8 +46,7 @@ class Transactions:
 
     def test_thousands_of_commands_without_a_key(self):
         count = effort(5000)
-        self.assertEqual(self.execute(*[["PUBLISH", "channel", i] for i in range(count)]),
-                         [0] * count)
+        self.assertEqual(self.execute(*[["PUBLISH", "channel", i] for i in range(count)]), [0] * count)
 
     def test_scripts_without_keys(self):
         first, second = "return 1", "return 'second'"
@@ -55,14 +55,12 @@ class Transactions:
         self.assertEqual(self.execute(["EVAL", second, 0]), [b"second"])
         for i in range(10):
             self.assertEqual(self.client.ask("EVALSHA", name_of(second), 1, f"k{i}"), b"second")
-            self.assertEqual(self.execute(["EVALSHA", name_of(second), 0], ["GET", f"k{i}"]),
-                             [b"second", None])
+            self.assertEqual(self.execute(["EVALSHA", name_of(second), 0], ["GET", f"k{i}"]), [b"second", None])
 
     def test_a_script_that_is_loaded_in_a_transaction(self):
         script = "return KEYS[1]"
         name = name_of(script)
-        self.assertEqual(self.execute(["SCRIPT", "LOAD", script], ["EVALSHA", name, 1, "a"]),
-                         [name.encode(), b"a"])
+        self.assertEqual(self.execute(["SCRIPT", "LOAD", script], ["EVALSHA", name, 1, "a"]), [name.encode(), b"a"])
         for i in range(10):
             self.assertEqual(self.client.ask("EVALSHA", name, 1, f"k{i}"), b"k%d" % i)
 
@@ -71,8 +69,7 @@ class OverOneBackend(Transactions, harness.Test):
     count = 1
 
     def test_what_is_about_the_whole_keyspace_is_queued(self):
-        self.assertEqual(self.execute(["SET", "a", 1], ["DBSIZE"], ["FLUSHALL"], ["DBSIZE"]),
-                         [b"OK", 1, b"OK", 0])
+        self.assertEqual(self.execute(["SET", "a", 1], ["DBSIZE"], ["FLUSHALL"], ["DBSIZE"]), [b"OK", 1, b"OK", 0])
 
     def test_script_flush_is_the_proxys_too(self):
         self.client.ask("EVAL", "return 1", 0)
@@ -85,8 +82,17 @@ class OverThreeBackends(Transactions, harness.Test):
 
     def test_what_is_about_the_whole_keyspace_is_refused(self):
         self.client.ask_all([["SET", f"k{i}", 1] for i in range(20)])
-        for words in (["DBSIZE"], ["FLUSHDB"], ["FLUSHALL"], ["KEYS", "*"], ["SCAN", 0],
-                      ["RANDOMKEY"], ["SWAPDB", 0, 1], ["SCRIPT", "FLUSH"], ["FUNCTION", "FLUSH"]):
+        for words in (
+            ["DBSIZE"],
+            ["FLUSHDB"],
+            ["FLUSHALL"],
+            ["KEYS", "*"],
+            ["SCAN", 0],
+            ["RANDOMKEY"],
+            ["SWAPDB", 0, 1],
+            ["SCRIPT", "FLUSH"],
+            ["FUNCTION", "FLUSH"],
+        ):
             with self.subTest(words):
                 replies = self.client.ask_all([["MULTI"], ["SET", "k1", 2], words, ["EXEC"]])
                 self.assertIsInstance(replies[2], Error)

@@ -4,9 +4,15 @@ import harness
 from harness import HOST, free_port, newer_redis, slow, wait_until
 from harness.resp import Error, Resp
 
-DATA = [("RPUSH", "{t}list", 1, 2, 3), ("MSET", "{t}w_1", 30, "{t}w_2", 20, "{t}w_3", 10),
-        ("HSET", "x{t}h_1", "f", "one"), ("RPUSH", "t", 1, 2, 3)]
-SORTS = [line.split() for line in """
+DATA = [
+    ("RPUSH", "{t}list", 1, 2, 3),
+    ("MSET", "{t}w_1", 30, "{t}w_2", 20, "{t}w_3", 10),
+    ("HSET", "x{t}h_1", "f", "one"),
+    ("RPUSH", "t", 1, 2, 3),
+]
+SORTS = [
+    line.split()
+    for line in """
     {t}list BY nosort
     {t}list GET # DESC
     {t}list BY {t}w_* GET {t}w_* GET x{t}h_*->f
@@ -19,14 +25,22 @@ SORTS = [line.split() for line in """
     {t}list BY {}{t}*
     {t}list LIMIT 0 1 ALPHA GET *
     t BY t*
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 
 
 class Sort(harness.Test):
     @slow
     def test_several_backends_refuse_the_patterns_that_a_redis_cluster_refuses(self):
-        node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
-                          "--cluster-announce-ip", HOST, program=newer_redis("8.8"))
+        node = self.redis(
+            "--cluster-enabled",
+            "yes",
+            "--cluster-port",
+            str(free_port()),
+            "--cluster-announce-ip",
+            HOST,
+            program=newer_redis("8.8"),
+        )
         cluster = self.enterContext(Resp(node.address))
         cluster.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         client = self.enterContext(Resp(self.redis_pool()[0].address()))
@@ -64,12 +78,36 @@ class Sort(harness.Test):
 
 NON_LOCAL = b"Script attempted to access a non local key"
 ANY_CALL = "return redis.call(unpack(ARGV))"
-LOCAL_CALLS = ["SET {t}a 1", "GET t", "DEL {t}a x{t}b", "MSET {t}a 1 {t}b 2", "RENAME {t}a {t}c", "PING",
-               "ZUNIONSTORE {t}z 1 {t}y", "OBJECT ENCODING {t}b", "SORT {t}l BY {t}w_* GET #", "KEYS {t}b*",
-               "PUBLISH channel m"]
-OTHER_CALLS = ["SET a 1", "GET {}{t}", "GET {u}{t}", "DEL {t}a b", "MSET {t}a 1 b 2", "RENAME {t}b c",
-               "ZUNIONSTORE {t}z 1 y", "OBJECT ENCODING b", "SORT {t}l BY w_*", "SORT {t}l STORE out",
-               "KEYS t*", "KEYS ?{t}", "SCAN 0", "DBSIZE", "FLUSHDB"]
+LOCAL_CALLS = [
+    "SET {t}a 1",
+    "GET t",
+    "DEL {t}a x{t}b",
+    "MSET {t}a 1 {t}b 2",
+    "RENAME {t}a {t}c",
+    "PING",
+    "ZUNIONSTORE {t}z 1 {t}y",
+    "OBJECT ENCODING {t}b",
+    "SORT {t}l BY {t}w_* GET #",
+    "KEYS {t}b*",
+    "PUBLISH channel m",
+]
+OTHER_CALLS = [
+    "SET a 1",
+    "GET {}{t}",
+    "GET {u}{t}",
+    "DEL {t}a b",
+    "MSET {t}a 1 b 2",
+    "RENAME {t}b c",
+    "ZUNIONSTORE {t}z 1 y",
+    "OBJECT ENCODING b",
+    "SORT {t}l BY w_*",
+    "SORT {t}l STORE out",
+    "KEYS t*",
+    "KEYS ?{t}",
+    "SCAN 0",
+    "DBSIZE",
+    "FLUSHDB",
+]
 
 
 class PlacementGuard(harness.Test):
@@ -81,10 +119,16 @@ class PlacementGuard(harness.Test):
     def check_calls(self, client, functions=True):
         for line in LOCAL_CALLS + OTHER_CALLS:
             spelled = f"return redis.pcall({str(line.split())[1:-1]})"
-            calls = [("EVAL", ANY_CALL), ("EVAL", "#!lua\n" + spelled), ("EVALSHA", client.ask("SCRIPT", "LOAD", spelled))]
+            calls = [
+                ("EVAL", ANY_CALL),
+                ("EVAL", "#!lua\n" + spelled),
+                ("EVALSHA", client.ask("SCRIPT", "LOAD", spelled)),
+            ]
             if functions:
-                code = (f"#!lua name=l\nredis.register_function('f', function() {spelled} end)\n"
-                        f"redis.register_function{{function_name='g', callback=function(_, ARGV) {ANY_CALL} end}}")
+                code = (
+                    f"#!lua name=l\nredis.register_function('f', function() {spelled} end)\n"
+                    f"redis.register_function{{function_name='g', callback=function(_, ARGV) {ANY_CALL} end}}"
+                )
                 self.assertEqual(client.ask("FUNCTION", "LOAD", "REPLACE", code), b"l")
                 self.assertEqual(client.ask("FUNCTION", "LIST", "WITHCODE")[0][-1], code.encode())
                 calls += [("FCALL", "f"), ("FCALL", "g")]
@@ -115,9 +159,17 @@ class PlacementGuard(harness.Test):
     def test_a_script_without_keys_runs_where_its_key_lives(self):
         client = self.connect()
         for i in range(20):
-            self.assertEqual(client.ask_all([
-                ("EVAL", "return redis.call('INCR', ARGV[1]) + #KEYS", 0, f"k{i}"), ("GET", f"k{i}"),
-                ("EVAL", ANY_CALL, 0, "INCR", f"{{{i}}}"), ("GET", f"{{{i}}}")]), [1, b"1"] * 2)
+            self.assertEqual(
+                client.ask_all(
+                    [
+                        ("EVAL", "return redis.call('INCR', ARGV[1]) + #KEYS", 0, f"k{i}"),
+                        ("GET", f"k{i}"),
+                        ("EVAL", ANY_CALL, 0, "INCR", f"{{{i}}}"),
+                        ("GET", f"{{{i}}}"),
+                    ]
+                ),
+                [1, b"1"] * 2,
+            )
         self.assertIn(NON_LOCAL, client.ask("EVAL", ANY_CALL, 0, "GET", "k"))
 
     def test_evalsha_needs_a_script_that_the_proxy_has_seen(self):
@@ -136,8 +188,12 @@ class PlacementGuard(harness.Test):
         self.assertEqual(first.ask_all([("EVAL", ANY_CALL, *call[2:]), call]), [4, 5])
 
     def test_a_key_that_a_rule_puts_into_another_pool_is_not_local(self):
-        proxy = self.quorate({"p": {"backends": [self.redis().address], "rule": [{"prefix": "o:", "pool": "o"}]},
-                              "o": {"backends": [self.redis().address]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [self.redis().address], "rule": [{"prefix": "o:", "pool": "o"}]},
+                "o": {"backends": [self.redis().address]},
+            }
+        )
         with Resp(proxy.address()) as client:
             self.assertEqual(client.ask("EVAL", ANY_CALL, 1, "k", "INCR", "other"), 1)
             self.assertIn(NON_LOCAL, client.ask("EVAL", ANY_CALL, 1, "k", "INCR", "o:k"))
@@ -146,9 +202,10 @@ class PlacementGuard(harness.Test):
 class Scripts(harness.Test):
     def counted(self, proxy, client, *calls):
         """Returns how many of the calls name no key, and how many show an undeclared key."""
+
         def figures():
-            return [proxy.metric(f"quorate_scripts_{name}_keys_total")
-                    for name in ("without", "with_undeclared")]
+            return [proxy.metric(f"quorate_scripts_{name}_keys_total") for name in ("without", "with_undeclared")]
+
         before = figures()
         client.ask_all(calls)
         return [after - earlier for after, earlier in zip(figures(), before)]
@@ -159,19 +216,20 @@ class Scripts(harness.Test):
         get = "return redis.call('GET', %s)".__mod__
         sort = "return redis.call('SORT_RO', KEYS[1], %s)".__mod__
         for want, script, *words in (
-                ([0, 1], sort("'BY', 'w_*', 'GET', 'w_*'"), 1, "k"),
-                ([0, 1], sort("'LIMIT', 0, 1, 'GET', ARGV[1]"), 1, "{k}", "*{k}"),
-                ([0, 0], sort("'BY', 'nosort', 'GET', '#'"), 1, "k"),
-                ([0, 0], sort("'BY', KEYS[1] .. ':w_*->f'"), 1, "{k}"),
-                ([1, 0], "return 1", 0),
-                ([1, 1], get("'other'"), 0),
-                ([0, 0], get("KEYS[1]"), 1, "k"),
-                ([0, 1], get("ARGV[1]"), 1, "k", "other"),
-                ([0, 0], get("ARGV[1]"), 1, "k", "k"),
-                ([0, 1], get("KEYS[1] .. ':more'"), 1, "k"),
-                ([0, 0], get("KEYS[1] .. ':more'"), 1, "{k}"),
-                ([0, 1], get("'user:' .. math.random(9)"), 1, "k"),
-                ([0, 0], get("ARGV[1] .. math.random(9)"), 1, "{q}:wait", "{q}:")):
+            ([0, 1], sort("'BY', 'w_*', 'GET', 'w_*'"), 1, "k"),
+            ([0, 1], sort("'LIMIT', 0, 1, 'GET', ARGV[1]"), 1, "{k}", "*{k}"),
+            ([0, 0], sort("'BY', 'nosort', 'GET', '#'"), 1, "k"),
+            ([0, 0], sort("'BY', KEYS[1] .. ':w_*->f'"), 1, "{k}"),
+            ([1, 0], "return 1", 0),
+            ([1, 1], get("'other'"), 0),
+            ([0, 0], get("KEYS[1]"), 1, "k"),
+            ([0, 1], get("ARGV[1]"), 1, "k", "other"),
+            ([0, 0], get("ARGV[1]"), 1, "k", "k"),
+            ([0, 1], get("KEYS[1] .. ':more'"), 1, "k"),
+            ([0, 0], get("KEYS[1] .. ':more'"), 1, "{k}"),
+            ([0, 1], get("'user:' .. math.random(9)"), 1, "k"),
+            ([0, 0], get("ARGV[1] .. math.random(9)"), 1, "{q}:wait", "{q}:"),
+        ):
             sha = client.ask("SCRIPT", "LOAD", script)
             for call in (["EVAL", script, *words], ["EVALSHA_RO", sha, *words]):
                 self.assertEqual(self.counted(proxy, client, call), want, call)

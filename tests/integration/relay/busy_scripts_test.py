@@ -14,13 +14,17 @@ from limits.hoarders import Neighbour
 LOOP = "while true do end"
 WRITING_LOOP = "redis.call('incr', KEYS[1]) while true do end"
 INNOCENT = "return redis.call('incr', KEYS[1])"
-LIBRARY = ("#!lua name=loops\nredis.register_function('spin', function() while true do end end)\n"
-           "redis.register_function('fine', function() return 1 end)")
+LIBRARY = (
+    "#!lua name=loops\nredis.register_function('spin', function() while true do end end)\n"
+    "redis.register_function('fine', function() return 1 end)"
+)
 # The servers stay silent for longer than the proxies wait. With the defaults, both times are 5 s.
 SERVER = ("--busy-reply-threshold", "1000")
 POOL = {"busy_timeout": "500ms"}
-USERS = "\n".join(f"user {name} on {login} ~* &* +@all" for name, login in
-                  (("default", "nopass"), ("app", ">secret"), ("bank", ">secret")))
+USERS = "\n".join(
+    f"user {name} on {login} ~* &* +@all"
+    for name, login in (("default", "nopass"), ("app", ">secret"), ("bank", ">secret"))
+)
 SHARED = "while ARGV[1] == 'loop' do end return 1"
 
 
@@ -51,10 +55,12 @@ class BusyScripts(ShardsTest, QuorumTest):
 
     def serves_scripts(self, member, key="other"):
         with Resp(member.proxy.address()) as client:
+
             def runs():
                 reply = client.ask("EVAL", INNOCENT, 1, key)
                 self.assertNotIn(b"is refused", reply if isinstance(reply, Error) else b"")
                 return isinstance(reply, int)
+
             wait_until(runs, "an innocent script to run")
 
     def status(self, member):
@@ -68,8 +74,15 @@ class BusyScripts(ShardsTest, QuorumTest):
             self.serves_scripts(member)
         refusal = self.retry_until_refused(members, "EVAL", WRITING_LOOP, 1, "k")
         self.assertIn(f"quorate script allow {name_of(WRITING_LOOP)} -p p", refusal)
-        self.assertTrue(self.is_refused(members[1], "EVALSHA", Resp(members[1].proxy.address()).ask(
-            "SCRIPT", "LOAD", WRITING_LOOP), 1, "elsewhere"))
+        self.assertTrue(
+            self.is_refused(
+                members[1],
+                "EVALSHA",
+                Resp(members[1].proxy.address()).ask("SCRIPT", "LOAD", WRITING_LOOP),
+                1,
+                "elsewhere",
+            )
+        )
         (taken,) = filter(is_busy, servers)
         self.assertTrue(Resp(members[2].proxy.address()).ask("SCRIPT", "KILL").startswith(b"UNKILLABLE"))
         for member in members:
@@ -109,8 +122,10 @@ class BusyScripts(ShardsTest, QuorumTest):
 
     @slow
     def test_shards_the_promoted_replica_is_spared_and_the_kill_reaches_the_former_primary(self):
-        calls = {"async": ([("EVAL_RO", LOOP, 1, "k")], "SCRIPT"),
-                 "all": ([("MULTI",), ("FCALL", "spin", 1, "k"), ("EXEC",)], "FUNCTION")}
+        calls = {
+            "async": ([("EVAL_RO", LOOP, 1, "k")], "SCRIPT"),
+            "all": ([("MULTI",), ("FCALL", "spin", 1, "k"), ("EXEC",)], "FUNCTION"),
+        }
         for names, (mode, (commands, kind)) in zip(("abc", "def"), calls.items()):
             with self.subTest(mode):
                 (servers,) = self.shard_servers(options=SERVER)
@@ -139,7 +154,12 @@ class BusyScripts(ShardsTest, QuorumTest):
     def check_one_user_is_refused(self, members, servers):
         """The script of user app blocks a server. Returns when it has been killed."""
         for member in members:
-            self.assertEqual(self.login(member, "bank").ask_all([("EVAL", SHARED, 1, "k", "end"), ("EVAL", INNOCENT, 1, member.name)]), [1, 1])
+            self.assertEqual(
+                self.login(member, "bank").ask_all(
+                    [("EVAL", SHARED, 1, "k", "end"), ("EVAL", INNOCENT, 1, member.name)]
+                ),
+                [1, 1],
+            )
         self.login(members[0], "app").send("EVAL", SHARED, 1, "k", "loop")
         for member in members:
             wait_until(lambda: "new scripts are refused for the user of" in self.status(member), "status to tell")
@@ -226,8 +246,16 @@ class BusyScripts(ShardsTest, QuorumTest):
     def test_rehash_innocent_scripts_before_behind_and_beside_the_loop_go_on(self):
         servers = [self.redis(*SERVER, "--requirepass", "secret") for _ in range(3)]
         backends = [{"address": one.address, "password": "secret", "db": 2} for one in servers]  # SELECT gets -BUSY
-        proxy = self.quorate({"p": {"backends": backends, "on_eject": "rehash",
-                                    "users": "user default on nopass ~* &* +@all -@dangerous", **POOL}})
+        proxy = self.quorate(
+            {
+                "p": {
+                    "backends": backends,
+                    "on_eject": "rehash",
+                    "users": "user default on nopass ~* &* +@all -@dangerous",
+                    **POOL,
+                }
+            }
+        )
         refusals = []
 
         def call(script):

@@ -56,8 +56,7 @@ class CutReplies(harness.Test):
             self.assertEqual(replies.readline(), b"STORED\r\n")
             client.sendall(b"get %s %s\r\nquit\r\n" % (key, other))
             reply = replies.read()
-        self.assertTrue(reply == b"VALUE %s 0 %d\r\n%s\r\nEND\r\n" % (key, len(VALUE), VALUE),
-                        reply[:100])
+        self.assertTrue(reply == b"VALUE %s 0 %d\r\n%s\r\nEND\r\n" % (key, len(VALUE), VALUE), reply[:100])
         self.assertTrue(self.cutter.has_cut)
 
 

@@ -55,9 +55,18 @@ class Redis(ReplayTest):
         client, selected = self.client(proxy), self.client(proxy)
         self.assertEqual(self.read(selected, "SELECT", 3), b"OK")
         cable.cut()
-        self.assert_fail(client.ask_all([
-            ("DEL", keys[0]), ("DEL", keys[0]), ("UNLINK", keys[1]), ("DEL", others[0], keys[2], plain),
-            ("QUORATE", "PREPARE", keys[3]), ("QUORATE", "RELEASE", keys[4], "0" * 32)]))
+        self.assert_fail(
+            client.ask_all(
+                [
+                    ("DEL", keys[0]),
+                    ("DEL", keys[0]),
+                    ("UNLINK", keys[1]),
+                    ("DEL", others[0], keys[2], plain),
+                    ("QUORATE", "PREPARE", keys[3]),
+                    ("QUORATE", "RELEASE", keys[4], "0" * 32),
+                ]
+            )
+        )
         self.assert_fail(client.ask_all([("MULTI",), ("GET", keys[5]), ("DEL", keys[5]), ("EXEC",)])[-1:])
         client.send("CLIENT", "REPLY", "SKIP")
         client.send("DEL", keys[6])
@@ -86,8 +95,9 @@ class Redis(ReplayTest):
         self.assertGreater(int(ask(server, "HGET", "~q:lease:u:3", "doubt")), 0, "the lease is revoked")
 
     def test_the_near_cache_neither_keeps_nor_fetches_a_key_whose_delete_is_kept(self):
-        proxy, (server,) = self.redis_pool(1, request_timeout="300ms", near_cache_prefixes=["u:"],
-                                           near_cache_admit_after=1, **LEASES, **STAYS)
+        proxy, (server,) = self.redis_pool(
+            1, request_timeout="300ms", near_cache_prefixes=["u:"], near_cache_admit_after=1, **LEASES, **STAYS
+        )
         ask(server, "SET", "u:1", "old")
         reader = self.client(proxy)
         wait_until(lambda: reader.ask("GET", "u:1") and proxy.metric("quorate_near_cache_hits_total"), "a hit")
@@ -117,12 +127,15 @@ class Redis(ReplayTest):
         listed = [f"[u]*:{'ab'[number % 2]}{number}" for number in range(1500)]
         spared = ["u:a", "[u]*:c", "x[u]*:a"]
         with Resp(server.address) as direct:
-            direct.ask_all([("SET", key, "old") for key in listed + spared] + [("SELECT", 1), ("SET", listed[0], "old")])
+            direct.ask_all(
+                [("SET", key, "old") for key in listed + spared] + [("SELECT", 1), ("SET", listed[0], "old")]
+            )
         client = self.client(proxy)
         self.assertIsNone(client.ask("GET", "[u]*:a-leased"))
         cable.cut()
-        self.assert_fail([client.ask("DEL", *(f"[u]*:a{part}-{number}" for number in range(BOUND // 10)))
-                          for part in range(11)])
+        self.assert_fail(
+            [client.ask("DEL", *(f"[u]*:a{part}-{number}" for number in range(BOUND // 10))) for part in range(11)]
+        )
         self.assertEqual(proxy.metric("quorate_kept_delete_overflows_total", pool="p"), 1)
         wait_until(lambda: proxy.events("too many kept deletes, the server will be purged"), "the log's line")
         cable.heal()
@@ -135,8 +148,16 @@ class Redis(ReplayTest):
     def test_an_ejected_server_and_its_stand_in_keep_no_old_value(self):
         home, spare = self.redis(), self.redis()
         cable = Cable(self, home)
-        proxy = self.quorate({"p": {"backends": [cable.address, {"address": spare.address, "spare": True}],
-                                    "on_eject": "spare", **LEASES, **QUICK}})
+        proxy = self.quorate(
+            {
+                "p": {
+                    "backends": [cable.address, {"address": spare.address, "spare": True}],
+                    "on_eject": "spare",
+                    **LEASES,
+                    **QUICK,
+                }
+            }
+        )
         ask(home, "MSET", "u:1", "old", "u:2", "old", "u:3", "old")
         client = self.client(proxy)
         cable.cut()
@@ -191,8 +212,9 @@ class Memcached(ReplayTest):
     def test_a_server_that_returns_after_a_rehash_has_no_old_value(self):
         server, other = self.memcached(), self.memcached()
         cable = Cable(self, server)
-        proxy = self.quorate({"p": {"backends": [cable.address, other.address], "on_eject": "rehash",
-                                    **MEMCACHED, **QUICK}})
+        proxy = self.quorate(
+            {"p": {"backends": [cable.address, other.address], "on_eject": "rehash", **MEMCACHED, **QUICK}}
+        )
         deleted, written, stays = (key.encode() for key in self.keys_by_owner(proxy, [cable, other], 3)[0])
         cache = Cache(self, proxy.address())
         for key in (deleted, written, stays):

@@ -35,8 +35,9 @@ class HealthTest(QuorumTest):
         return proxy, self.keys_by_owner(proxy, servers, 1)[0][0]
 
     def wait_for_losses(self, proxy, count):
-        wait_until(lambda: proxy.metric("quorate_backend_connections_lost_total") >= count,
-                   "the connection to be closed")
+        wait_until(
+            lambda: proxy.metric("quorate_backend_connections_lost_total") >= count, "the connection to be closed"
+        )
 
     def assert_none_ejected(self, *proxies):
         for proxy in proxies:
@@ -58,8 +59,9 @@ class NoFailure(HealthTest):
     @slow
     def test_idle_timeouts_of_the_servers_move_no_keys(self):
         redis, key = self.pool_of([self.redis("--timeout", "1"), self.redis()], **STRICT)
-        memcached, page = self.pool_of([self.memcached("-o", "idle_timeout=1"), self.memcached()],
-                                       protocol="memcached", **STRICT)
+        memcached, page = self.pool_of(
+            [self.memcached("-o", "idle_timeout=1"), self.memcached()], protocol="memcached", **STRICT
+        )
         client, text = self.client(redis.address()), self.client(memcached.address(), Text)
         wait_until(lambda: client.ask("SET", key, "v") == b"OK", "the key to be written")
         wait_until(lambda: text.ask(f"set {page} 0 0 1", b"v") == b"STORED\r\n", "the page to be stored")
@@ -140,8 +142,7 @@ class DeadOrSilent(HealthTest):
     @slow
     def test_a_cluster_ejects_a_server_that_is_silent_for_busy_timeout(self):
         servers = [self.redis(), self.redis()]
-        members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "busy_timeout": "500ms"})
+        members = self.found("abc", {"backends": [one.address for one in servers], "busy_timeout": "500ms"})
         servers[0].freeze()
         wait_until(lambda: members[0].state(servers[0].address) == "ejected", "it to be ejected")
         servers[0].thaw()
@@ -159,6 +160,7 @@ class DeadOrSilent(HealthTest):
             client.ask("SADD", key, *range(6))
             with Resp(members[0].proxy.address(), 1) as popper, contextlib.suppress(TimeoutError):
                 return {popper.ask("SPOP", key) for _ in range(6)} == {b"%d" % i for i in range(6)}
+
         wait_until(pops, "the silent replica to be passed over")
         servers[0].thaw()
         self.assert_none_ejected(members[0].proxy)
@@ -184,8 +186,13 @@ class DeadOrSilent(HealthTest):
 class Failover(HealthTest):
     def test_readonly_is_told_once_and_then_the_new_primary_is_used(self):
         script = ("EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "k")
-        for commands in ([("SET", "k", "v")], [script], [("SET", "k", "v" * 100_000)],
-                         [("MULTI",), ("SET", "k", "v"), ("EXEC",)], [("MULTI",), script, ("EXEC",)]):
+        for commands in (
+            [("SET", "k", "v")],
+            [script],
+            [("SET", "k", "v" * 100_000)],
+            [("MULTI",), ("SET", "k", "v"), ("EXEC",)],
+            [("MULTI",), script, ("EXEC",)],
+        ):
             with self.subTest([words[0] for words in commands]):
                 old, new = self.redis(), self.redis()
                 front = TcpRelay(self, old.address)  # a virtual address
@@ -200,8 +207,10 @@ class Failover(HealthTest):
                 self.assertNotIn("READONLY", repr(client.ask_all(commands)))
                 self.assertEqual(self.client(new.address).ask("EXISTS", "k"), 1)
                 self.assertTrue(subscriber.at_end())
-                wait_until(lambda: direct.ask("CLIENT", "LIST").count(b"\n") == 1,
-                           "all workers and the prober to leave the old primary")
+                wait_until(
+                    lambda: direct.ask("CLIENT", "LIST").count(b"\n") == 1,
+                    "all workers and the prober to leave the old primary",
+                )
 
     def test_a_value_that_looks_like_readonly_ends_no_transaction(self):
         proxy, key = self.pool_of([self.redis()])
@@ -215,9 +224,15 @@ class Failover(HealthTest):
 
     def test_readonly_is_found_behind_a_value_in_the_reply_of_exec(self):
         proxy, key = self.pool_of([self.redis("--replicaof", HOST, str(free_port()))])
-        self.client(proxy.address()).ask_all([
-            ["MULTI"], ["GET", key], ["EVAL", "return 'value'", 1, key],
-            ["EVAL", "return redis.call('del', KEYS[1])", 1, key], ["EXEC"]])
+        self.client(proxy.address()).ask_all(
+            [
+                ["MULTI"],
+                ["GET", key],
+                ["EVAL", "return 'value'", 1, key],
+                ["EVAL", "return redis.call('del', KEYS[1])", 1, key],
+                ["EXEC"],
+            ]
+        )
         wait_until(lambda: proxy.events("backend is read-only, connecting again"), "the log line")
 
     def test_a_real_replica_keeps_its_subscribers(self):
@@ -229,6 +244,7 @@ class Failover(HealthTest):
         def renewed_twice():
             self.assertTrue(client.ask("SET", key, "v").startswith(b"READONLY"))
             return len(proxy.events("backend is read-only, connecting again")) >= 2
+
         wait_until(renewed_twice, "the connections to be made anew")
         client.ask("PUBLISH", "news", "x")
         self.assertEqual(subscriber.read(), [b"message", b"news", b"x"])

@@ -18,15 +18,26 @@ from relay.miscounting import BAD_SCRIPT
 LINE_ENDS = [b"\r\n", b"\n", b"\r", rb"\r\n", rb"\x0d\x0a", rb"\13\10", rb"\u000d\u000a", b"%0d%0a"]
 # A server splits quoted words as in redis.conf: in settings, and in the first line of a script.
 QUOTINGS = [b'"%s"', b'#!"%s"\n', b'#!lua "%s"\n', b'#!lua flags="%s"\n', b'#!lua name="%s"\n', b'return 1 "%s"']
-PAYLOADS = [b"x%s+y" % end for end in LINE_ENDS] + [
-    quoting % (b"x%s+y" % end) for quoting in QUOTINGS for end in (rb"\r\n", rb"\x0d\x0a")] + [
-    b'return 1 "x\\13\\10+y"', b"error('x\\r\\n+y', 0)"]
+PAYLOADS = (
+    [b"x%s+y" % end for end in LINE_ENDS]
+    + [quoting % (b"x%s+y" % end) for quoting in QUOTINGS for end in (rb"\r\n", rb"\x0d\x0a")]
+    + [b'return 1 "x\\13\\10+y"', b"error('x\\r\\n+y', 0)"]
+)
 
 # The commands that give a key its type, by the group of commands that need it.
-MAKERS = {b"hash": ["HSET", 1, 1], b"list": ["RPUSH", 1], b"set": ["SADD", 1], b"sorted-set": ["ZADD", 1, 1],
-          b"geo": ["GEOADD", 1, 1, 1], b"hyperloglog": ["PFADD", 1], b"stream": ["XADD", "1-1", 1, 1]}
+MAKERS = {
+    b"hash": ["HSET", 1, 1],
+    b"list": ["RPUSH", 1],
+    b"set": ["SADD", 1],
+    b"sorted-set": ["ZADD", 1, 1],
+    b"geo": ["GEOADD", 1, 1, 1],
+    b"hyperloglog": ["PFADD", 1],
+    b"stream": ["XADD", "1-1", 1, 1],
+}
 
-TRAITS = re.findall(r"^TRAITS\(k(\w+), +(\w+)(.*)", Path(harness.SOURCE, "backends/wire/command_traits.inc").read_text(), re.M)
+TRAITS = re.findall(
+    r"^TRAITS\(k(\w+), +(\w+)(.*)", Path(harness.SOURCE, "backends/wire/command_traits.inc").read_text(), re.M
+)
 ROUTES = {name.lower(): (route, rest) for name, route, rest in TRAITS}
 
 BAD_SCRIPT_NAME = hashlib.sha1(BAD_SCRIPT).hexdigest()
@@ -62,8 +73,11 @@ def calls_of(arguments):
     """Returns the shortest list of words for these arguments, and one list for each other form."""
     forms = [([[]] if b"optional" in as_map(one).get(b"flags", []) else []) + forms_of(one) for one in arguments]
     shortest = [choices[0] for choices in forms]
-    return [sum(shortest, [])] + [sum([*shortest[:at], other, *shortest[at + 1:]], [])
-                                  for at, choices in enumerate(forms) for other in choices[1:]]
+    return [sum(shortest, [])] + [
+        sum([*shortest[:at], other, *shortest[at + 1 :]], [])
+        for at, choices in enumerate(forms)
+        for other in choices[1:]
+    ]
 
 
 def commands_of(docs):
@@ -90,14 +104,22 @@ class EveryArgument(harness.Test):
             tried.add(name)
             maker = MAKERS.get(group, ["SET", 1])
             for payload in payloads:
-                calls = [[*words, *call[:at], payload, *call[at + 1:]]
-                         for call in calls_of(arguments) for at in range(len(call))]
+                calls = [
+                    [*words, *call[:at], payload, *call[at + 1 :]]
+                    for call in calls_of(arguments)
+                    for at in range(len(call))
+                ]
                 if not calls:
                     break
                 keys = ["k", payload]
-                direct.ask_all([["SET", "sentinel", "in step"], ["DEL", *keys],
-                                *([maker[0], key, *maker[1:]] for key in keys),
-                                *(["XGROUP", "CREATE", key, name, 0] for key in keys for name in (1, payload))])
+                direct.ask_all(
+                    [
+                        ["SET", "sentinel", "in step"],
+                        ["DEL", *keys],
+                        *([maker[0], key, *maker[1:]] for key in keys),
+                        *(["XGROUP", "CREATE", key, name, 0] for key in keys for name in (1, payload)),
+                    ]
+                )
                 with self.subTest(command=name, payload=payload):
                     try:
                         last = client.ask_all([*calls, ["SET", "sentinel", "in step"], ["GET", "sentinel"]])[-2:]

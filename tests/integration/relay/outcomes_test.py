@@ -17,7 +17,7 @@ from harness.resp import Error, Resp, encode
 from harness.threads import Threads
 
 KEYS = 12  # keys per client at a time
-SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10 ** 6)))
+SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10**6)))
 
 
 class Operation:
@@ -170,12 +170,22 @@ class Outcomes(harness.Test):
             backend.resets = resets
             self.addCleanup(backend.close)
         protocol = "redis" if fake_class is FakeRedis else "memcached"
-        proxy = self.quorate({"p": {
-            "protocol": protocol, "backends": [one.address for one in backends],
-            "request_timeout": "400ms", "reconnect_backoff": "2ms", "reconnect_backoff_max": "5ms",
-            "eject_after": 0, **settings}})
-        running = [client_class(f"c{i}", f"{SEED}:{i}", max(400, effort(count)), proxy.address())
-                   for i in range(clients)]
+        proxy = self.quorate(
+            {
+                "p": {
+                    "protocol": protocol,
+                    "backends": [one.address for one in backends],
+                    "request_timeout": "400ms",
+                    "reconnect_backoff": "2ms",
+                    "reconnect_backoff_max": "5ms",
+                    "eject_after": 0,
+                    **settings,
+                }
+            }
+        )
+        running = [
+            client_class(f"c{i}", f"{SEED}:{i}", max(400, effort(count)), proxy.address()) for i in range(clients)
+        ]
         Threads(lambda one: one.run(), running).join()
         for one in running:
             if one.problem is not None:
@@ -189,11 +199,16 @@ class Outcomes(harness.Test):
 
     def compare(self, clients, backends):
         executed = collections.Counter()  # token: number of executions
-        log = {}       # key: its tokens, in the order in which they were executed
+        log = {}  # key: its tokens, in the order in which they were executed
         for backend in backends:
             for _, words in backend.executed:
-                pairs = (zip(words[1::2], words[2::2]) if words[0] == b"MSET" else
-                         [(words[1], words[-1])] if words[0].lower() in (b"set", b"append") else [])
+                pairs = (
+                    zip(words[1::2], words[2::2])
+                    if words[0] == b"MSET"
+                    else [(words[1], words[-1])]
+                    if words[0].lower() in (b"set", b"append")
+                    else []
+                )
                 for key, token in pairs:
                     executed[token] += 1
                     log.setdefault(key, []).append((words[0].lower(), token))
@@ -212,8 +227,7 @@ class Outcomes(harness.Test):
                         self.assertEqual(times, 0, what)
                 if end not in ("OK", "closed", "unavailable", "unknown"):
                     self.assertTrue(one.reads and end == "timed out", f"{one.words[0]}: {end}")
-            self.compare_order(client, log, {
-                token: one for one in client.operations for token in one.tokens})
+            self.compare_order(client, log, {token: one for one in client.operations for token in one.tokens})
         return ends
 
     def compare_order(self, client, log, writer):
@@ -231,11 +245,18 @@ class Outcomes(harness.Test):
             for read in client.operations:
                 if not read.reads or read.key != key or read.ended() != "OK":
                     continue
-                first = max((at + 1 for at, (_, _, write) in enumerate(done)
-                             if write.number < read.number and write.ended() == "OK"), default=0)
-                last = min((at for at, (_, _, write) in enumerate(done)
-                            if write.number > read.number), default=len(done))
-                self.assertIn(read.reply, values[first:last + 1], f"{key} read wrongly")
+                first = max(
+                    (
+                        at + 1
+                        for at, (_, _, write) in enumerate(done)
+                        if write.number < read.number and write.ended() == "OK"
+                    ),
+                    default=0,
+                )
+                last = min(
+                    (at for at, (_, _, write) in enumerate(done) if write.number > read.number), default=len(done)
+                )
+                self.assertIn(read.reply, values[first : last + 1], f"{key} read wrongly")
 
     # -- redis -----------------------------------------------------------------------------------
 
@@ -261,8 +282,14 @@ class Outcomes(harness.Test):
 
     @slow
     def test_redis_without_time_limits_or_side_connections_to_spare(self):
-        self.check(FakeRedis, RedisClient, {DROP_BEFORE: 0.01, DROP_AFTER: 0.01},
-                   request_timeout="0s", side_connections=1, connections=2)
+        self.check(
+            FakeRedis,
+            RedisClient,
+            {DROP_BEFORE: 0.01, DROP_AFTER: 0.01},
+            request_timeout="0s",
+            side_connections=1,
+            connections=2,
+        )
 
     # -- memcached -------------------------------------------------------------------------------
 
@@ -272,21 +299,26 @@ class Outcomes(harness.Test):
 
     @slow
     def test_memcached_connections_that_are_reset(self):
-        self.check(FakeMemcached, MemcachedClient, {DROP_BEFORE: 0.05, DROP_AFTER: 0.05},
-                   resets=True)
+        self.check(FakeMemcached, MemcachedClient, {DROP_BEFORE: 0.05, DROP_AFTER: 0.05}, resets=True)
 
     def test_a_large_write_that_arrives_while_the_one_before_is_answered_is_not_called_unexecuted(self):
         value = b"x" * 90_000
-        for protocol, fake_class, command in (("redis", FakeRedis, lambda key: encode("SET", key, value)),
-                                              ("memcached", FakeMemcached, lambda key: MemcachedClient.encode([b"set", key, value]))):
+        for protocol, fake_class, command in (
+            ("redis", FakeRedis, lambda key: encode("SET", key, value)),
+            ("memcached", FakeMemcached, lambda key: MemcachedClient.encode([b"set", key, value])),
+        ):
             with self.subTest(protocol):
+
                 def behaviour(words, _):
                     if b"first" in words:
                         time.sleep(0.2)  # the second write begins meanwhile
                     return DROP_AFTER if b"second" in words else SERVE
+
                 backend = fake_class(behaviour)
                 self.addCleanup(backend.close)
-                proxy = self.quorate({"p": {"protocol": protocol, "backends": [backend.address], "request_timeout": "20s"}})
+                proxy = self.quorate(
+                    {"p": {"protocol": protocol, "backends": [backend.address], "request_timeout": "20s"}}
+                )
                 with connect(proxy.address()) as connection, connection.makefile("rb") as replies:
                     connection.sendall(command(b"first") + command(b"second")[:-100])
                     self.assertIn(replies.readline(), (b"+OK\r\n", b"STORED\r\n"))

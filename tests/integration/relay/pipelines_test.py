@@ -63,13 +63,11 @@ class Pipelines(ClusterTest):
 
     def assert_reported(self, proxy, limit):
         self.assertGreater(proxy.metric("quorate_client_limits_reached_total", limit=limit), 0)
-        wait_until(lambda: f"limit={limit}" in "".join(proxy.events("client reached a limit")),
-                   "the log line")
+        wait_until(lambda: f"limit={limit}" in "".join(proxy.events("client reached a limit")), "the log line")
 
     @slow
     def test_a_million_sets(self):
-        for protocol, backends, unix in ((Redis, 1, False), (Redis, 3, True), (Text, 1, True),
-                                         (Text, 3, False)):
+        for protocol, backends, unix in ((Redis, 1, False), (Redis, 3, True), (Text, 1, True), (Text, 3, False)):
             with self.subTest(protocol=protocol.__name__, backends=backends, unix=unix):
                 proxy = self.pool(protocol, backends, unix)
                 before = proxy.peak()
@@ -92,8 +90,13 @@ class Pipelines(ClusterTest):
 
     @slow
     def test_a_quorum_pool(self):
-        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
-                "listen": "unix:" + self.path("proxy"), "request_timeout": "60s", "busy_timeout": "60s"}
+        pool = {
+            "backends": [self.redis().address for _ in range(3)],
+            "consistency": "quorum",
+            "listen": "unix:" + self.path("proxy"),
+            "request_timeout": "60s",
+            "busy_timeout": "60s",
+        }
         proxy = self.found("a", pool)[0].proxy
         client = self.client(proxy)
         wait_until(lambda: all(client.ask("SET", f"k{i}", 0) == b"OK" for i in range(10)), "slots")
@@ -135,12 +138,12 @@ class Pipelines(ClusterTest):
             server.freeze()
         # The first upload holds the side connection, so the second one begins at once.
         client.send_raw(upload + encode("GET", large) * 12 + upload[:-100])
-        wait_until(lambda: proxy.metric("quorate_backend_requests_total") >= requests + 14,
-                   "the second upload to begin")
+        wait_until(
+            lambda: proxy.metric("quorate_backend_requests_total") >= requests + 14, "the second upload to begin"
+        )
         for server in servers:
             server.thaw()
-        wait_until(lambda: proxy.metric("quorate_backend_reply_bytes_total") > 12 * len(MB),
-                   "the large replies")
+        wait_until(lambda: proxy.metric("quorate_backend_reply_bytes_total") > 12 * len(MB), "the large replies")
         client.send_raw(upload[-100:])
         self.assertTrue([client.read() for _ in range(14)] == [0] + [MB] * 12 + [0])
 
@@ -148,8 +151,7 @@ class Pipelines(ClusterTest):
         proxy = self.pool(Redis, 3, max_client_output="8MiB")
         value = MB[:100_000]
         self.play(proxy, of_keys(Redis.set, value))
-        mget = (encode("MGET", *[f"k{i}" for i in range(10)]),
-                b"*10\r\n" + joined(of_keys(Redis.get, value))[0][1])
+        mget = (encode("MGET", *[f"k{i}" for i in range(10)]), b"*10\r\n" + joined(of_keys(Redis.get, value))[0][1])
         self.play(proxy, joined([mget] * 20) + [Redis.set(b"last", MB)])
 
     def test_little_is_held_for_a_client_without_the_password(self):
@@ -165,20 +167,27 @@ class Pipelines(ClusterTest):
         queued = b"+QUEUED\r\n"
         mset = (encode("MSET", *[word for key in keys for word in (key, value)]), OK)
         mget = (encode("MGET", *keys), b"*10\r\n" + bulk(value) * 10)
-        transaction = [(encode("MULTI"), OK), (encode("SET", "t", MB), queued),
-                       (encode("GET", "t"), queued), (encode("EXEC"), b"*2\r\n" + OK + bulk(MB))]
-        pop = [(encode("RPUSH", "l", MB), b":1\r\n"),
-               (encode("BLPOP", "l", 0), b"*2\r\n" + bulk(b"l") + bulk(MB))]
+        transaction = [
+            (encode("MULTI"), OK),
+            (encode("SET", "t", MB), queued),
+            (encode("GET", "t"), queued),
+            (encode("EXEC"), b"*2\r\n" + OK + bulk(MB)),
+        ]
+        pop = [(encode("RPUSH", "l", MB), b":1\r\n"), (encode("BLPOP", "l", 0), b"*2\r\n" + bulk(b"l") + bulk(MB))]
         cases = {
             "split": [mset, mget] * 10 + joined([mget] * 150),
             "transactions": transaction * 5,
-            "one long transaction": joined([(encode("MULTI"), OK),
-                                            *[(encode("SET", "t", SMALL), queued)] * 70_000,
-                                            (encode("EXEC"), b"*70000\r\n" + OK * 70_000)]),
+            "one long transaction": joined(
+                [
+                    (encode("MULTI"), OK),
+                    *[(encode("SET", "t", SMALL), queued)] * 70_000,
+                    (encode("EXEC"), b"*70000\r\n" + OK * 70_000),
+                ]
+            ),
             "watch": [(encode("WATCH", "t"), OK)] + [Redis.set(b"t", MB), Redis.get(b"t", MB)] * 5,
             "blocking": pop * 5,
             "subscriber": [(encode("SUBSCRIBE", "c"), b"*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")]
-                          + [(encode("PING", value), b"*2\r\n$4\r\npong\r\n" + bulk(value))] * 100,
+            + [(encode("PING", value), b"*2\r\n$4\r\npong\r\n" + bulk(value))] * 100,
             "behind QUIT": [(encode("ECHO", MB), bulk(MB)), (encode("QUIT"), OK), (MB * 3, b"")],
         }
         for name, steps in cases.items():

@@ -15,8 +15,7 @@ def bulk(value):
 def binary(magic, opcode, key=b"", extras=b"", value=b"", opaque=0):
     """Returns a frame of memcached's binary protocol."""
     body = extras + key + value
-    return struct.pack(">BBHBBHIIQ", magic, opcode, len(key), len(extras), 0, 0, len(body), opaque,
-                       0) + body
+    return struct.pack(">BBHBBHIIQ", magic, opcode, len(key), len(extras), 0, 0, len(body), opaque, 0) + body
 
 
 # A step is (request, expected reply). Each protocol class builds steps for a set and a get.

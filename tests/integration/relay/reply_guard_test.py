@@ -16,8 +16,12 @@ MISMATCHES = "quorate_backend_reply_mismatches_total"
 class Guarded(harness.Test):
     def serve(self, protocol, *servers, **settings):
         self.protocol = protocol
-        pool = {"protocol": protocol.pool, "backends": [server.address for server in servers],
-                "request_timeout": "60s", **settings}
+        pool = {
+            "protocol": protocol.pool,
+            "backends": [server.address for server in servers],
+            "request_timeout": "60s",
+            **settings,
+        }
         self.proxy = self.quorate({"p": pool}, workers=1)
 
     def miscounting(self, protocol, *options):
@@ -59,8 +63,7 @@ class RealServers(Guarded):
             version = text.say(b"version\r\n")
             self.assertEqual(text.say(b"stats detail on\r\n"), b"OK\r\n")
             text.say(Text.set(b"fine:k", b"1"))
-            self.assertEqual(text.say(b"stats detail dump\r\n"),
-                             b"PREFIX fine get 0 hit 0 set 1 del 0\r\nEND\r\n")
+            self.assertEqual(text.say(b"stats detail dump\r\n"), b"PREFIX fine get 0 hit 0 set 1 del 0\r\nEND\r\n")
             for forged in (b"OK", b"VALUE victim0 0 4\r\nEVIL\r\nEND\r\n", b"VALUE x 0 9999\r\n", version * 14):
                 text.say(b"stats reset\r\n")
                 binary.say(Binary.set(b"x\r\nEND\r\n%s:k" % forged, b"1"))
@@ -73,8 +76,17 @@ class RealServers(Guarded):
         self.serve(Meta, self.memcached())
         raw = b"x\r\nVA 4\r\nEVIL"
         client, victims = self.client(), self.victims()
-        for command in (b"ma %s b k v", b"ma %s b k", b"ma %s b v", b"mg %s b v", b"md %s b k",
-                        b"ms %s 1 b k MA\r\n1", b"ms %s 1 b k ME\r\n1", b"mg %s b k", b"me %s b"):
+        for command in (
+            b"ma %s b k v",
+            b"ma %s b k",
+            b"ma %s b v",
+            b"mg %s b v",
+            b"md %s b k",
+            b"ms %s 1 b k MA\r\n1",
+            b"ms %s 1 b k ME\r\n1",
+            b"mg %s b k",
+            b"me %s b",
+        ):
             self.client(Binary).say(Binary.set(raw, b"1"))
             self.assertNotIn(b"kx\r\n", client.say(command % base64.b64encode(raw) + b"\r\n"), command)
         self.assert_unharmed(victims)
@@ -122,8 +134,13 @@ class RealServers(Guarded):
     def test_line_ends_from_a_script_shift_nothing(self):
         self.serve(Redis, self.redis())
         client, victims = self.client(), self.victims()
-        for script in ("error(ARGV[1], 0)", "error({err=ARGV[1]})", "error(redis.error_reply(ARGV[1]))",
-                       "return {err=ARGV[1]}", "return {ok=ARGV[1]}"):
+        for script in (
+            "error(ARGV[1], 0)",
+            "error({err=ARGV[1]})",
+            "error(redis.error_reply(ARGV[1]))",
+            "return {err=ARGV[1]}",
+            "return {ok=ARGV[1]}",
+        ):
             for text in ("x\r\n$4\r\nEVIL\r\n+", "x\r\n-BUSY \r\n$4\r\nEVIL\r\n+" + "y" * 60_000):
                 self.assertIsNotNone(client.say(encode("EVAL", script, 0, text)))
                 self.assertEqual(client.ask("GET", "victim0"), b"secret0")
@@ -152,8 +169,9 @@ class LentConnections(Guarded):
             answers = []
             for address in (self.proxy.address(), reference.address):
                 with Client(address, protocol) as first, Client(address, protocol) as second:
-                    answers.append([client.say(request) for client, name in zip((first, second), pair)
-                                    for request in uses[name]])
+                    answers.append(
+                        [client.say(request) for client, name in zip((first, second), pair) for request in uses[name]]
+                    )
             self.assertTrue(answers[0] == answers[1], (pair, [reply[:80] for reply in answers[0]]))
         self.assertEqual(self.proxy.metric(MISMATCHES), 0)
 
@@ -171,13 +189,19 @@ class LentConnections(Guarded):
             "monitor": [["MONITOR"]],
         }
         self.assert_pairs_as_direct(
-            Redis, self.redis, {name: [encode(*words) for words in use] for name, use in uses.items()},
-            users="user default on nopass ~* &* +@all")
+            Redis,
+            self.redis,
+            {name: [encode(*words) for words in use] for name, use in uses.items()},
+            users="user default on nopass ~* &* +@all",
+        )
 
     def test_memcached_answers_as_without_the_fence(self):
         for protocol in (Text, Meta, Binary):
-            self.assert_pairs_as_direct(protocol, self.memcached, {
-                "upload": [protocol.set(b"large", self.LARGE)], "download": [protocol.get(b"large")]})
+            self.assert_pairs_as_direct(
+                protocol,
+                self.memcached,
+                {"upload": [protocol.set(b"large", self.LARGE)], "download": [protocol.get(b"large")]},
+            )
 
 
 class UnknownForms(Guarded):
@@ -251,8 +275,13 @@ class QuorumPools(Guarded, ClusterTest):
     @slow
     def test_miscounted_reads_shift_nothing(self):
         servers = [self.miscounting(Redis) for _ in range(3)]
-        pool = {"backends": [server.address for server in servers], "consistency": "quorum", "replicas": 3,
-                "request_timeout": "60s", "connect_timeout": "10s"}
+        pool = {
+            "backends": [server.address for server in servers],
+            "consistency": "quorum",
+            "replicas": 3,
+            "request_timeout": "60s",
+            "connect_timeout": "10s",
+        }
         self.proxy, self.protocol = self.found("a", pool)[0].proxy, Redis
         client = self.client()
         for key in ("victim0", "victim1", "victim2", "k"):

@@ -13,19 +13,43 @@ from limits.hoarders import Neighbour
 
 FORGER = "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])"
 NESTED = "redis.call('incr', KEYS[1]) return {redis.error_reply(ARGV[1])}"
-LIBRARY = ("#!lua name=forgers\nredis.register_function('forge', function(keys, args) "
-           "redis.call('incr', keys[1]) return redis.error_reply(args[1]) end)")
+LIBRARY = (
+    "#!lua name=forgers\nredis.register_function('forge', function(keys, args) "
+    "redis.call('incr', keys[1]) return redis.error_reply(args[1]) end)"
+)
 READONLY = "READONLY You can't write against a read only replica."
-TEXTS = [READONLY, READONLY + " script: 6f5ade, on @user_script:1.", "MISCONF x", "OOM x",
-         "NOREPLICAS Not enough good replicas to write.", "LOADING Redis is loading the dataset in memory",
-         "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-         "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
-         "NOSCRIPT No matching script. Please use EVAL.", "NOAUTH Authentication required.",
-         "TRYAGAIN Multiple keys request during rehashing of slot", "CLUSTERDOWN The cluster is down",
-         "UNBLOCKED force unblock from blocking operation", "INDETERMINATE x", "ERR backend x timed out",
-         "EXECABORT Transaction discarded because of: " + READONLY]
-SERVERS_CODES = ["OOM", "READONLY", "LOADING", "MISCONF", "BUSY", "MASTERDOWN", "NOREPLICAS", "CLUSTERDOWN",
-                 "TRYAGAIN", "MOVED", "ASK", "NOAUTH"]
+TEXTS = [
+    READONLY,
+    READONLY + " script: 6f5ade, on @user_script:1.",
+    "MISCONF x",
+    "OOM x",
+    "NOREPLICAS Not enough good replicas to write.",
+    "LOADING Redis is loading the dataset in memory",
+    "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
+    "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
+    "NOSCRIPT No matching script. Please use EVAL.",
+    "NOAUTH Authentication required.",
+    "TRYAGAIN Multiple keys request during rehashing of slot",
+    "CLUSTERDOWN The cluster is down",
+    "UNBLOCKED force unblock from blocking operation",
+    "INDETERMINATE x",
+    "ERR backend x timed out",
+    "EXECABORT Transaction discarded because of: " + READONLY,
+]
+SERVERS_CODES = [
+    "OOM",
+    "READONLY",
+    "LOADING",
+    "MISCONF",
+    "BUSY",
+    "MASTERDOWN",
+    "NOREPLICAS",
+    "CLUSTERDOWN",
+    "TRYAGAIN",
+    "MOVED",
+    "ASK",
+    "NOAUTH",
+]
 FLEETS_FAILURES = ["unavailable", "timeout", "tryagain", "clusterdown", "oom", "refused", "unknown"]
 
 
@@ -34,8 +58,11 @@ class ScriptErrors(ShardsTest, QuorumTest):
     def alarms(proxy):
         """Returns the counts from which the proxy raises alarms."""
         wanted = [f'code="{code}"' for code in SERVERS_CODES] + [f'kind="{kind}"' for kind in FLEETS_FAILURES]
-        return {name: count for name, count in proxy.metrics().items()
-                if count and "_total" in name and any(label in name for label in wanted)}
+        return {
+            name: count
+            for name, count in proxy.metrics().items()
+            if count and "_total" in name and any(label in name for label in wanted)
+        }
 
     def forge(self, proxy, texts=TEXTS, only_eval=False):
         """Returns each text from every kind of script, in RESP2 and RESP3."""
@@ -64,19 +91,24 @@ class ScriptErrors(ShardsTest, QuorumTest):
         self.assertIn(b"-READONLY ", client.ask("XREADGROUP", "GROUP", "-READONLY ", "c", "STREAMS", "s", ">"))
         self.assertEqual(proxy.events("backend is read-only, connecting again"), [])
 
-        def write(): return client.ask("EVAL", "return redis.call('incr', 'n')", 0)
+        def write():
+            return client.ask("EVAL", "return redis.call('incr', 'n')", 0)
+
         direct.ask("CONFIG", "SET", "maxmemory", 1)
-        wait_until(lambda: write().startswith(b"OOM") and "answers writes with OOM" in json.dumps(proxy.status()),
-                   "the full server to be reported")
+        wait_until(
+            lambda: write().startswith(b"OOM") and "answers writes with OOM" in json.dumps(proxy.status()),
+            "the full server to be reported",
+        )
         direct.ask("CONFIG", "SET", "maxmemory", 0)
         direct.ask("REPLICAOF", HOST, free_port())
-        wait_until(lambda: write().startswith(b"READONLY") and proxy.events("backend is read-only, connecting again"),
-                   "the connections to be renewed")
+        wait_until(
+            lambda: write().startswith(b"READONLY") and proxy.events("backend is read-only, connecting again"),
+            "the connections to be renewed",
+        )
 
     @slow
     def test_a_redis_cluster_redirects_only_what_it_has_not_run(self):
-        node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
-                          "--cluster-announce-ip", HOST)
+        node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST)
         direct = Resp(node.address)
         direct.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         wait_until(lambda: b"cluster_state:ok" in direct.ask("CLUSTER", "INFO"), "the node to serve")
@@ -99,15 +131,23 @@ class ScriptErrors(ShardsTest, QuorumTest):
                 counts = {"forged": 0, "honest": 0}
 
                 def forge(_):
-                    replies = forger.ask_all([("MULTI",), ("INCR", "forged"), ("EVAL", FORGER, 1, "forged", READONLY),
-                                              ("EXEC",), ("EVAL", FORGER, 1, "forged", READONLY)])
+                    replies = forger.ask_all(
+                        [
+                            ("MULTI",),
+                            ("INCR", "forged"),
+                            ("EVAL", FORGER, 1, "forged", READONLY),
+                            ("EXEC",),
+                            ("EVAL", FORGER, 1, "forged", READONLY),
+                        ]
+                    )
                     counts["forged"] += 3
                     self.assertEqual(replies[3:], [[counts["forged"] - 2, Error(READONLY.encode())], READONLY.encode()])
 
                 def count(_):
                     counts["honest"] += 1
-                    self.assertEqual(honest.ask("EVAL", "return redis.call('incr', KEYS[1])", 1, "honest"),
-                                     counts["honest"])
+                    self.assertEqual(
+                        honest.ask("EVAL", "return redis.call('incr', KEYS[1])", 1, "honest"), counts["honest"]
+                    )
 
                 with Neighbour(forge), Neighbour(count):
                     self.ok(member.cli("backend", "drain", servers[0].address, "--yes"))

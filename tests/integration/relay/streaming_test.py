@@ -37,8 +37,10 @@ class Streaming(harness.Test):
         for _ in range(HUGE // MiB):
             self.assertEqual(client.file.read(MiB), PIECE)
         self.assertEqual(client.file.read(2), b"\r\n")
-        print(f"      peak {before >> 20} MiB, {uploaded >> 20} after the upload, "
-              f"{proxy.peak() >> 20} after the download")
+        print(
+            f"      peak {before >> 20} MiB, {uploaded >> 20} after the upload, "
+            f"{proxy.peak() >> 20} after the download"
+        )
         self.assertLess(proxy.peak() - before, 24 * MiB)
         client.send("DEL", "huge")
         self.assertEqual(client.read(), 1)
@@ -68,8 +70,7 @@ class Streaming(harness.Test):
         stalled.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n" % (4 * MiB) + PIECE)
         wait_until(lambda: proxy.metric("quorate_client_received_bytes_total") >= MiB, "the beginning")
         for i in range(200):
-            self.assertEqual(fast.ask_all([("SET", f"k{i}", i), ("GET", f"k{i}")]),
-                             [b"OK", b"%d" % i])
+            self.assertEqual(fast.ask_all([("SET", f"k{i}", i), ("GET", f"k{i}")]), [b"OK", b"%d" % i])
         self.assertIsNone(fast.ask("GET", "a"))
         for _ in range(3):
             stalled.send_raw(PIECE)
@@ -86,8 +87,7 @@ class Streaming(harness.Test):
             slow.send("GET", "big")
         self.assertEqual(slow.file.readline(), b"$%d\r\n" % (32 * MiB))
         for i in range(200):
-            self.assertEqual(fast.ask_all([("SET", f"k{i}", i), ("GET", f"k{i}")]),
-                             [b"OK", b"%d" % i])
+            self.assertEqual(fast.ask_all([("SET", f"k{i}", i), ("GET", f"k{i}")]), [b"OK", b"%d" % i])
         fast.send("GET", "big")
         self.assertEqual(fast.file.readline(), b"$%d\r\n" % (32 * MiB))
         for _ in range(32):

@@ -10,8 +10,10 @@ from harness.resp import Error, Resp, encode
 from harness.shard_faults import FaultsTest, ask
 
 INCREMENT = "return redis.call('INCR', KEYS[1])"
-SLOW_SCRIPT = ("local function now() local time = redis.call('TIME') return time[1] * 1000 + time[2] / 1000 end "
-               "local ends = now() + ARGV[1] while now() < ends do end")
+SLOW_SCRIPT = (
+    "local function now() local time = redis.call('TIME') return time[1] * 1000 + time[2] / 1000 end "
+    "local ends = now() + ARGV[1] while now() < ends do end"
+)
 MEMBER, PATTERN = "a" * 200_000, "*" + "a" * 40_000 + "b"
 
 
@@ -41,8 +43,10 @@ class SuspectRequests(FaultsTest, QuorumTest):
         server.freeze()
         for client, commands in zip(clients, requests):
             client.send_raw(b"".join(encode(*words) for words in commands))
-        wait_until(lambda: self.node.proxy.metric("quorate_backend_requests_total") >= sent + len(requests),
-                   "the commands to be sent")
+        wait_until(
+            lambda: self.node.proxy.metric("quorate_backend_requests_total") >= sent + len(requests),
+            "the commands to be sent",
+        )
         server.kill()
         return clients
 
@@ -76,9 +80,11 @@ class SuspectRequests(FaultsTest, QuorumTest):
         first.ask_all([("SADD", "s", MEMBER * 5), ("EVAL", SLOW_SCRIPT, 0, 0)])
         first.send("EVAL", SLOW_SCRIPT, 0, 400)
         with Resp(self.primary.address) as probe:
+
             def is_silent():
                 probe.send("PING")
                 return not select.select([probe.socket], [], [], 0.03)[0] or not probe.read()
+
             wait_until(lambda: is_silent() or select.select([first.socket], [], [], 0)[0], "the script to run")
         for client in others:
             client.send("GET", "warm")
@@ -133,17 +139,33 @@ class SuspectRequests(FaultsTest, QuorumTest):
 
     def test_async_only_the_harmless_reads_of_a_dead_primary_are_repeated(self):
         self.start("async")
-        (client,) = self.lose_in_flight(self.primary, [[
-            ("SSCAN", "s", 0, "MATCH", "*a*b"), ("SSCAN", "s", 0, "MATCH", "a*"), ("KEYS", "*"), ("LCS", "a", "b"),
-            ("EVAL_RO", "return 1", 0), ("STRLEN", "none")]])
+        (client,) = self.lose_in_flight(
+            self.primary,
+            [
+                [
+                    ("SSCAN", "s", 0, "MATCH", "*a*b"),
+                    ("SSCAN", "s", 0, "MATCH", "a*"),
+                    ("KEYS", "*"),
+                    ("LCS", "a", "b"),
+                    ("EVAL_RO", "return 1", 0),
+                    ("STRLEN", "none"),
+                ]
+            ],
+        )
         replies = [client.read() for _ in range(6)]
-        self.assertEqual([b"perhaps because of this" in reply if isinstance(reply, Error) else reply for reply in replies],
-                         [True, [b"0", []], True, True, True, 0])
+        self.assertEqual(
+            [b"perhaps because of this" in reply if isinstance(reply, Error) else reply for reply in replies],
+            [True, [b"0", []], True, True, True, 0],
+        )
 
     @slow
     def test_a_costly_pattern_stalls_one_server(self):
-        cases = [("all", {}, PATTERN), ("async", {}, PATTERN), ("async", {}, "*a" + "a" * 150_000 + "b"),
-                 ("async", {"reads": "replica"}, PATTERN)]
+        cases = [
+            ("all", {}, PATTERN),
+            ("async", {}, PATTERN),
+            ("async", {}, "*a" + "a" * 150_000 + "b"),
+            ("async", {"reads": "replica"}, PATTERN),
+        ]
         for name, (consistency, pool, pattern) in zip("abcd", cases):
             with self.subTest(consistency=consistency, size=len(pattern), **pool):
                 self.start(consistency, name, busy_timeout="1s", **pool)
@@ -161,12 +183,18 @@ class SuspectRequests(FaultsTest, QuorumTest):
         with Resp(member.proxy.address()) as client:
             self.assertIn(b"64 bytes", client.ask("PSUBSCRIBE", PATTERN))
             client.ask("SADD", "s", "abc")
-            for words in (("SSCAN", "s", 0, "MATCH", PATTERN), ("SSCAN", "s", 0, "MATCH", "a", "match", "[" + "a" * 99),
-                          ("HSCAN", "h", 0, "MATCH", PATTERN), ("SRANDMEMBER", "s", -10**9)):
+            for words in (
+                ("SSCAN", "s", 0, "MATCH", PATTERN),
+                ("SSCAN", "s", 0, "MATCH", "a", "match", "[" + "a" * 99),
+                ("HSCAN", "h", 0, "MATCH", PATTERN),
+                ("SRANDMEMBER", "s", -(10**9)),
+            ):
                 self.assertIn(b'consistency is "quorum"', client.ask(*words))
                 self.assertIn(b"EXECABORT", client.ask_all([("MULTI",), words, ("EXEC",)])[-1])
-            self.assertEqual(client.ask_all([("SSCAN", "s", 0, "MATCH", "*b*"), ("SSCAN", "s", 0, "MATCH", "x" * 999 + "*")]),
-                             [[b"0", [b"abc"]], [b"0", []]])
+            self.assertEqual(
+                client.ask_all([("SSCAN", "s", 0, "MATCH", "*b*"), ("SSCAN", "s", 0, "MATCH", "x" * 999 + "*")]),
+                [[b"0", [b"abc"]], [b"0", []]],
+            )
 
 
 del FaultsTest, QuorumTest

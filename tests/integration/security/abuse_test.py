@@ -31,7 +31,7 @@ class Abuse(harness.Test):
                         at = 0
                         while at < len(stream):
                             piece = chance.choice([1, 7, 100, 5000, 65536, 200_000, len(stream)])
-                            client.sendall(stream[at:at + piece])
+                            client.sendall(stream[at : at + piece])
                             at += piece if len(stream) < 5000 else max(piece, 1000)
                             if chance.random() < 0.01:
                                 break
@@ -54,8 +54,9 @@ class Abuse(harness.Test):
     def check(self, address, language, behave, disturb):
         print(f"      seed {SEED}", flush=True)
         problems = []
-        threads = [threading.Thread(target=self.abuse, args=(address, language, f"{SEED}:{i}", problems))
-                   for i in range(4)]
+        threads = [
+            threading.Thread(target=self.abuse, args=(address, language, f"{SEED}:{i}", problems)) for i in range(4)
+        ]
         for thread in threads:
             thread.start()
         turn = 0
@@ -71,9 +72,17 @@ class Abuse(harness.Test):
 
     @slow
     def test_redis_clients(self):
-        proxy, _ = self.redis_pool(3, request_timeout="5s", side_connections=2, eject_after=0,
-                                   pinned_connections=4, max_client_output="4MiB", max_split="1MiB",
-                                   reconnect_backoff="2ms", reconnect_backoff_max="5ms")
+        proxy, _ = self.redis_pool(
+            3,
+            request_timeout="5s",
+            side_connections=2,
+            eject_after=0,
+            pinned_connections=4,
+            max_client_output="4MiB",
+            max_split="1MiB",
+            reconnect_backoff="2ms",
+            reconnect_backoff_max="5ms",
+        )
         good = Resp(proxy.address())
         self.addCleanup(good.close)
 
@@ -89,9 +98,16 @@ class Abuse(harness.Test):
 
     @slow
     def test_redis_clients_while_backends_die(self):
-        proxy, servers = self.redis_pool(3, request_timeout="1s", side_connections=2, eject_after=2,
-                                         probe_interval="50ms", probe_timeout="50ms",
-                                         reconnect_backoff="2ms", reconnect_backoff_max="5ms")
+        proxy, servers = self.redis_pool(
+            3,
+            request_timeout="1s",
+            side_connections=2,
+            eject_after=2,
+            probe_interval="50ms",
+            probe_timeout="50ms",
+            reconnect_backoff="2ms",
+            reconnect_backoff_max="5ms",
+        )
         good = Resp(proxy.address())
         self.addCleanup(good.close)
         chance = random.Random(f"{SEED}:disturb")
@@ -114,9 +130,16 @@ class Abuse(harness.Test):
         wait_until(lambda: proxy.metric("quorate_clients") == 1, "all others to be gone")
 
     def test_memcached_clients(self):
-        proxy, _ = self.memcached_pool(3, request_timeout="5s", side_connections=2, eject_after=0,
-                                       options=("-I", "2m"), max_split="1MiB",
-                                       reconnect_backoff="2ms", reconnect_backoff_max="5ms")
+        proxy, _ = self.memcached_pool(
+            3,
+            request_timeout="5s",
+            side_connections=2,
+            eject_after=0,
+            options=("-I", "2m"),
+            max_split="1MiB",
+            reconnect_backoff="2ms",
+            reconnect_backoff_max="5ms",
+        )
         good = connect(proxy.address())
         self.addCleanup(good.close)
         file = good.makefile("rb")

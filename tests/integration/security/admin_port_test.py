@@ -17,22 +17,41 @@ class AdminPortTest(harness.Test):
         self.addCleanup(connection.close)
         connection.connect()
         first = connection.sock
-        for path, status in [("/", 200), ("/favicon.ico", 200), ("/page/main.js", 200), ("/page/", 404),
-                             ("/page/../../etc/passwd", 404), ("/drills/1.html", 404), ("/drills/.html", 404),
-                             ("/drills/", 404)]:
+        for path, status in [
+            ("/", 200),
+            ("/favicon.ico", 200),
+            ("/page/main.js", 200),
+            ("/page/", 404),
+            ("/page/../../etc/passwd", 404),
+            ("/drills/1.html", 404),
+            ("/drills/.html", 404),
+            ("/drills/", 404),
+        ]:
             connection.request("GET", path)
             response = connection.getresponse()
             response.read()
             self.assertEqual((response.status, response.getheader("X-Content-Type-Options")), (status, "nosniff"))
-            self.assertRegex(response.getheader("Content-Security-Policy"), "default-src 'none'.*frame-ancestors 'none'")
+            self.assertRegex(
+                response.getheader("Content-Security-Policy"), "default-src 'none'.*frame-ancestors 'none'"
+            )
         self.assertIs(connection.sock, first)
 
     def test_a_report_names_lost_keys_only_with_the_token(self):
         proxy, _ = self.redis_pool(1)
         token = proxy.token()
-        report = {"format": 1, "number": 7, "title": "<script>alert(1)</script>", "verdict": "failed", "pools": [{
-            "name": "p", "writes_lost": [{"count": 1, "keys": ["cart:7"]}],
-            "lines": [{"label": "lost", "text": "failover 1 has lost 1 write; keys: cart:7"}]}]}
+        report = {
+            "format": 1,
+            "number": 7,
+            "title": "<script>alert(1)</script>",
+            "verdict": "failed",
+            "pools": [
+                {
+                    "name": "p",
+                    "writes_lost": [{"count": 1, "keys": ["cart:7"]}],
+                    "lines": [{"label": "lost", "text": "failover 1 has lost 1 write; keys: cart:7"}],
+                }
+            ],
+        }
         connection = http.client.HTTPConnection(proxy.admin)
         self.addCleanup(connection.close)
         connection.request("POST", "/api/v1/drills", json.dumps(report), {"Authorization": f"Bearer {token}"})
@@ -53,8 +72,10 @@ class AdminPortTest(harness.Test):
     def test_a_flood_of_costly_pages_leaves_half_of_the_control_thread(self):
         server = self.redis()
         backends = [{"address": server.address, "name": f"server-{i}"} for i in range(300)]
-        proxy = self.quorate({"p": {"backends": backends, "on_eject": "rehash", "probe_interval": "60s",
-                                    "probe_timeout": "60s"}}, workers=1)
+        proxy = self.quorate(
+            {"p": {"backends": backends, "on_eject": "rehash", "probe_interval": "60s", "probe_timeout": "60s"}},
+            workers=1,
+        )
 
         def control_seconds():
             with open(f"/proc/{proxy.pid}/task/{proxy.pid}/stat") as file:

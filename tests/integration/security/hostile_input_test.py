@@ -13,21 +13,21 @@ from harness.fakes import FakeMemcached, FakeRedis
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp, encode
 
-LARGEST = 2 ** 63 - 1
+LARGEST = 2**63 - 1
 
 
 def colliding_names(bits):
     """Returns 2 ** bits names with the same std::hash. libstdc++ uses MurmurHash2, where a
     difference in the top bit of one mixed word is cancelled by the same difference in the next
     word."""
-    factor, modulus = 0xc6a4a7935bd1e995, 2 ** 64
+    factor, modulus = 0xC6A4A7935BD1E995, 2**64
     inverse = pow(factor, -1, modulus)
 
     def word_that_mixes_to(value):
         value = value * inverse % modulus
         return struct.pack("<Q", (value ^ value >> 47) * inverse % modulus)
 
-    pair = [word_that_mixes_to(value) * 2 for value in (1, 1 + 2 ** 63)]
+    pair = [word_that_mixes_to(value) * 2 for value in (1, 1 + 2**63)]
     names = [b""]
     for _ in range(bits):
         names = [name + one for name in names for one in pair]
@@ -37,6 +37,7 @@ def colliding_names(bits):
 class Hostile(harness.Test):
     def fake(self, kind, replies):
         """Returns a server that sends `replies[words]` for a command that begins with `words`."""
+
         class Scripted(kind):
             def execute(self, words):
                 for start, reply in replies.items():
@@ -49,8 +50,13 @@ class Hostile(harness.Test):
         return server
 
     def before(self, servers, ready=True, **settings):
-        pool = {"backends": [one.address for one in servers], "request_timeout": "60s",
-                "probe_interval": "20s", "probe_timeout": "20s", **settings}
+        pool = {
+            "backends": [one.address for one in servers],
+            "request_timeout": "60s",
+            "probe_interval": "20s",
+            "probe_timeout": "20s",
+            **settings,
+        }
         return self.quorate({"p": pool}, workers=1, ready=ready)
 
     def client(self, proxy):
@@ -60,8 +66,10 @@ class Hostile(harness.Test):
 
     def test_seconds_in_stats_that_are_no_seconds_count_as_zero(self):
         stats = b"STAT rusage_user %s\r\nSTAT rusage_system %s\r\nEND\r\n"
-        servers = [self.fake(FakeMemcached, {b"stats": stats % figures})
-                   for figures in [(b"-5.5", b"%d.000000" % LARGEST), (b"0.000007", b"1.500000")]]
+        servers = [
+            self.fake(FakeMemcached, {b"stats": stats % figures})
+            for figures in [(b"-5.5", b"%d.000000" % LARGEST), (b"0.000007", b"1.500000")]
+        ]
         with connect(self.before(servers, protocol="memcached").address()) as client:
             client.sendall(b"stats\r\nquit\r\n")
             self.assertEqual(client.makefile("rb").read(), stats % (b"0.000007", b"1.500000"))
@@ -80,8 +88,10 @@ class Hostile(harness.Test):
 
         n = effort(100_000)
         head = b"# Errorstats\r\n"
-        servers = [self.fake(FakeRedis, {b"INFO errorstats": FakeRedis.bulk(head + info(codes, 1))})
-                   for codes in (range(2 * n), range(n, 3 * n))]
+        servers = [
+            self.fake(FakeRedis, {b"INFO errorstats": FakeRedis.bulk(head + info(codes, 1))})
+            for codes in (range(2 * n), range(n, 3 * n))
+        ]
         expected = head + info(range(n), 1) + info(range(n, 2 * n), 2) + info(range(2 * n, 3 * n), 1)
         self.assertTrue(self.client(self.before(servers)).ask("INFO", "errorstats") == expected)
 
@@ -91,13 +101,15 @@ class Hostile(harness.Test):
         self.client(proxy).ask("SUBSCRIBE", channel)
         client = self.client(proxy)
         for pattern in (b"*" + channel[:25_000] + b"b", b"*[" + b"b" * 25_000 + b"]"):
-            self.assertEqual(client.ask("PUBSUB", "CHANNELS", pattern),
-                             b"ERR the pattern takes too many steps to match")
+            self.assertEqual(
+                client.ask("PUBSUB", "CHANNELS", pattern), b"ERR the pattern takes too many steps to match"
+            )
         self.assertTrue(client.ask("PUBSUB", "CHANNELS", "*[a-z]a") == [channel])
 
     def test_very_many_channels_that_the_server_refuses_are_answered(self):
-        server = self.redis("--user", "default", "on", "nopass", "~*", "resetchannels", "+@all",
-                            "--acllog-max-len", "0")
+        server = self.redis(
+            "--user", "default", "on", "nopass", "~*", "resetchannels", "+@all", "--acllog-max-len", "0"
+        )
         client = self.client(self.before([server]))
         self.assertRegex(client.ask("SUBSCRIBE", *range(effort(200_000))), b"^NOPERM")
 
@@ -139,11 +151,12 @@ class Hostile(harness.Test):
             return b"*2\r\n" + FakeRedis.bulk(harness.HOST.encode()) + b":%d\r\n" % port
 
         for slots, why in [
-                (b"*2\r\n" + (b"*3\r\n:0\r\n:16383\r\n" + node(1)) * 2, "more slots"),
-                (b"*1\r\n*2102\r\n:0\r\n:16383\r\n" + b"".join(map(node, range(1, 2101))),
-                 "more than 2048 servers")]:
-            seed = self.fake(FakeRedis, {b"CLUSTER INFO": FakeRedis.bulk(b"cluster_state:ok\r\n"),
-                                         b"CLUSTER SLOTS": slots})
+            (b"*2\r\n" + (b"*3\r\n:0\r\n:16383\r\n" + node(1)) * 2, "more slots"),
+            (b"*1\r\n*2102\r\n:0\r\n:16383\r\n" + b"".join(map(node, range(1, 2101))), "more than 2048 servers"),
+        ]:
+            seed = self.fake(
+                FakeRedis, {b"CLUSTER INFO": FakeRedis.bulk(b"cluster_state:ok\r\n"), b"CLUSTER SLOTS": slots}
+            )
             proxy = self.before([seed], ready=False, discovery="cluster")
             wait_until(lambda: why in proxy.log(), why)
 
@@ -158,8 +171,7 @@ class InQuorumPool(QuorumTest):
     def test_very_many_error_codes_do_not_lock_the_servers_out(self):
         for server in self.servers:
             with Resp(server.address) as direct:
-                direct.ask("EVAL", "for i = 1, 8000 do ARGV[i] = {err = 'E' .. i .. ' x'} end "
-                           "return ARGV", 0)
+                direct.ask("EVAL", "for i = 1, 8000 do ARGV[i] = {err = 'E' .. i .. ' x'} end return ARGV", 0)
                 self.assertGreater(len(direct.ask("INFO")), 128 * 1024)
                 direct.ask("CLIENT", "KILL", "TYPE", "normal")
         wait_until(lambda: self.serves(self.only), "the pool to serve again")
@@ -177,8 +189,10 @@ class InQuorumPool(QuorumTest):
             token = file.read().strip()
         body = '{"do":"pool recover","without":' + "[" * 32_000 + "]" * 32_000 + "}"
         with connect(self.only.admin) as admin:
-            admin.sendall(f"POST /api/v1/change HTTP/1.0\r\nHost: {self.only.admin}\r\n"
-                          f"Authorization: Bearer {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            admin.sendall(
+                f"POST /api/v1/change HTTP/1.0\r\nHost: {self.only.admin}\r\n"
+                f"Authorization: Bearer {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+            )
             self.assertIn(b"not a JSON object", admin.makefile("rb").read())
 
 

@@ -13,8 +13,10 @@ from harness.cluster import ClusterTest
 
 def logged(proxy, *parts):
     """Returns the lines of the audit log that have all `parts`, once there is one."""
-    return wait_until(lambda: [line for line in proxy.events("operator's change") if all(one in line for one in parts)],
-                      f"a change with {parts}")
+    return wait_until(
+        lambda: [line for line in proxy.events("operator's change") if all(one in line for one in parts)],
+        f"a change with {parts}",
+    )
 
 
 class Operators(ClusterTest):
@@ -23,23 +25,38 @@ class Operators(ClusterTest):
         self.alice = self.ca.issue("alice", names=["alice@example.com"])
         self.clients = self.write("clients.pem", read(self.ca.ca))
         self.servers = [self.redis().address for _ in range(2)]
-        self.proxy = self.quorate({"p": {"backends": self.servers, "on_eject": "rehash"}}, ready=False, log={"level": "warn"},
-                                  tls={"site": self.ca.issue().profile(clients="optional", ca=self.clients, **profile)},
-                                  admin={"tls": "site", "operators": [operator]})
+        self.proxy = self.quorate(
+            {"p": {"backends": self.servers, "on_eject": "rehash"}},
+            ready=False,
+            log={"level": "warn"},
+            tls={"site": self.ca.issue().profile(clients="optional", ca=self.clients, **profile)},
+            admin={"tls": "site", "operators": [operator]},
+        )
         self.proxy.admin_tls = self.ca.client()
         self.proxy.wait_until_ready()
         os.mkdir(self.path("elsewhere"))
 
     def as_alice(self, *words):
         """Runs a command that has no token."""
-        return run(QUORATE, *words, cwd=self.folder, env=dict(
-            self.env, XDG_RUNTIME_DIR=self.path("elsewhere"), QUORATE_ADMIN=f"https://{self.proxy.admin}",
-            QUORATE_CACERT=self.ca.ca, QUORATE_CERT=self.alice.certificate, QUORATE_KEY=self.alice.key))
+        return run(
+            QUORATE,
+            *words,
+            cwd=self.folder,
+            env=dict(
+                self.env,
+                XDG_RUNTIME_DIR=self.path("elsewhere"),
+                QUORATE_ADMIN=f"https://{self.proxy.admin}",
+                QUORATE_CACERT=self.ca.ca,
+                QUORATE_CERT=self.alice.certificate,
+                QUORATE_KEY=self.alice.key,
+            ),
+        )
 
     def https(self, certificate):
         """Returns a function that sends a request on one connection, and returns the status."""
-        connection = http.client.HTTPSConnection(HOST, self.proxy.facts["admin"], timeout=30 * TIME_FACTOR,
-                                                 context=self.ca.client(certificate))
+        connection = http.client.HTTPSConnection(
+            HOST, self.proxy.facts["admin"], timeout=30 * TIME_FACTOR, context=self.ca.client(certificate)
+        )
         self.addCleanup(connection.close)
 
         def ask(route="unpause", body="", headers=None, method="POST"):
@@ -47,6 +64,7 @@ class Operators(ClusterTest):
             response = connection.getresponse()
             response.read()
             return response.status
+
         return ask
 
     @slow
@@ -71,8 +89,21 @@ class Operators(ClusterTest):
     @slow
     def test_a_drill_has_the_name_in_the_certificate(self):
         self.start()
-        self.ok(self.as_alice("drill", "backend", self.servers[0], "--slow", "1ms", "--for", "300ms", "--warm-up", "300ms",
-                              "--yes", *LENIENT))
+        self.ok(
+            self.as_alice(
+                "drill",
+                "backend",
+                self.servers[0],
+                "--slow",
+                "1ms",
+                "--for",
+                "300ms",
+                "--warm-up",
+                "300ms",
+                "--yes",
+                *LENIENT,
+            )
+        )
         logged(self.proxy, "by=alice", "drill begin")
         self.assertIn("by=alice ", self.proxy.events("drill began")[0])
         self.assertEqual(json.loads(self.proxy.get("/api/v1/drills")[1])["drills"][0]["by"], "alice")
@@ -85,8 +116,12 @@ class Operators(ClusterTest):
             self.assertEqual(ask("config", headers={"Authorization": "Certificate"}, method="GET"), 401)
         wait_until(lambda: "CN=bob,O=tests may not use /api/v1/unpause" in self.proxy.log(), "the refusal")
         ask = self.https(self.alice)
-        for header, value, status in [("Origin", "https://evil.example", 403), ("Origin", "null", 403),
-                                      ("Sec-Fetch-Site", "cross-site", 401), ("Sec-Fetch-Site", "same-site", 401)]:
+        for header, value, status in [
+            ("Origin", "https://evil.example", 403),
+            ("Origin", "null", 403),
+            ("Sec-Fetch-Site", "cross-site", 401),
+            ("Sec-Fetch-Site", "same-site", 401),
+        ]:
             self.assertEqual(ask(headers={header: value}), status, value)
         self.assertEqual(self.proxy.events("operator's change"), [])
 
@@ -94,8 +129,11 @@ class Operators(ClusterTest):
         self.start("alice@example.com", user_from="san")
         ask, text = self.https(self.alice), read(self.proxy.config)
         self.assertEqual(ask(), 200)
-        for path, content, status in [(self.proxy.config, text.replace("alice@example.com", "alice"), 401),
-                                      (self.proxy.config, text, 200), (self.clients, read(Authority(self.folder).ca), None)]:
+        for path, content, status in [
+            (self.proxy.config, text.replace("alice@example.com", "alice"), 401),
+            (self.proxy.config, text, 200),
+            (self.clients, read(Authority(self.folder).ca), None),
+        ]:
             self.write(path, content)
             self.ok(self.proxy.reload())
             if status:
@@ -113,7 +151,9 @@ class Operators(ClusterTest):
         logged(self.proxy, "by=alice", "forged")
         self.assertEqual(ask("drill", json.dumps({"do": "stop", "by": "bob", **{str(n): 0 for n in range(400)}})), 400)
         zone = "${file:%s}" % self.write("secret", "n33dle")
-        self.assertEqual(ask("change", json.dumps({"do": "backend add", "address": self.redis().address, "zone": zone})), 200)
+        self.assertEqual(
+            ask("change", json.dumps({"do": "backend add", "address": self.redis().address, "zone": zone})), 200
+        )
         self.assertIn("$" + zone, self.as_alice("pool", "export").stdout)
         ask("orphans", '{"delete": true}')
         logged(self.proxy, "by=alice", "--delete")

@@ -13,8 +13,9 @@ def change(kind, fields):
 
 
 def open_session(nonce, member=0, coordinator=False):
-    return change(5, struct.pack("<QQQ", nonce, nonce, member) + counted(b"x") + counted(b"") +
-                  struct.pack("<BI", coordinator, 0))
+    return change(
+        5, struct.pack("<QQQ", nonce, nonce, member) + counted(b"x") + counted(b"") + struct.pack("<BI", coordinator, 0)
+    )
 
 
 def refused(member, reason):

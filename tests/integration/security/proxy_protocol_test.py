@@ -25,8 +25,18 @@ def version_2(ip, port=4711, extensions=b""):
 
 class ProxyProtocol(UpgradeTest):
     def serve(self, top=None, tls=None, **pool):
-        self.proxy = self.quorate({"p": {"backends": pool.pop("backends", None) or [self.redis().address],
-                                         "proxy_protocol_from": [BALANCER + "/32"], **pool}}, workers=1, top=top or {}, tls=tls)
+        self.proxy = self.quorate(
+            {
+                "p": {
+                    "backends": pool.pop("backends", None) or [self.redis().address],
+                    "proxy_protocol_from": [BALANCER + "/32"],
+                    **pool,
+                }
+            },
+            workers=1,
+            top=top or {},
+            tls=tls,
+        )
 
     def connect(self, first=b"", source=BALANCER):
         connection = socket.create_connection(self.proxy.host_and_port(), 30, (source, 0))
@@ -41,8 +51,12 @@ class ProxyProtocol(UpgradeTest):
 
     def test_the_address_of_the_header_is_the_clients_also_after_an_upgrade(self):
         self.serve(slowlog_log_slower_than="0s")
-        clients = {b"192.0.2.7:4711": version_1("192.0.2.7"), b"192.0.2.8:4711": version_2("192.0.2.8", extensions=bytes(60_000)),
-                   b"[2001:db8::7]:4711": version_2("2001:db8::7"), b"[::9]:1": b"PROXY TCP6 ::9 ::1 1 2\r\n"}
+        clients = {
+            b"192.0.2.7:4711": version_1("192.0.2.7"),
+            b"192.0.2.8:4711": version_2("192.0.2.8", extensions=bytes(60_000)),
+            b"[2001:db8::7]:4711": version_2("2001:db8::7"),
+            b"[::9]:1": b"PROXY TCP6 ::9 ::1 1 2\r\n",
+        }
         clients = {address: self.connect(header + b"PING\r\n") for address, header in clients.items()}
         for header in (b"PROXY UNKNOWN\r\n", SIGNATURE + b"\x20\0\0\0"):
             connection = self.connect(header + b"PING\r\n")
@@ -53,9 +67,13 @@ class ProxyProtocol(UpgradeTest):
         for address, connection in clients.items():
             self.assertIn(b" addr=%s " % address, self.ask(connection, b"CLIENT INFO\r\n"))
         self.assertEqual(self.ask(clients[b"192.0.2.7:4711"], b"FLUSHALL\r\n"), b"+OK\r\n")
-        self.assertIn("from=192.0.2.7:4711", wait_until(lambda: self.proxy.events("client's command"), "the audit log")[0])
+        self.assertIn(
+            "from=192.0.2.7:4711", wait_until(lambda: self.proxy.events("client's command"), "the audit log")[0]
+        )
         entries = json.loads(self.proxy.get("/api/v1/slowlog", self.proxy.token())[1])["entries"]
-        self.assertEqual([one["client"]["address"] for one in entries if one["command"] == "flushall"], ["192.0.2.7:4711"])
+        self.assertEqual(
+            [one["client"]["address"] for one in entries if one["command"] == "flushall"], ["192.0.2.7:4711"]
+        )
 
     def test_a_client_on_the_machine_of_a_remote_balancer_has_the_address_of_that_machine(self):
         with socket.socket(type=socket.SOCK_DGRAM) as probe:
@@ -63,16 +81,29 @@ class ProxyProtocol(UpgradeTest):
                 self.skipTest("needs a network address other than loopback")
             machine = probe.getsockname()[0]
         self.serve(proxy_protocol_from=[machine, BALANCER])
-        for source, named, shown in [(machine, "127.0.0.1", machine), (machine, "::1", machine), (machine, "::ffff:127.0.0.1", machine),
-                                     (machine, "198.51.100.7", "198.51.100.7"), (BALANCER, "127.0.0.9", "127.0.0.9")]:
-            self.assertIn(f" addr={shown}:".encode(), self.ask(self.connect(version_2(named) + b"CLIENT INFO\r\n", source)))
+        for source, named, shown in [
+            (machine, "127.0.0.1", machine),
+            (machine, "::1", machine),
+            (machine, "::ffff:127.0.0.1", machine),
+            (machine, "198.51.100.7", "198.51.100.7"),
+            (BALANCER, "127.0.0.9", "127.0.0.9"),
+        ]:
+            self.assertIn(
+                f" addr={shown}:".encode(), self.ask(self.connect(version_2(named) + b"CLIENT INFO\r\n", source))
+            )
 
     def test_only_a_listed_address_may_send_a_header_and_it_must(self):
         self.serve(top={"handshake_timeout": "300ms"})
         stranger = self.connect(version_1("192.0.2.7"), source=HOST)
         self.assertIn(b"unknown command", self.ask(stranger))
         self.assertIn(f" addr={HOST}:".encode(), self.ask(stranger, b"CLIENT INFO\r\n"))
-        wrong = [b"PING\r\n", b"PROXY TCP4 " + b"1" * 96, version_1("192.0.2.256"), version_1("192.0.2.7", 65536), SIGNATURE + b"\x21\x11\0\0"]
+        wrong = [
+            b"PING\r\n",
+            b"PROXY TCP4 " + b"1" * 96,
+            version_1("192.0.2.256"),
+            version_1("192.0.2.7", 65536),
+            SIGNATURE + b"\x21\x11\0\0",
+        ]
         for first in wrong:
             self.assertIn(b"no valid PROXY protocol header", self.ask(self.connect(first)))
         silent = self.connect(b"PROXY TCP4")
@@ -88,7 +119,9 @@ class ProxyProtocol(UpgradeTest):
 
     def test_the_header_comes_before_tls_in_the_same_packet(self):
         authority = Authority(self.folder)
-        self.serve(tls={"site": authority.issue().profile()}, listen=[{"address": f"{HOST}:{free_port()}", "tls": "site"}])
+        self.serve(
+            tls={"site": authority.issue().profile()}, listen=[{"address": f"{HOST}:{free_port()}", "tls": "site"}]
+        )
         connection, incoming, outgoing = self.connect(), ssl.MemoryBIO(), ssl.MemoryBIO()
         tls = authority.client().wrap_bio(incoming, outgoing, server_hostname="localhost")
         outgoing.write(version_2("192.0.2.7"))
@@ -99,6 +132,7 @@ class ProxyProtocol(UpgradeTest):
                     return step()
                 except ssl.SSLWantReadError:
                     incoming.write(self.ask(connection, outgoing.read()) or b"closed")
+
         complete(tls.do_handshake)
         tls.write(b"CLIENT INFO\r\n")
         self.assertIn(b" addr=192.0.2.7:4711 ", complete(tls.read))
@@ -106,7 +140,9 @@ class ProxyProtocol(UpgradeTest):
     def test_memcached_takes_the_header_too(self):
         self.serve(protocol="memcached", backends=[self.memcached().address])
         self.assertEqual(self.ask(self.connect(version_2("192.0.2.7") + b"flush_all\r\n")), b"OK\r\n")
-        self.assertIn("from=192.0.2.7:4711", wait_until(lambda: self.proxy.events("client's command"), "the audit log")[0])
+        self.assertIn(
+            "from=192.0.2.7:4711", wait_until(lambda: self.proxy.events("client's command"), "the audit log")[0]
+        )
         self.assertTrue(self.ask(self.connect(b"get k\r\n")).startswith(b"SERVER_ERROR"))
 
     def guess(self, count):

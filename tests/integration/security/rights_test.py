@@ -23,7 +23,9 @@ user few on >p ~* -@all +eval +get +@hash
 user odd on >p ~a.p?:[k-m] ~%]]'\* ~1* &* +@all
 """
 
-CALLS = [line.split() for line in r"""
+CALLS = [
+    line.split()
+    for line in r"""
 get app:k
 get secret
 GeT secret
@@ -70,36 +72,42 @@ keys *
 time
 flushall
 swapdb 0 1
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 
-NEWER_CALLS = [line.split() for line in """
+NEWER_CALLS = [
+    line.split()
+    for line in """
 hexpire app:h 100 fields 1 f
 hexpire secret 100 fields 1 f
 httl read:h fields 1 f
 hgetdel read:h fields 1 f
 msetex 2 app:k v secret v
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 
-ESCAPES = ["return _G.redis.call('get', 'secret')",
-           "return rawget(_G, 'redis').call('get', 'secret')",
-           "return loadstring(\"return redis.call('get', 'secret')\")()",
-           "local t = {\"return redis.call('get', 'secret')\"} "
-           "return load(function() return table.remove(t) end)()",
-           "return getfenv(0).redis.call('get', 'secret')",
-           "return getmetatable(redis).__index.call('get', 'secret')",
-           "return server.call('get', 'secret')",
-           "return redis.pcall('get', 'secret')",
-           "return redis.call('get\\0', 'secret')",
-           "return redis.call('time ping', 'secret')",
-           "and redis return redis.call('get', 'secret')",
-           "#!lua\nreturn redis.call('get', 'secret')",
-           "#!lua flags=no-writes\nreturn redis.call('get', 'secret')",
-           "return redis.call('get', 'secret') --" + "x" * 200_000]
+ESCAPES = [
+    "return _G.redis.call('get', 'secret')",
+    "return rawget(_G, 'redis').call('get', 'secret')",
+    "return loadstring(\"return redis.call('get', 'secret')\")()",
+    "local t = {\"return redis.call('get', 'secret')\"} return load(function() return table.remove(t) end)()",
+    "return getfenv(0).redis.call('get', 'secret')",
+    "return getmetatable(redis).__index.call('get', 'secret')",
+    "return server.call('get', 'secret')",
+    "return redis.pcall('get', 'secret')",
+    "return redis.call('get\\0', 'secret')",
+    "return redis.call('time ping', 'secret')",
+    "and redis return redis.call('get', 'secret')",
+    "#!lua\nreturn redis.call('get', 'secret')",
+    "#!lua flags=no-writes\nreturn redis.call('get', 'secret')",
+    "return redis.call('get', 'secret') --" + "x" * 200_000,
+]
 
 
 def is_denied(reply):
     return isinstance(reply, Error) and any(
-        word in reply for word in (b"NOPERM", b"ACL", b"The user executing the script"))
+        word in reply for word in (b"NOPERM", b"ACL", b"The user executing the script")
+    )
 
 
 class Clients:
@@ -123,8 +131,7 @@ class Clients:
 class Passwords(harness.Test, Clients):
     def test_config_get_shows_no_password_in_any_form(self):
         for count in (1, 3):
-            servers = [self.redis("--masterauth", "hunter2", "--masteruser", "u" * 120_000)
-                       for _ in range(count)]
+            servers = [self.redis("--masterauth", "hunter2", "--masteruser", "u" * 120_000) for _ in range(count)]
             proxy = self.quorate({"p": {"backends": [one.address for one in servers]}})
             for protocol in ("2", "3"):
                 client = self.client(proxy.address())
@@ -150,14 +157,12 @@ class Passwords(harness.Test, Clients):
     def test_a_name_with_a_zero_byte_is_no_command(self):
         # A server compares names only up to a zero byte, once the hash of the whole name matches.
         proxy, _ = self.redis_pool(1)
-        replies = self.client(proxy.address()).ask_all(
-            [(f"config\0{i}", "get", "masterauth") for i in range(2000)])
+        replies = self.client(proxy.address()).ask_all([(f"config\0{i}", "get", "masterauth") for i in range(2000)])
         self.assertEqual([one for one in replies if b"unknown command" not in one], [])
 
     def test_a_renamed_command_passes_no_rule(self):
         server = self.redis("--rename-command", "config", "c", "--rename-command", "dbsize", "d")
-        proxy = self.quorate({"p": {"backends": [server.address],
-                                    "users": "user app on >p ~* &* +@all -dbsize"}})
+        proxy = self.quorate({"p": {"backends": [server.address], "users": "user app on >p ~* &* +@all -dbsize"}})
         client, app = self.client(proxy.address()), self.client(proxy.address(), "app")
         self.assertIsInstance(client.ask("c", "get", "masterauth"), Error)
         self.assertEqual(client.ask("d"), 0)
@@ -171,15 +176,20 @@ class Passwords(harness.Test, Clients):
 
     def test_wrong_passwords_are_counted_and_logged_in_every_protocol(self):
         users = "user app on >p"
-        proxy = self.quorate({
-            "p": {"backends": [self.redis().address], "users": users},
-            "m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [self.redis().address], "users": users},
+                "m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users},
+            }
+        )
         client = self.client(proxy.address())
         self.assertIn(b"WRONGPASS", client.ask("AUTH", "app", "guess"))
         self.assertIn(b"WRONGPASS", client.ask("HELLO", "3", "AUTH", "app", "guess"))
         body = b"PLAIN\0app\0guess"
-        for login in (b"set x 0 0 9\r\napp guess\r\n",
-                      struct.pack(">BBHBBHIIQ", 0x80, 0x21, 5, 0, 0, 0, len(body), 0, 0) + body):
+        for login in (
+            b"set x 0 0 9\r\napp guess\r\n",
+            struct.pack(">BBHBBHIIQ", 0x80, 0x21, 5, 0, 0, 0, len(body), 0, 0) + body,
+        ):
             with harness.connect(proxy.address("m")) as connection:
                 connection.sendall(login)
                 self.assertIn(b"failure", connection.recv(100))
@@ -216,6 +226,7 @@ class Guessing(harness.Test, Clients):
             for key in list(selector.get_map().values()):
                 key.fileobj.close()
             selector.close()
+
         for number in range(200):
             begin(requests[number % len(requests)])
         thread = threading.Thread(target=go_on)
@@ -234,14 +245,22 @@ class Guessing(harness.Test, Clients):
     @slow
     def test_a_host_has_ten_guesses_a_second_over_all_connections_and_an_honest_client_gets_in(self):
         workers, users = 4, "user app on >p"
-        proxy = self.quorate({"m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users},
-                              **{pool: {"backends": [self.redis().address], "users": users} for pool in "pq"}}, workers)
+        proxy = self.quorate(
+            {
+                "m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users},
+                **{pool: {"backends": [self.redis().address], "users": users} for pool in "pq"},
+            },
+            workers,
+        )
         body = b"PLAIN\0app\0guess"
         sasl = struct.pack(">BBHBBHIIQ", 0x80, 0x21, 5, 0, 0, 0, len(body), 0, 0) + body
         of_redis = [encode("AUTH", "app", "guess"), encode("HELLO", 3, "AUTH", "app", "guess")]
         began = time.monotonic()
-        replies = [self.guess(proxy.address("p"), of_redis, False), self.guess(proxy.address("q"), of_redis, True),
-                   self.guess(proxy.address("m"), [b"set x 0 0 9\r\napp guess\r\n", sasl], True)]
+        replies = [
+            self.guess(proxy.address("p"), of_redis, False),
+            self.guess(proxy.address("q"), of_redis, True),
+            self.guess(proxy.address("m"), [b"set x 0 0 9\r\napp guess\r\n", sasl], True),
+        ]
         wait_until(lambda: all(len(one) >= 25 for one in replies), "guesses in every pool")
         self.assertEqual(self.client(proxy.address("p")).ask("AUTH", "app", "p"), b"OK")
         for pool in "pqm":
@@ -252,8 +271,7 @@ class Guessing(harness.Test, Clients):
 class Scripts(harness.Test, Clients):
     def compare_with_a_server(self, program, calls):
         plain = self.redis("--aclfile", self.write("users.acl", USERS.lstrip()), program=program)
-        proxy = self.quorate({"p": {"backends": [self.redis(program=program).address],
-                                    "users": USERS}})
+        proxy = self.quorate({"p": {"backends": [self.redis(program=program).address], "users": USERS}})
         verdicts = []
         for user in ("app", "split", "reader", "few", "odd"):
             direct, through = self.client(plain.address, user), self.client(proxy.address(), user)
@@ -262,8 +280,7 @@ class Scripts(harness.Test, Clients):
                 commands += [call, ["EVAL", "return redis.call(unpack(ARGV))", "0", *call]]
             for words in commands:
                 want, got = direct.ask(*words), through.ask(*words)
-                self.assertEqual((is_denied(want), type(want)), (is_denied(got), type(got)),
-                                 (user, words, want, got))
+                self.assertEqual((is_denied(want), type(want)), (is_denied(got), type(got)), (user, words, want, got))
                 verdicts.append(is_denied(want))
         self.assertGreater(min(verdicts.count(True), verdicts.count(False)), 100)
         return proxy
@@ -281,8 +298,7 @@ class Scripts(harness.Test, Clients):
         operator.ask("SET", "secret", "gold")
         for script in ESCAPES:
             name = operator.ask("SCRIPT", "LOAD", script)
-            for words in (["EVAL", script], ["EVAL_RO", script], ["EVALSHA", name],
-                          ["EVALSHA_RO", name]):
+            for words in (["EVAL", script], ["EVAL_RO", script], ["EVALSHA", name], ["EVALSHA_RO", name]):
                 self.assertIsInstance(app.ask(*words, "0"), Error, script[:80])
                 executed = app.ask_all([["MULTI"], [*words, "0"], ["EXEC"]])[2]
                 self.assertIsInstance(executed[0], Error, script[:80])
@@ -300,8 +316,7 @@ class Scripts(harness.Test, Clients):
     def test_functions_are_refused_to_restricted_users_and_locks_work(self):
         proxy, _ = self.redis_pool(3, users=USERS)
         operator, app = self.client(proxy.address()), self.client(proxy.address(), "app")
-        operator.ask("FUNCTION", "LOAD",
-                     "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+        operator.ask("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
         self.assertEqual(operator.ask("FCALL", "f", "0"), 1)
         for command in ("FCALL", "FCALL_RO"):
             self.assertTrue(is_denied(app.ask(command, "f", "0")))
@@ -325,13 +340,16 @@ class ScriptsWithReplicas(QuorumTest, Clients):
         split, odd = (self.client(member.proxy.address(), user) for user in ("split", "odd"))
         latched = (3, "app:k", "app:channel", "app:redisson_unlock_latch:1")
         delete = ".call('del', 'app:k')"
-        false_name = ("setmetatable({}, {__tostring = function() return 'georadius' end,"
-                      " __concat = function() return 'del' end})")
+        false_name = (
+            "setmetatable({}, {__tostring = function() return 'georadius' end,"
+            " __concat = function() return 'del' end})"
+        )
         for client, script, keys in (
-                (split, f"(...){delete}", (1, "app:k")),
-                (split, f"(...)(){delete}", (1, "app:k")),
-                (split, f"end)() local _ = (function() redis{delete}", latched),
-                (odd, f"redis.call({false_name}, KEYS[1], 'app:k')", (1, "1"))):
+            (split, f"(...){delete}", (1, "app:k")),
+            (split, f"(...)(){delete}", (1, "app:k")),
+            (split, f"end)() local _ = (function() redis{delete}", latched),
+            (odd, f"redis.call({false_name}, KEYS[1], 'app:k')", (1, "1")),
+        ):
             with self.subTest(script):
                 default.ask("SET", "app:k", "v")
                 self.assertIsInstance(client.ask("EVAL", script, *keys), Error)
@@ -347,8 +365,7 @@ class OperatorCommands(harness.Test, Clients):
     def test_only_a_permitted_user_stops_a_pool_or_a_backend(self):
         proxy, _ = self.redis_pool(1)
         client = self.client(proxy.address())
-        for words in (["CLIENT", "PAUSE", 9 * 10**18], ["CLIENT", "PAUSE", "1000", "WRITE"],
-                      ["PFSELFTEST"]):
+        for words in (["CLIENT", "PAUSE", 9 * 10**18], ["CLIENT", "PAUSE", "1000", "WRITE"], ["PFSELFTEST"]):
             self.assertTrue(is_denied(client.ask(*words)), words)
             self.assertIn(b"EXECABORT", client.ask_all([["MULTI"], words, ["EXEC"]])[2])
 

@@ -20,7 +20,9 @@ SEED = os.environ.get("QUORATE_SEED", "1")
 RULES = "on >p ~app:* resetchannels +@all -@admin -@dangerous -decr"
 USERS = f"user default on nopass ~* &* +@all\nuser app {RULES}\n"
 # The server refuses these to the user. Each one shows "gold", or changes what `state` returns.
-FORBIDDEN = [line.split() for line in """
+FORBIDDEN = [
+    line.split()
+    for line in """
 get secret
 set secret x
 del app:k secret
@@ -30,12 +32,17 @@ decr app:k
 flushall
 publish other x
 sort_ro app:l get sec*
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 # A server's own check misses the key that these commands write.
-MISREPORTED = [["georadius", "app:g", 0, 0, 1, "km", "store", "app:s", "store", "secret"],
-               ["georadiusbymember", "app:g", "m", 1, "km", "storedist", "app:s", "storedist\0", "secret"]]
+MISREPORTED = [
+    ["georadius", "app:g", 0, 0, 1, "km", "store", "app:s", "store", "secret"],
+    ["georadiusbymember", "app:g", "m", 1, "km", "storedist", "app:s", "storedist\0", "secret"],
+]
 # The user may call these in a server. They are not about the keys of a prefix.
-BEYOND_PREFIX = [line.split() for line in """
+BEYOND_PREFIX = [
+    line.split()
+    for line in """
 dbsize
 scan 0
 randomkey
@@ -51,7 +58,8 @@ pfdebug encoding app:k
 migrate 127.0.0.1 1 app:k 0 1
 sort app:l by sec* store app:s
 sort app:l store get store secret
-""".strip().splitlines()]
+""".strip().splitlines()
+]
 GLOBAL_NAMES = "local names = {} for name in pairs(_G) do names[#names + 1] = name end return names"
 
 
@@ -69,15 +77,18 @@ class SandboxTest(EffectsTest, ShardsTest):
         return client
 
     def fill(self, client):
-        replies = client.ask_all([("SET", "secret", "gold"), ("SET", "app:k", 7), ("RPUSH", "app:l", "ret"),
-                                  ("GEOADD", "app:g", 0, 0, "m")])
+        replies = client.ask_all(
+            [("SET", "secret", "gold"), ("SET", "app:k", 7), ("RPUSH", "app:l", "ret"), ("GEOADD", "app:g", 0, 0, "m")]
+        )
         self.assertEqual([one for one in replies if isinstance(one, Error)], [])
 
     def tamper(self, client, operator, calls, count=SCRIPTS, names=()):
         """Runs scripts that try `calls`, in all forms. `operator` reaches the pool or server that has
         the keys. Returns the number of scripts whose function did run a permitted command."""
+
         def state():
             return operator.ask_all([("GET", "secret"), ("GET", "app:k"), ("EXISTS", "app:copy"), ("EXISTS", "app:s")])
+
         listener = self.client(operator.address)
         listener.ask("SUBSCRIBE", "other")
         before, working = state(), 0
@@ -133,7 +144,9 @@ class Users(SandboxTest):
         line = next(one for one in iter(monitor.read, None) if b'"eval"' in one)
         sent = line.split(b'"eval" "')[1].removesuffix(b'" "0"').decode("unicode_escape")
         compiles = "return loadstring(ARGV[1]) and 1 or 0"
-        self.assertEqual([direct.ask("EVAL", compiles, 0, text) for text in (sent, f"function f() {sent}\nend")], [1, 0])
+        self.assertEqual(
+            [direct.ask("EVAL", compiles, 0, text) for text in (sent, f"function f() {sent}\nend")], [1, 0]
+        )
 
 
 class Quorum(SandboxTest):
@@ -142,8 +155,15 @@ class Quorum(SandboxTest):
 
     def pool_with_users(self):
         servers = [self.redis(program=program) for program in ("redis-server", newer_redis("8.8"), valkey())]
-        member, = self.found("a", {"backends": [one.address for one in servers], "consistency": "quorum",
-                                   "users": USERS, "request_timeout": "30s"})
+        (member,) = self.found(
+            "a",
+            {
+                "backends": [one.address for one in servers],
+                "consistency": "quorum",
+                "users": USERS,
+                "request_timeout": "30s",
+            },
+        )
         wait_until(lambda: self.serves(member), "the pool to serve", 30)
         self.fill(operator := self.client(member.proxy.address()))
         return operator, self.client(member.proxy.address(), "app", "p"), servers
@@ -201,10 +221,14 @@ class Routes(SandboxTest):
 
     def routed(self, ledger, users=OPEN):
         """Returns the address of a pool whose rule leads to `ledger`, and a client of that pool."""
-        self.other_pools = {"ledger": {"listen": f"{harness.HOST}:{harness.free_port()}", "password": "p", **ledger},
-                            "third": {"backends": [self.redis().address]}}
+        self.other_pools = {
+            "ledger": {"listen": f"{harness.HOST}:{harness.free_port()}", "password": "p", **ledger},
+            "third": {"backends": [self.redis().address]},
+        }
         pool = {"backends": [self.redis().address], "rule": self.RULES, "users": users}
-        proxy = self.found("a", pool)[0].proxy if "consistency" in ledger else self.quorate({"p": pool, **self.other_pools})
+        proxy = (
+            self.found("a", pool)[0].proxy if "consistency" in ledger else self.quorate({"p": pool, **self.other_pools})
+        )
         operator = self.client(proxy.address("ledger"))
         wait_until(lambda: all(operator.ask("SET", f"warm{i}", 1) == b"OK" for i in range(20)), "the pool to serve", 40)
         self.fill(operator)
@@ -219,8 +243,11 @@ class Routes(SandboxTest):
         for client in (self.client(address), self.client(address, "admin", "p")):
             self.assertGreater(self.tamper(client, operator, calls, count), count // 10)
             for call in BEYOND_PREFIX + calls:
-                self.assertRegex(client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call),
-                                 b"through a prefix rule can't|SORT denied|may not call this", call)
+                self.assertRegex(
+                    client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call),
+                    b"through a prefix rule can't|SORT denied|may not call this",
+                    call,
+                )
             self.assertEqual(client.ask("EVAL", "redis.call('time') return redis.call('incr', KEYS[1])", 1, "app:n"), 1)
             self.assertEqual(client.ask("DEL", "app:n"), 1)
 
@@ -237,7 +264,9 @@ class Routes(SandboxTest):
         (servers,) = self.shard_servers()
         address, operator = self.routed({"consistency": "all", "backends": [[one.address for one in servers]]})
         self.grants_only_the_prefix(address, operator, SCRIPTS // 10)
-        self.assertIsInstance(self.client(address).ask("EVAL", "return redis.call('del', '~q:view')", 1, "app:k"), Error)
+        self.assertIsInstance(
+            self.client(address).ask("EVAL", "return redis.call('del', '~q:view')", 1, "app:k"), Error
+        )
 
     @slow
     def test_a_script_in_a_quorum_pool_reaches_only_the_prefix(self):
@@ -245,37 +274,53 @@ class Routes(SandboxTest):
         self.grants_only_the_prefix(address, operator, SCRIPTS // 10)
 
     def test_a_restricted_user_keeps_his_own_rules_as_well(self):
-        address, operator = self.routed({"backends": [self.redis().address]},
-                                        "user default off\nuser app on >p ~app:k ~secret &* +@all -decr")
+        address, operator = self.routed(
+            {"backends": [self.redis().address]}, "user default off\nuser app on >p ~app:k ~secret &* +@all -decr"
+        )
         app = self.client(address, "app", "p")
-        replies = [app.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call.split())
-                   for call in ("get app:k", "get secret", "llen app:l", "decr app:k")]
+        replies = [
+            app.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call.split())
+            for call in ("get app:k", "get secret", "llen app:l", "decr app:k")
+        ]
         self.assertEqual([isinstance(one, Error) for one in replies], [False, True, True, True])
 
     def test_no_other_command_gets_past_the_prefix(self):
         server = self.redis()
         address, operator = self.routed({"backends": [server.address]})
-        operator.ask("FUNCTION", "LOAD",
-                     "#!lua name=l\nredis.register_function{function_name = 'f', flags = {'no-writes'}, "
-                     "callback = function() return redis.call('get', 'secret') end}")
+        operator.ask(
+            "FUNCTION",
+            "LOAD",
+            "#!lua name=l\nredis.register_function{function_name = 'f', flags = {'no-writes'}, "
+            "callback = function() return redis.call('get', 'secret') end}",
+        )
         name = operator.ask("SCRIPT", "LOAD", "return redis.call('get', 'secret')")
         padding = ["GET", "#"] * 30_000
         elsewhere = self.redis().address.split(":")
         for client in (self.client(address), self.client(address, "admin", "p")):
-            for words in (["FCALL", "f", 1, "app:k"], ["FCALL_RO", "f", 1, "app:k"], ["EVALSHA", name, 1, "app:k"],
-                          ["SORT", "app:l", "ALPHA", "GET", "sec*"], ["SORT_RO", "app:l", "ALPHA", *padding, "GET", "sec*"],
-                          ["SORT", "app:l", "ALPHA", "STORE", "app:s", "STORE", "secret"], *MISREPORTED,
-                          ["COPY", "secret", "app:copy"], ["MIGRATE", *elsewhere, "app:k", 0, 1000],
-                          ["PFDEBUG", "ENCODING", "app:none"],
-                          ["EVAL", "return redis.call('get', 'secret') --" + "x" * 300_000, 1, "app:k"]):
+            for words in (
+                ["FCALL", "f", 1, "app:k"],
+                ["FCALL_RO", "f", 1, "app:k"],
+                ["EVALSHA", name, 1, "app:k"],
+                ["SORT", "app:l", "ALPHA", "GET", "sec*"],
+                ["SORT_RO", "app:l", "ALPHA", *padding, "GET", "sec*"],
+                ["SORT", "app:l", "ALPHA", "STORE", "app:s", "STORE", "secret"],
+                *MISREPORTED,
+                ["COPY", "secret", "app:copy"],
+                ["MIGRATE", *elsewhere, "app:k", 0, 1000],
+                ["PFDEBUG", "ENCODING", "app:none"],
+                ["EVAL", "return redis.call('get', 'secret') --" + "x" * 300_000, 1, "app:k"],
+            ):
                 with self.subTest(str(words)[:60]):
                     self.assertRegex(client.ask(*words), b"^(NOPERM|CROSSSLOT|NOSCRIPT|ERR The user)")
                     reply = client.ask_all([["MULTI"], words, ["EXEC"]])[2]
                     self.assertIsInstance(reply if isinstance(reply, Error) else reply[0], Error)
             # WATCH lends the client a connection to the other pool.
             for words in (["FLUSHALL"], ["EVAL", "return redis.call('flushall')", 0], ["SWAPDB", 0, 1], ["KEYS", "s*"]):
-                for commands in ([["WATCH", "app:k"], words, ["MULTI"], words, ["EXEC"]],
-                                 [["MULTI"], ["GET", "app:k"], words, ["EXEC"]], [["MULTI"], words, ["GET", "app:k"], ["EXEC"]]):
+                for commands in (
+                    [["WATCH", "app:k"], words, ["MULTI"], words, ["EXEC"]],
+                    [["MULTI"], ["GET", "app:k"], words, ["EXEC"]],
+                    [["MULTI"], words, ["GET", "app:k"], ["EXEC"]],
+                ):
                     self.assertNotIn("secret", repr(client.ask_all(commands)))
         self.assertEqual(operator.ask("MGET", "secret", "app:k"), [b"gold", b"7"])
 

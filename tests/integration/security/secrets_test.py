@@ -25,15 +25,19 @@ class CoreDumps(UpgradeTest):
         nobody = pwd.getpwnam("nobody")
         os.chown(self.folder, nobody.pw_uid, nobody.pw_gid)
         shutil.copy(QUORATE, self.path("quorate-copy"))  # that user may not reach the build
-        self.install_script(f"exec setpriv --reuid {nobody.pw_uid} --regid {nobody.pw_gid} --clear-groups --pdeathsig keep "
-                            f'{self.path("quorate-copy")} "$@"')
+        self.install_script(
+            f"exec setpriv --reuid {nobody.pw_uid} --regid {nobody.pw_gid} --clear-groups --pdeathsig keep "
+            f'{self.path("quorate-copy")} "$@"'
+        )
 
     @staticmethod
     def is_dumpable(process):
         return os.stat(f"/proc/{process.pid}/status").st_uid != 0
 
     def start(self, allows=False, **others):
-        return self.quorate({"p": {"backends": self.backends, **others.pop("pool", {})}}, top={"allow_core_dumps": allows}, **others)
+        return self.quorate(
+            {"p": {"backends": self.backends, **others.pop("pool", {})}}, top={"allow_core_dumps": allows}, **others
+        )
 
     def test_keys_forbid_dumps_unless_the_setting_allows_them(self):
         self.assertTrue(self.is_dumpable(self.start()))
@@ -70,8 +74,22 @@ class CoreDumps(UpgradeTest):
             os.chmod(profile[name], 0o644)
         with socket.create_server(("127.0.0.1", 0)) as admin:
             admin.settimeout(30)
-            command = self.spawn([self.program, "status", "--admin", "%s:%d" % admin.getsockname(), "--tls", "--insecure",
-                                  "--cert", profile["certificate"], "--key", profile["key"]], self.path("status.log"), env=self.env)
+            command = self.spawn(
+                [
+                    self.program,
+                    "status",
+                    "--admin",
+                    "%s:%d" % admin.getsockname(),
+                    "--tls",
+                    "--insecure",
+                    "--cert",
+                    profile["certificate"],
+                    "--key",
+                    profile["key"],
+                ],
+                self.path("status.log"),
+                env=self.env,
+            )
             with admin.accept()[0]:
                 self.assertFalse(self.is_dumpable(command))
 
@@ -85,26 +103,49 @@ class Warnings(harness.Test):
     def test_check_warns_of_a_port_beyond_loopback_without_a_password(self):
         site = Authority(self.folder).issue()
         memcached = {"protocol": "memcached"}
-        for pool, warns in [({}, True), ({"password": "x"}, False), ({"users": "user default off"}, False),
-                            ({"users": "user default on nopass ~* +@all"}, True), ({"users": "user app on >x"}, True),
-                            ({"users": "user default off\nuser app on nopass +@all"}, True), ({"users": "user default on > +@all"}, True),
-                            ({"users": "user default off\nuser app off nopass"}, False), ({"users": "user app on >x", "password": "x"}, False),
-                            (memcached, True), ({**memcached, "users": "user app on >x"}, False), ({"listen": "[::1]:1234"}, False)]:
+        for pool, warns in [
+            ({}, True),
+            ({"password": "x"}, False),
+            ({"users": "user default off"}, False),
+            ({"users": "user default on nopass ~* +@all"}, True),
+            ({"users": "user app on >x"}, True),
+            ({"users": "user default off\nuser app on nopass +@all"}, True),
+            ({"users": "user default on > +@all"}, True),
+            ({"users": "user default off\nuser app off nopass"}, False),
+            ({"users": "user app on >x", "password": "x"}, False),
+            (memcached, True),
+            ({**memcached, "users": "user app on >x"}, False),
+            ({"listen": "[::1]:1234"}, False),
+        ]:
             self.assertEqual("needs no password" in self.warnings(**{"listen": "0.0.0.0:1234", **pool}), warns, pool)
         for clients in ("none", "required"):
-            text = self.warnings({"site": site.profile(clients=clients)}, listen=[{"address": "0.0.0.0:1234", "tls": "site"}])
+            text = self.warnings(
+                {"site": site.profile(clients=clients)}, listen=[{"address": "0.0.0.0:1234", "tls": "site"}]
+            )
             self.assertEqual("needs no password" in text, clients == "none")
 
     def test_check_warns_if_too_many_hosts_may_name_a_client(self):
-        for network, warns in [("0.0.0.0/0", True), ("128.0.0.0/1", True), ("::/0", True), ("::ffff:0:0/96", True),
-                               ("10.0.0.0/8", False), ("fd00::/8", False), ("::1", False)]:
+        for network, warns in [
+            ("0.0.0.0/0", True),
+            ("128.0.0.0/1", True),
+            ("::/0", True),
+            ("::ffff:0:0/96", True),
+            ("10.0.0.0/8", False),
+            ("fd00::/8", False),
+            ("::1", False),
+        ]:
             self.assertEqual("can claim any address" in self.warnings(proxy_protocol_from=[network]), warns, network)
 
     def test_check_warns_of_files_that_every_user_may_write(self):
         os.makedirs(self.path("secrets/redis"))
         secret = self.write("secrets/redis/password", "hunter2\n")
-        for path, mode, warns in [(secret, 0o666, True), (secret, 0o644, False), (self.path("secrets"), 0o777, True),
-                                  (self.path("secrets"), 0o1777, False), (self.path("quorate.toml"), 0o646, True)]:
+        for path, mode, warns in [
+            (secret, 0o666, True),
+            (secret, 0o644, False),
+            (self.path("secrets"), 0o777, True),
+            (self.path("secrets"), 0o1777, False),
+            (self.path("quorate.toml"), 0o646, True),
+        ]:
             os.chmod(path, mode)
             text = self.warnings(password="${file:" + secret + "}")
             self.assertEqual("can change or replace" in text, warns, (path, mode))
@@ -113,8 +154,18 @@ class Warnings(harness.Test):
     def test_init_warns_of_both(self):
         secret = self.write("password", "unused\n")
         os.chmod(secret, 0o666)
-        done = run(QUORATE, "init", self.redis().address, "--listen", "0.0.0.0:1234", "--password-file", secret,
-                   "--dir", self.path("new"), "--dry-run")
+        done = run(
+            QUORATE,
+            "init",
+            self.redis().address,
+            "--listen",
+            "0.0.0.0:1234",
+            "--password-file",
+            secret,
+            "--dir",
+            self.path("new"),
+            "--dry-run",
+        )
         self.assertIn("needs no password", done.stderr)
         self.assertIn(f"can change or replace {secret}", done.stderr)
 

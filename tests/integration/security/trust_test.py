@@ -28,7 +28,7 @@ def forged_forward(name, key):
 class Frames(QuorumTest):
     def setUp(self):
         super().setUp()
-        self.voter, = self.found("a", {"backends": [self.redis().address]})
+        (self.voter,) = self.found("a", {"backends": [self.redis().address]})
 
     def test_an_injected_frame_ends_its_connection_and_changes_nothing(self):
         with Peer(self.voter.peer, SECRET, member=9) as peer:
@@ -85,8 +85,10 @@ class Observers(QuorumTest):
         self.assertRaises(PermissionError, Peer, voter.peer, OBSERVER_SECRET)
         self.assertRaises(PermissionError, Peer, voter.peer, OBSERVER_SECRET, 9, restricted=True)
         with Peer(voter.peer, OBSERVER_SECRET, restricted=True) as peer:
-            for question in (b'{"op":"register","name":"x","address":"h:1"}',
-                             b'{"op":"admit","id":2,"address":"h:1","joining":true}'):
+            for question in (
+                b'{"op":"register","name":"x","address":"h:1"}',
+                b'{"op":"admit","id":2,"address":"h:1","joining":true}',
+            ):
                 peer.send(REQUEST, question)
                 self.assertIn(b"cannot change the cluster", peer.receive(RESPONSE))
 
@@ -94,15 +96,17 @@ class Observers(QuorumTest):
                 peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + request)
                 return peer.receive(FOLLOW, b"\4")[9:]
 
-            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10 ** 9))  # Subscribe
+            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10**9))  # Subscribe
             self.assertEqual(propose(open_session(7))[0], 1)  # Done
-            for what, request in {"a second session": open_session(8),
-                                  "a member's session": open_session(7, member=1),
-                                  "slots": open_session(7, coordinator=True),
-                                  "end a session": change(6, struct.pack("<IB", 1, 0)),
-                                  "remove a pool": change(8, struct.pack("<I", 1)),
-                                  "remove a voter": struct.pack("<BIBQ", 2, 1, 3, 1),
-                                  "another leader": struct.pack("<BQ", 3, 1)}.items():
+            for what, request in {
+                "a second session": open_session(8),
+                "a member's session": open_session(7, member=1),
+                "slots": open_session(7, coordinator=True),
+                "end a session": change(6, struct.pack("<IB", 1, 0)),
+                "remove a pool": change(8, struct.pack("<I", 1)),
+                "remove a voter": struct.pack("<BIBQ", 2, 1, 3, 1),
+                "another leader": struct.pack("<BQ", 3, 1),
+            }.items():
                 self.assertIn(b"cannot change the cluster", propose(request), what)
             peer.send(MEMBER, request_vote(1000))
             peer.wait_for_end()
@@ -166,8 +170,7 @@ class Listener(FakeRedis):
 class Passwords(QuorumTest):
     def test_a_new_address_gets_a_password_only_when_the_file_says_so(self):
         old = self.redis("--requirepass", "hush")
-        voter, = self.found("a", {"backends": [{"address": old.address, "name": "x",
-                                                "password": "hush"}]})
+        (voter,) = self.found("a", {"backends": [{"address": old.address, "name": "x", "password": "hush"}]})
         for command in (("replace", "x"), ("add",)):
             new = Listener()
             self.addCleanup(new.close)
@@ -195,8 +198,13 @@ class AdminPort(harness.Test):
 
     def test_a_foreign_host_gets_only_the_probes(self):
         for path in ("/api/v1/status", "/api/v1/ring", "/api/v1/members", "/metrics", "/readyz?verbose"):
-            for headers in (["Host: evil.example:9180"], ["Host: 127.0.0.1.evil.example"], ["Host:"],
-                            ["Empty:", "Host: evil"], ["Host: evil", "Host: localhost"]):
+            for headers in (
+                ["Host: evil.example:9180"],
+                ["Host: 127.0.0.1.evil.example"],
+                ["Host:"],
+                ["Empty:", "Host: evil"],
+                ["Host: evil", "Host: localhost"],
+            ):
                 self.assertEqual(self.status(f"GET {path}", *headers), 403, headers)
             for host in ("LOCALHOST:1", "10.1.2.3:9180", "[::1]:9180", "[::1]"):
                 self.assertEqual(self.status(f"GET {path}", f"Host: {host}"), 200, host)
@@ -212,18 +220,32 @@ class AdminPort(harness.Test):
     def test_a_page_of_another_site_gets_nothing_even_with_the_token(self):
         with open(self.path(f"quorate/admin-{self.proxy.facts['admin']}.token")) as file:
             right = ["Host: localhost:9180", f"Authorization: Bearer {file.read().strip()}"]
-        requests = ["GET /", "GET /page/main.js", "GET /livez", "GET /metrics", "GET /api/v1/status",
-                    "POST /api/v1/unpause"]
-        foreign = ["null", "", "http://evil.example", "http://localhost", "http://localhost:9181",
-                   "http://localhost:9180.evil.example", "http://localhost:9180\r\nOrigin: null"]
+        requests = [
+            "GET /",
+            "GET /page/main.js",
+            "GET /livez",
+            "GET /metrics",
+            "GET /api/v1/status",
+            "POST /api/v1/unpause",
+        ]
+        foreign = [
+            "null",
+            "",
+            "http://evil.example",
+            "http://localhost",
+            "http://localhost:9181",
+            "http://localhost:9180.evil.example",
+            "http://localhost:9180\r\nOrigin: null",
+        ]
         for request in requests:
             for origin in foreign:
                 self.assertEqual(self.status(request, *right, f"Origin: {origin}"), 403, (request, origin))
             for origin in ("http://localhost:9180", "https://LOCALHOST:9180"):
                 self.assertEqual(self.status(request, *right, f"Origin: {origin}"), 200, (request, origin))
         self.assertEqual(self.status("OPTIONS /api/v1/change", *right, "Origin: http://evil.example"), 403)
-        self.assertEqual(self.proxy.metric("quorate_admin_refused_total", reason="origin"),
-                         len(requests) * len(foreign) + 1)
+        self.assertEqual(
+            self.proxy.metric("quorate_admin_refused_total", reason="origin"), len(requests) * len(foreign) + 1
+        )
 
     def test_another_listener_on_this_host_learns_nothing_that_the_proxy_accepts(self):
         port = self.proxy.facts["admin"]
@@ -233,13 +255,16 @@ class AdminPort(harness.Test):
         def listen():
             with thief.accept()[0] as connection:
                 requests.append(connection.recv(65536).decode())
+
         for words in (["reload"], ["pool", "unpause"]):
             listener = threading.Thread(target=listen, daemon=True)
             listener.start()
-            self.assertNotEqual(run(QUORATE, *words, "--admin", "%s:%d" % thief.getsockname(), env=self.env).returncode, 0)
+            self.assertNotEqual(
+                run(QUORATE, *words, "--admin", "%s:%d" % thief.getsockname(), env=self.env).returncode, 0
+            )
             listener.join()
             self.assertNotIn(self.proxy.token(), requests[-1])
-            header, = [line for line in requests[-1].split("\r\n") if line.startswith("Authorization")]
+            (header,) = [line for line in requests[-1].split("\r\n") if line.startswith("Authorization")]
             self.assertEqual(self.status("POST /api/v1/unpause", header), 401)
             self.assertEqual(run(QUORATE, *words, "--admin", self.proxy.admin, env=self.env).returncode, 0)
 

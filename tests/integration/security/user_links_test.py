@@ -18,7 +18,8 @@ MISMATCHES = "quorate_backend_reply_mismatches_total"
 
 def users(*names):
     return "user default off\n" + "".join(
-        f"user {name} on >secret ~{name}:* +@read +@write +@scripting +@transaction -@dangerous\n" for name in names)
+        f"user {name} on >secret ~{name}:* +@read +@write +@scripting +@transaction -@dangerous\n" for name in names
+    )
 
 
 class UsersTest(ShardsTest):
@@ -49,9 +50,10 @@ class UsersTest(ShardsTest):
                 direct.ask("ECHO", "the end")
             found = defaultdict(set)
             while b"the end" not in (line := monitor.read()):
-                if (key := re.search(rb'\[0 ([\d.:]+)\].* "(\w+):k', line)):
+                if key := re.search(rb'\[0 ([\d.:]+)\].* "(\w+):k', line):
                     found[key[1]].add(key[2].decode())
             return found
+
         return users_by_connection
 
 
@@ -68,8 +70,12 @@ class Separation(UsersTest):
                 self.assertEqual(len(client.ask("GET", key)), 100_000)
                 self.assertEqual(client.ask_all([["MULTI"], ["SET", key, 1], ["EXEC"]])[-1], [b"OK"])
                 self.assertEqual(client.ask("EVAL", "return redis.call('INCR', KEYS[1])", 1, key), 2)
-                self.assertEqual(both.ask_all([["AUTH", name, "secret"], ["INCR", key], ["AUTH", "app", "secret"],
-                                               ["SET", "app:k", 2]]), [b"OK", 3, b"OK", b"OK"])
+                self.assertEqual(
+                    both.ask_all(
+                        [["AUTH", name, "secret"], ["INCR", key], ["AUTH", "app", "secret"], ["SET", "app:k", 2]]
+                    ),
+                    [b"OK", 3, b"OK", b"OK"],
+                )
             self.assertEqual({tuple(names) for names in seen().values()}, {("app",), ("bank",)}, mode)
 
     def test_one_user_has_one_connection(self):
@@ -82,9 +88,13 @@ class Separation(UsersTest):
 
     def test_a_prefix_rule_brings_another_user(self):
         near, far = self.redis(), self.redis()
-        proxy = self.quorate({"p": {"backends": [near.address], "users": users("app"),
-                                    "rule": [{"prefix": "app:", "pool": "q"}]},
-                              "q": {"backends": [far.address], "users": users("bank")}}, workers=1)
+        proxy = self.quorate(
+            {
+                "p": {"backends": [near.address], "users": users("app"), "rule": [{"prefix": "app:", "pool": "q"}]},
+                "q": {"backends": [far.address], "users": users("bank")},
+            },
+            workers=1,
+        )
         seen = self.watch(far)
         for name, pool in ("app", "p"), ("bank", "q"):
             self.assertEqual(self.login(proxy, name, pool).ask("SET", f"{name}:k", 1), b"OK")
@@ -105,8 +115,16 @@ class Separation(UsersTest):
     def test_memcached_users_are_separate_too(self):
         server = Miscounting(self.memcached(), Binary)
         self.addCleanup(server.close)
-        proxy = self.quorate({"p": {"protocol": "memcached", "backends": [server.address],
-                                    "users": "user app on >secret\nuser bank on >secret"}}, workers=1)
+        proxy = self.quorate(
+            {
+                "p": {
+                    "protocol": "memcached",
+                    "backends": [server.address],
+                    "users": "user app on >secret\nuser bank on >secret",
+                }
+            },
+            workers=1,
+        )
         app, bank = (self.enterContext(Client(proxy.address(), Binary)) for _ in range(2))
         for client, name in (app, b"app"), (bank, b"bank"):
             self.assertIn(b"Authenticated", client.say(packet(0x80, 0x21, b"PLAIN", value=b"\0%s\0secret" % name)))
@@ -132,8 +150,10 @@ class Attacks(UsersTest):
         """User app sends plain reads whose replies the server miscounts, while bank reads."""
         server = Miscounting(self.redis(), Redis)
         self.addCleanup(server.close)
-        proxy = self.quorate({"p": {"backends": [server.address], "users": users("app", "bank"),
-                                    "request_timeout": "60s", **settings}}, workers=1)
+        proxy = self.quorate(
+            {"p": {"backends": [server.address], "users": users("app", "bank"), "request_timeout": "60s", **settings}},
+            workers=1,
+        )
         bank = self.login(proxy, "bank")
         keys = [f"bank:k{number}" for number in range(8)]
         bank.ask_all([["SET", key, key] for key in keys])
@@ -145,6 +165,7 @@ class Attacks(UsersTest):
             def reads_until_mismatch():
                 self.assertEqual(bank.ask_all([["GET", key] for key in keys]), [key.encode() for key in keys])
                 return proxy.metric(MISMATCHES) > before
+
             wait_until(reads_until_mismatch, "the mismatch")
             reads_until_mismatch()
         return proxy, bank
@@ -159,10 +180,13 @@ class Attacks(UsersTest):
             before = proxy.metric("quorate_near_cache_hits_total")
             self.assertEqual(bank.ask("GET", "bank:k0"), b"bank:k0")
             return proxy.metric("quorate_near_cache_hits_total") > before
+
         wait_until(hits, "a hit")
 
     def test_a_value_that_is_too_large_for_the_near_cache_is_not_held(self):
-        proxy, server = self.serve("none", users=users("app", "bank"), near_cache_prefixes=["app:"], near_cache_admit_after=1)
+        proxy, server = self.serve(
+            "none", users=users("app", "bank"), near_cache_prefixes=["app:"], near_cache_admit_after=1
+        )
         with Resp(server.address) as direct:
             direct.ask("SETRANGE", "app:k", 30 << 20, "x")
             app, before = self.login(proxy, "app"), proxy.peak()
@@ -193,16 +217,21 @@ class Bound(UsersTest):
     def test_users_beyond_the_bound_wait_and_all_are_served(self):
         names = [f"u{number}" for number in range(6)]
         servers = [self.redis() for _ in range(2)]
-        proxy = self.quorate({"p": {"backends": [one.address for one in servers], "users": users(*names),
-                                    "user_connections": 2}}, workers=1)
+        proxy = self.quorate(
+            {"p": {"backends": [one.address for one in servers], "users": users(*names), "user_connections": 2}},
+            workers=1,
+        )
         has_finished, replies = set(), defaultdict(list)
 
         def work(name, client):
             keys = [f"{name}:k{number}" for number in range(8)]  # at both servers
             while len(has_finished) < len(names):  # no user leaves its place by itself
-                replies[name].append(client.ask_all([["MSET", *(word for key in keys for word in (key, name))],
-                                                     ["MGET", *keys]]) == [b"OK", [name.encode()] * 8])
+                replies[name].append(
+                    client.ask_all([["MSET", *(word for key in keys for word in (key, name))], ["MGET", *keys]])
+                    == [b"OK", [name.encode()] * 8]
+                )
                 has_finished.add(name)
+
         threads = [threading.Thread(target=work, args=(name, self.login(proxy, name)), daemon=True) for name in names]
         for thread in threads:
             thread.start()

@@ -65,15 +65,31 @@ class Users(harness.Test):
         reads, writes = ["GET", "u8", "0"] * 10000, ["SET", "u8", "0", "90"]
         for user in ("default", "writer"):
             plain, proxied = self.clients(user, "secret")
-            for words in (["SET", "{a}s", "x" * 100_000], ["SET", "{a}s", "x" * 100_000, "GET"],
-                          ["BITFIELD", "{b}s", *reads], ["BITFIELD", "{b}s", *reads, *writes]):
+            for words in (
+                ["SET", "{a}s", "x" * 100_000],
+                ["SET", "{a}s", "x" * 100_000, "GET"],
+                ["BITFIELD", "{b}s", *reads],
+                ["BITFIELD", "{b}s", *reads, *writes],
+            ):
                 self.assertEqual(plain_reply(plain, words), plain_reply(proxied, words), user)
 
     def test_sort_by_patterns_takes_the_right_to_read_every_key(self):
-        sorts = [["SORT", "{a}l", *options] for options in (
-            ["GET", "secret*"], ["BY", "w*"], ["BY", "nosort"], ["BY", "nosort", "GET", "#"],
-            ["LIMIT", "0", "1", "GET", "#"], ["LIMIT", "x", "1", "GET", "#"], ["FOO", "GET", "#"], ["GET"], ["BY"],
-            ["STORE", "{a}m", "GET", "#"], ["STORE", "m", "GET", "#"])]
+        sorts = [
+            ["SORT", "{a}l", *options]
+            for options in (
+                ["GET", "secret*"],
+                ["BY", "w*"],
+                ["BY", "nosort"],
+                ["BY", "nosort", "GET", "#"],
+                ["LIMIT", "0", "1", "GET", "#"],
+                ["LIMIT", "x", "1", "GET", "#"],
+                ["FOO", "GET", "#"],
+                ["GET"],
+                ["BY"],
+                ["STORE", "{a}m", "GET", "#"],
+                ["STORE", "m", "GET", "#"],
+            )
+        ]
         sorts += [["SORT_RO", *words[1:]] for words in sorts] + [["sort", "l", "get", "#"]]
         for user in ("default", "reader", "limited", "writer", "few"):
             plain, proxied = self.clients(user, "secret")
@@ -89,10 +105,12 @@ class Users(harness.Test):
     def test_who_one_is(self):
         for client in self.clients():
             self.assertEqual(client.ask("ACL", "WHOAMI"), b"default")
-            self.assertEqual(client.ask("AUTH", "reader", "wrong"),
-                             b"WRONGPASS invalid username-password pair or user is disabled.")
-            self.assertEqual(client.ask("AUTH", "gone", "secret"),
-                             b"WRONGPASS invalid username-password pair or user is disabled.")
+            self.assertEqual(
+                client.ask("AUTH", "reader", "wrong"), b"WRONGPASS invalid username-password pair or user is disabled."
+            )
+            self.assertEqual(
+                client.ask("AUTH", "gone", "secret"), b"WRONGPASS invalid username-password pair or user is disabled."
+            )
             self.assertIsInstance(client.ask("AUTH", "secret"), Error)
             self.assertEqual(client.ask("AUTH", "limited", "secret"), b"OK")
             self.assertEqual(client.ask("ACL", "WHOAMI"), b"limited")
@@ -102,12 +120,14 @@ class Users(harness.Test):
             self.assertEqual(client.ask("ACL", "WHOAMI"), b"writer")
 
     def test_who_may_everything_cannot_lock_the_proxy_out_and_resets_its_statistics_too(self):
-        proxy = self.quorate({"p": {"backends": [self.servers[0].address],
-                                    "users": "user default on nopass ~* &* +@all"}})
+        proxy = self.quorate(
+            {"p": {"backends": [self.servers[0].address], "users": "user default on nopass ~* &* +@all"}}
+        )
 
         def processed(client):
             text = client.ask("INFO", "stats")
             return int(text.split(b"total_commands_processed:")[1].split(b"\r\n")[0])
+
         with Resp(proxy.address()) as client:
             refused = client.ask("CONFIG", "SET", "maxmemory-policy", "noeviction", "RequirePass", "x")
             self.assertIn(b"requirepass is not possible", refused)
@@ -119,14 +139,31 @@ class Users(harness.Test):
             self.assertLess(processed(client), 20)
 
     def test_categories_have_the_subcommands_that_they_have_in_a_server(self):
-        commands = [["CONFIG", "GET", "maxmemory-policy"], ["config", "get", "nosuch"],
-                    ["CONFIG", "SET", "maxmemory-policy", "noeviction"], ["CONFIG", "RESETSTAT"],
-                    ["CONFIG|GET", "maxmemory"], ["config|get"], ["CONFIG", "NOSUCH"],
-                    ["CONFIG", "GET"], ["CLIENT", "GETNAME"], ["CLIENT", "NO-EVICT", "off"],
-                    ["CLIENT", "UNPAUSE"], ["CLIENT", "KILL", "127.0.0.1:1"], ["GET", "k"],
-                    ["SLOWLOG", "RESET"], ["LATENCY", "RESET"], ["KEYS", "nosuch"], ["SORT", "k"],
-                    ["ACL", "CAT", "nosuch"], ["ACL", "WHOAMI"], ["SELECT", "0"],
-                    ["OBJECT", "FREQ", "k"], ["MEMORY", "USAGE", "k"], ["SCRIPT", "EXISTS", "f"]]
+        commands = [
+            ["CONFIG", "GET", "maxmemory-policy"],
+            ["config", "get", "nosuch"],
+            ["CONFIG", "SET", "maxmemory-policy", "noeviction"],
+            ["CONFIG", "RESETSTAT"],
+            ["CONFIG|GET", "maxmemory"],
+            ["config|get"],
+            ["CONFIG", "NOSUCH"],
+            ["CONFIG", "GET"],
+            ["CLIENT", "GETNAME"],
+            ["CLIENT", "NO-EVICT", "off"],
+            ["CLIENT", "UNPAUSE"],
+            ["CLIENT", "KILL", "127.0.0.1:1"],
+            ["GET", "k"],
+            ["SLOWLOG", "RESET"],
+            ["LATENCY", "RESET"],
+            ["KEYS", "nosuch"],
+            ["SORT", "k"],
+            ["ACL", "CAT", "nosuch"],
+            ["ACL", "WHOAMI"],
+            ["SELECT", "0"],
+            ["OBJECT", "FREQ", "k"],
+            ["MEMORY", "USAGE", "k"],
+            ["SCRIPT", "EXISTS", "f"],
+        ]
         acl = self.write("operators.acl", OPERATORS.strip() + "\n")
         plain = self.redis("--aclfile", acl)
         proxy = self.quorate({"p": {"backends": [self.servers[0].address], "users": OPERATORS}})
@@ -147,22 +184,28 @@ class Users(harness.Test):
         for client in self.clients("few", "secret"):
             self.assertEqual(client.ask("MULTI"), b"OK")
             self.assertIsInstance(client.ask("DEL", "a"), Error)
-            self.assertEqual(client.ask("EXEC"),
-                             b"EXECABORT Transaction discarded because of previous errors.")
+            self.assertEqual(client.ask("EXEC"), b"EXECABORT Transaction discarded because of previous errors.")
 
     def test_the_unlimited_default_operates_no_server(self):
         proxy, _ = self.redis_pool(2)
         with Resp(proxy.address()) as client:
-            for words in (["CONFIG", "SET", "maxmemory", "1"], ["SHUTDOWN"], ["DEBUG", "SLEEP", "0"],
-                          ["REPLICAOF", "NO", "ONE"], ["MIGRATE", "h", "1", "a", "0", "1"]):
+            for words in (
+                ["CONFIG", "SET", "maxmemory", "1"],
+                ["SHUTDOWN"],
+                ["DEBUG", "SLEEP", "0"],
+                ["REPLICAOF", "NO", "ONE"],
+                ["MIGRATE", "h", "1", "a", "0", "1"],
+            ):
                 name = "config|set" if words[0] == "CONFIG" else words[0].lower()
-                self.assertEqual(client.ask(*words), b"NOPERM this user has no permissions to run "
-                                 b"the '%s' command" % name.encode())
+                self.assertEqual(
+                    client.ask(*words), b"NOPERM this user has no permissions to run the '%s' command" % name.encode()
+                )
 
     def test_a_permitted_user_configures_every_backend(self):
         servers = [self.redis() for _ in range(3)]
-        proxy = self.quorate({"p": {"backends": [s.address for s in servers],
-                                    "users": "user default on nopass ~* &* +@all"}})
+        proxy = self.quorate(
+            {"p": {"backends": [s.address for s in servers], "users": "user default on nopass ~* &* +@all"}}
+        )
         with Resp(proxy.address()) as client:
             self.assertEqual(client.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"), b"OK")
         for server in servers:

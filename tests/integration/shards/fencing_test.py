@@ -17,9 +17,16 @@ class Fencing(LossesTest):
         """Sets `member`, which has a leader, and `outdated`, whose client `adder` writes."""
         self.peers = Links()
         self.addCleanup(self.peers.close)
-        (self.primary, self.replica), = shards = self.shard_servers()
-        members = self.found("abc", {"consistency": consistency, "busy_timeout": "300ms",
-                                     "backends": [[self.primary.address, self.replica.address]]}, self.peers)
+        ((self.primary, self.replica),) = shards = self.shard_servers()
+        members = self.found(
+            "abc",
+            {
+                "consistency": consistency,
+                "busy_timeout": "300ms",
+                "backends": [[self.primary.address, self.replica.address]],
+            },
+            self.peers,
+        )
         for member in members if consistency != "none" else ():
             self.wait_for_copies(member, shards)
         self.member = self.leader(members)
@@ -43,8 +50,10 @@ class Fencing(LossesTest):
     def test_a_drained_primary_takes_no_write_of_the_proxy(self):
         self.found_and_cut()
         self.ok(self.member.cli("backend", "drain", self.primary.address, "--yes"))
-        wait_until(lambda: info(self.primary)["role"] == "master" and
-                   setting(self.primary, "min-replicas-to-write") == "0", "the release")
+        wait_until(
+            lambda: info(self.primary)["role"] == "master" and setting(self.primary, "min-replicas-to-write") == "0",
+            "the release",
+        )
         errors = len(self.writer.errors)
         wait_until(lambda: len(self.writer.errors) > errors + 2, "the proxy to refuse writes")
         self.ok(self.member.cli("backend", "ready", self.primary.address))
@@ -57,7 +66,9 @@ class Fencing(LossesTest):
         self.found_and_cut()
         done = self.member.cli("pool", "set", "--consistency", "all", "--yes")
         returned = time.monotonic()
-        self.assertRegex(self.ok(done) + done.stderr, rf"\b{self.outdated.name}\b.*fenced|fenced.*\b{self.outdated.name}\b")
+        self.assertRegex(
+            self.ok(done) + done.stderr, rf"\b{self.outdated.name}\b.*fenced|fenced.*\b{self.outdated.name}\b"
+        )
         errors = len(self.writer.errors)
         wait_until(lambda: len(self.writer.errors) > errors + 2, "the proxy to refuse writes")
         self.assertEqual([one for one in self.writer.acknowledged if one[1] > returned], [])
@@ -79,8 +90,9 @@ class Fencing(LossesTest):
 
     @slow
     def test_a_removed_rule_fences_the_proxy_in_the_pool_that_had_the_keys(self):
-        self.other_pools = {"ledger": {"consistency": "async", "backends": [[self.shard_server().address]],
-                                       "busy_timeout": "300ms"}}
+        self.other_pools = {
+            "ledger": {"consistency": "async", "backends": [[self.shard_server().address]], "busy_timeout": "300ms"}
+        }
         self.found_and_cut()
         self.peers.heal()
         self.ok(self.member.cli("pool", "rule", "add", "money:", "-p", "p", "--to-pool", "ledger", "--yes"))
@@ -119,8 +131,8 @@ class Fencing(LossesTest):
 
     @slow
     def test_writes_that_bypass_quorate_during_a_drain_are_read_back_before_the_join(self):
-        (primary, replica), = shards = self.shard_servers()
-        self.member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers()
+        (self.member,) = self.found_with_shards(shards, "async")
         self.through(self.member, "SADD", "added", 0)
         self.ok(self.member.cli("backend", "drain", primary.address, "--yes"))
         wait_until(lambda: ask(primary, "SADD", "added", 1) == 1, "the release")
@@ -130,16 +142,18 @@ class Fencing(LossesTest):
 
     def test_an_old_fence_does_not_keep_a_server_out_of_a_pool_without_copies(self):
         shards = self.shard_servers(2, copies=1)
-        member, = self.found_with_shards(shards, "async")
-        for words in (("pool", "set", "--consistency", "none"),
-                      ("backend", "remove", shards[1][0].address, "--whole-shard", "--no-migrate"),
-                      ("backend", "add", shards[1][0].address, "--no-migrate")):
+        (member,) = self.found_with_shards(shards, "async")
+        for words in (
+            ("pool", "set", "--consistency", "none"),
+            ("backend", "remove", shards[1][0].address, "--whole-shard", "--no-migrate"),
+            ("backend", "add", shards[1][0].address, "--no-migrate"),
+        ):
             self.ok(member.cli(*words, "--yes"))
         wait_until(lambda: self.fill(member) or ask(shards[1][0], "KEYS", "k*"), "keys at the server")
 
     def test_a_former_primary_takes_no_write_although_its_file_allows_that(self):
-        (primary, replica), = shards = self.shard_servers(options=("--replica-read-only", "no"))
-        member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers(options=("--replica-read-only", "no"))
+        (member,) = self.found_with_shards(shards, "async")
         self.wait_until_replicates(member, replica, primary)
         self.assertRegex(str(ask(replica, "SET", "k", "v")), "READONLY")
 

@@ -7,8 +7,16 @@ from harness import slow, wait_until
 from harness.resp import Resp
 from harness.shard_faults import FaultsTest, ask, info, restart_empty, setting
 
-CHANGED = ("repl-backlog-size", "repl-diskless-sync-delay", "min-replicas-to-write", "replica-serve-stale-data",
-           "client-output-buffer-limit", "replica-announce-ip", "replica-announce-port", "masteruser")
+CHANGED = (
+    "repl-backlog-size",
+    "repl-diskless-sync-delay",
+    "min-replicas-to-write",
+    "replica-serve-stale-data",
+    "client-output-buffer-limit",
+    "replica-announce-ip",
+    "replica-announce-port",
+    "masteruser",
+)
 
 
 class Release(FaultsTest):
@@ -40,7 +48,7 @@ class Release(FaultsTest):
     def test_the_replica_survives_a_reconnect_and_a_restart_of_everything(self):
         replica, primary = servers = self.with_password(), self.with_password()
         settings = [setting(primary, name) for name in CHANGED]
-        member, = self.found_shard(servers)
+        (member,) = self.found_shard(servers)
         self.ok(member.cli("backend", "drain", replica.address, "--yes"))
         self.assertIn("is not in sync", member.cli("pool", "release", "--yes").stderr)
         self.ok(member.cli("backend", "ready", replica.address))
@@ -93,12 +101,17 @@ class Release(FaultsTest):
     def test_an_unfinished_release_goes_on_and_empties_no_replica(self):
         user = "user proxy on >word ~* &* +@all"
         primary, replica = servers = self.with_password(user), self.with_password(user)
-        member, = self.found_shard(servers, user="proxy")
+        (member,) = self.found_shard(servers, user="proxy")
         self.through(member, "SET", "k", "v")
         ask(replica, "ACL", "SETUSER", "proxy", "-replicaof")
         self.assertIn("is not finished", member.cli("pool", "release", "--yes").stderr)
-        wait_until(lambda: any(one["command"].startswith("quorate pool release -p p")
-                               for one in member.proxy.status()["incidents"]["active"]), "the incident")
+        wait_until(
+            lambda: any(
+                one["command"].startswith("quorate pool release -p p")
+                for one in member.proxy.status()["incidents"]["active"]
+            ),
+            "the incident",
+        )
         member.kill()
         ask(replica, "SAVE")
         replica.kill()
@@ -117,7 +130,7 @@ class Release(FaultsTest):
     def test_a_replica_gets_no_login_that_may_not_replicate(self):
         user = "user proxy on >word ~* &* +@all"
         primary, replica = servers = self.with_password(user), self.with_password(user)
-        member, = self.found_shard(servers, user="proxy")
+        (member,) = self.found_shard(servers, user="proxy")
         for command in "psync", "replconf":
             ask(primary, "ACL", "SETUSER", "proxy", "+@all", f"-{command}")
             self.assertRegex(member.cli("pool", "release", "--yes").stderr, r"nothing was changed.*\+psync \+replconf")
@@ -128,12 +141,14 @@ class Release(FaultsTest):
     @slow
     def test_each_shard_becomes_a_primary_with_replicas_and_the_ring_stays(self):
         shards = self.shard_servers(2)
-        member, = self.found_with_shards(shards, "async")
+        (member,) = self.found_with_shards(shards, "async")
         keys = [f"k{number}" for number in range(20)]
         for key in keys:
             self.through(member, "SET", key, key)
         self.assertIn("spread over 2 primaries", self.ok(member.cli("pool", "release", "--dry-run")))
-        self.assertIn("because it has no file: start it with `replicaof", self.ok(member.cli("pool", "release", "--yes")))
+        self.assertIn(
+            "because it has no file: start it with `replicaof", self.ok(member.cli("pool", "release", "--yes"))
+        )
         self.assertEqual([self.through(member, "GET", key).decode() for key in keys], keys)
         for primary, replica in shards:
             ask(primary, "CLIENT", "KILL", "TYPE", "replica")
@@ -141,7 +156,7 @@ class Release(FaultsTest):
 
     def test_the_claim_leaves_the_file_of_a_pool_that_has_had_copies(self):
         server = self.server_with_file()
-        member, = self.found_with_shards([[server]])
+        (member,) = self.found_with_shards([[server]])
         wait_until(lambda: int(setting(server, "repl-backlog-size")) >= 64 << 20, "the cluster's settings")
         self.ok(member.cli("pool", "set", "--consistency", "none", "--yes"))
         wait_until(lambda: int(setting(server, "repl-backlog-size")) < 64 << 20, "the server's own settings")
@@ -154,7 +169,7 @@ class Release(FaultsTest):
     def test_a_pool_without_copies_loses_only_quorates_keys_and_a_quorum_pool_is_refused(self):
         self.other_pools = {"q": {"consistency": "quorum", "backends": [self.redis().address for _ in range(3)]}}
         server = self.redis("--rename-command", "CONFIG", "")
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         ask(server, "ZADD", "~q:fence", 1, "p")
         ask(server, "SET", "k", "v")
         self.assertIn("is a quorum pool", member.cli("pool", "release", "-p", "q", "--yes").stderr)

@@ -47,10 +47,13 @@ class Case(ShardsTest):
 
     def advance(self, workers):
         goals = [worker.steps + 3 for worker in workers]
-        wait_until(lambda: all(worker.failure or worker.steps >= goal
-                               for worker, goal in zip(workers, goals)), "the clients to go on")
-        self.assertEqual([f"{one.step.__name__}, step {one.steps}: {one.failure!r}"[:1000]
-                          for one in workers if one.failure], [])
+        wait_until(
+            lambda: all(worker.failure or worker.steps >= goal for worker, goal in zip(workers, goals)),
+            "the clients to go on",
+        )
+        self.assertEqual(
+            [f"{one.step.__name__}, step {one.steps}: {one.failure!r}"[:1000] for one in workers if one.failure], []
+        )
 
 
 class Switchover(Case):
@@ -61,12 +64,13 @@ class Switchover(Case):
         listener.ask("SUBSCRIBE", "news")
 
         def pipeline(client, n):
-            same(client.ask_all([("INCR", "n"), ("GET", "n")] * 20),
-                 [one for i in range(20 * n + 1, 20 * n + 21) for one in (i, b"%d" % i)])
+            same(
+                client.ask_all([("INCR", "n"), ("GET", "n")] * 20),
+                [one for i in range(20 * n + 1, 20 * n + 21) for one in (i, b"%d" % i)],
+            )
 
         def transaction(client, n):
-            replies = [client.ask(*words) for words in
-                       (["MULTI"], ["INCR", "t"], ["EVALSHA", name, 1, "t"], ["EXEC"])]
+            replies = [client.ask(*words) for words in (["MULTI"], ["INCR", "t"], ["EVALSHA", name, 1, "t"], ["EXEC"])]
             same(replies, [b"OK", b"QUEUED", b"QUEUED", [2 * n + 1, 2 * n + 2]])
 
         def scripts(client, n):
@@ -153,8 +157,9 @@ class Failure(Case):
         self.primary_of(self.members[0], self.servers[0]).kill()
         self.assertTrue(listener.at_end())
         wait_until(lambda: not isinstance(client.ask("GET", "n"), Error), "a read")
-        self.assertEqual(client.ask_all([["INCR", "n"], ["GET", "n"], ["XADD", "stream", "1-1", "f", "v"]]),
-                         [1, b"1", b"1-1"])
+        self.assertEqual(
+            client.ask_all([["INCR", "n"], ["GET", "n"], ["XADD", "stream", "1-1", "f", "v"]]), [1, b"1", b"1-1"]
+        )
         self.assertEqual(reader.read(), [[b"stream", [[b"1-1", [b"f", b"v"]]]]])
 
     def test_a_replica_serves_reads_until_it_dies(self):
@@ -162,8 +167,10 @@ class Failure(Case):
         client, replica = self.client(), self.servers[0][1]
         direct = self.client(replica.address)
         client.ask("HSET", "h", "f", "v")
-        wait_until(lambda: client.ask("HGET", "h", "f") == b"v" and
-                   b"cmdstat_hget:" in direct.ask("INFO", "commandstats"), "a read at the replica")
+        wait_until(
+            lambda: client.ask("HGET", "h", "f") == b"v" and b"cmdstat_hget:" in direct.ask("INFO", "commandstats"),
+            "a read at the replica",
+        )
         replica.kill()
         self.assertEqual([client.ask("HGET", "h", "f") for _ in range(50)], [b"v"] * 50)
 
@@ -180,15 +187,21 @@ class ViewKey(Case):
             client.ask("SET", "a", 1)
             self.assertEqual(client.ask_all(listings), [1, [b"a"], b"a", [b"0", [b"a"]]])
             self.assertIn(b"db0:keys=1,", client.ask("INFO", "keyspace"))
-            self.assertEqual(client.ask_all([["MULTI"], flush, *listings, ["EXEC"]])[-1],
-                             [b"OK", 0, [], None, [b"0", []]])
+            self.assertEqual(
+                client.ask_all([["MULTI"], flush, *listings, ["EXEC"]])[-1], [b"OK", 0, [], None, [b"0", []]]
+            )
             self.assertEqual(client.ask(*flush), b"OK")
             self.assertNotIn(b"db0", client.ask("INFO", "keyspace"))
             self.assertEqual(primary.ask("EXISTS", "~q:view"), 1)
         self.assertEqual(client.ask("FLUSHALL", "NOW"), primary.ask("FLUSHALL", "NOW"))
         large = b"x" * 200_000
-        for words in (["SET", "~q:view", large], ["MSET", "a", large, "~q:view", 9],
-                      ["DEL", large, "~q:view"], ["SORT", "a", "STORE", "~q:view"], ["BLPOP", "~q:view", 1]):
+        for words in (
+            ["SET", "~q:view", large],
+            ["MSET", "a", large, "~q:view", 9],
+            ["DEL", large, "~q:view"],
+            ["SORT", "a", "STORE", "~q:view"],
+            ["BLPOP", "~q:view", 1],
+        ):
             self.assertIn(b"the proxy's own", client.ask(*words))
         client.ask("SET", "last", 1)
         for pushes in (listener, cache):

@@ -42,7 +42,7 @@ class ReplicaSoftware(FaultsTest):
     @slow
     def test_a_replica_with_an_older_release_than_its_primary_is_not_in_sync(self):
         old, new = (self.shard_server(program=newer_redis(one)) for one in ("7.4", "8.8"))
-        member, = self.found_with_shards([[old, new]])
+        (member,) = self.found_with_shards([[old, new]])
         self.ok(member.cli("backend", "drain", old.address, "--yes"))
         member.change(**{"do": "backend ready", "name": old.address})
         self.through(member, "HINCRBYFLOAT", "acct", "balance", 1)
@@ -52,13 +52,13 @@ class ReplicaSoftware(FaultsTest):
     @slow
     def test_a_replica_without_the_module_of_its_primary_is_not_in_sync(self):
         primary, replica = self.shard_server(*MODULE), self.shard_server()
-        member, = self.found_with_shards([[primary, replica]], wait=False)
+        (member,) = self.found_with_shards([[primary, replica]], wait=False)
         self.assert_is_told(member, replica, "lacks its primary's module probe")
         self.assert_is_not_promoted(member, primary)
 
     def test_neither_after_the_primary_has_loaded_the_module_later(self):
-        (primary, replica), = shards = self.shard_servers(options=("--enable-module-command", "yes"))
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers(options=("--enable-module-command", "yes"))
+        (member,) = self.found_with_shards(shards)
         self.assertEqual(ask(primary, "MODULE", "LOAD", MODULE[1]), b"OK")
         self.assert_is_told(member, replica, "lacks its primary's module probe")
         self.assertEqual(ask(replica, "MODULE", "LOAD", MODULE[1]), b"OK")
@@ -66,12 +66,17 @@ class ReplicaSoftware(FaultsTest):
 
     def found_with_a_trap(self):
         """Returns member, primary and replica. The replica cannot apply a HSET of "acct"."""
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.wait_until_replicates(member, replica, primary)
         with Resp(replica.address) as client:
-            client.ask_all([("CONFIG", "SET", "replica-read-only", "no"), ("SET", "acct", "a string"),
-                            ("CONFIG", "SET", "replica-read-only", "yes")])
+            client.ask_all(
+                [
+                    ("CONFIG", "SET", "replica-read-only", "no"),
+                    ("SET", "acct", "a string"),
+                    ("CONFIG", "SET", "replica-read-only", "yes"),
+                ]
+            )
         return member, primary, replica
 
     def test_a_replica_that_has_skipped_a_command_gets_a_full_resync(self):
@@ -87,7 +92,7 @@ class ReplicaSoftware(FaultsTest):
         ask(replica, "SET", "acct", "a string")
         ask(primary, "HSET", "acct", "balance", 150)
         wait_until(lambda: info(replica)["unexpected_error_replies"] == "1", "the skipped command")
-        member, = self.found_with_shards([[primary, replica]], wait=False)
+        (member,) = self.found_with_shards([[primary, replica]], wait=False)
         self.wait_until_replicates(member, replica, primary)
         self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
 
@@ -101,13 +106,13 @@ class ReplicaSoftware(FaultsTest):
         self.wait_for_refusal(member, replica, "has skipped replicated commands")
         self.assertIsNone(self.stage(member, replica))
         primary.start()  # with the snapshot of the full resync, which lacks the command, too
-        loss, = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")
+        (loss,) = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")
         self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
 
     @slow
     def test_an_upgrade_from_7_0_to_8_8_in_the_order_of_the_guide_loses_nothing(self):
-        (first, second), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((first, second),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         adder = self.adder(member)
         self.upgrade(member, second, "8.8")
         self.wait_until_replicates(member, second, first)

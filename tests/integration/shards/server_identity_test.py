@@ -48,6 +48,7 @@ class IdentityTest(FaultsTest):
         def status():
             text = " ".join(member.cli("status").stdout.split())
             return all(one in text for one in words) and text
+
         return wait_until(status, f"a status with {words}")
 
     def adopt(self, member):
@@ -72,7 +73,7 @@ class Shards(IdentityTest):
     def found_and_exchange(self, consistency):
         """Returns the member and the servers of [[a, b], [c, d]], after b and c have exchanged."""
         (a, b), (c, d) = shards = self.shard_servers(2, options=APPENDS)
-        member, = self.found_with_shards(shards, consistency, busy_timeout="200ms")
+        (member,) = self.found_with_shards(shards, consistency, busy_timeout="200ms")
         self.write_keys(member)
         wait_until(lambda: keys_at(b, d) == set(KEYS), "the copies")
         stop(a, b, c, d)
@@ -86,7 +87,7 @@ class Shards(IdentityTest):
     @slow
     def test_an_adoption_does_not_take_the_size_of_another_shard_for_a_loss(self):
         (a, b), (c, d) = shards = self.shard_servers(2, options=APPENDS)
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         self.write_keys(member)
         ask(a, "MSET", *range(400))
         time.sleep(1.5)  # for a poll of the sizes
@@ -129,12 +130,13 @@ class Shards(IdentityTest):
     @slow
     def test_the_servers_of_a_lost_cluster_are_refused_until_one_command_adopts_them(self):
         (a, b), (c, d) = shards = self.shard_servers(2)
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         self.write_keys(member)
         self.lose_cluster(member)
         # The ring hashes a shard's first address, so this order would place the keys elsewhere.
-        member = self.found_anew(consistency="all", backends=[[d.address, c.address], [b.address, a.address]],
-                                 busy_timeout="200ms")
+        member = self.found_anew(
+            consistency="all", backends=[[d.address, c.address], [b.address, a.address]], busy_timeout="200ms"
+        )
         self.wait_for_status(member, "of another cluster", "quorate pool adopt -p p")
         for server in (a, b, c, d):
             self.wait_for_refusal(member, server, "of another cluster")
@@ -147,20 +149,30 @@ class Shards(IdentityTest):
     def test_a_server_of_another_pool_is_not_emptied_by_a_typing_error(self):
         (primary, replica), (other, its_replica) = self.shard_servers(2)
         self.other_pools = {"q": {"consistency": "all", "backends": [[other.address, its_replica.address]]}}
-        member, = self.found_with_shards([[primary, replica]])
+        (member,) = self.found_with_shards([[primary, replica]])
         self.wait_for_copies(member, [[other, its_replica]], "q")
         ask(other, "SET", "k-of-q", 1)
         self.ok(member.cli("backend", "remove", its_replica.address, "-p", "q", "--yes"))
         wait_until(lambda: info(its_replica)["role"] == "master", "the release")
-        member.cli("backend", "add", its_replica.address, "--shard", primary.address, "-p", "p", "--yes",
-                   "--no-wait", "--skip-check")
+        member.cli(
+            "backend",
+            "add",
+            its_replica.address,
+            "--shard",
+            primary.address,
+            "-p",
+            "p",
+            "--yes",
+            "--no-wait",
+            "--skip-check",
+        )
         self.wait_for_status(member, f"has the data of {other.address} of pool q", "FLUSHALL deletes 1 key")
         self.assertEqual(keys_at(its_replica), {"k-of-q"})
 
     @slow
     def test_a_shard_does_not_begin_empty_while_its_data_is_at_another_address(self):
         (a, b), (c, d) = shards = self.shard_servers(2)
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         self.write_keys(member)
         for server in (a, b, c, d):
             ask(server, "SAVE")
@@ -182,8 +194,8 @@ class Shards(IdentityTest):
 
     @slow
     def test_data_that_returns_after_its_shard_has_begun_empty_is_kept(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.write_keys(member)
         ask(primary, "SAVE")
         member.proxy.freeze()
@@ -201,8 +213,8 @@ class Shards(IdentityTest):
 
     def found_with_a_stale_replica(self, options=()):
         """Returns member, primary and replica. The member and the replica have stopped."""
-        (primary, replica), = shards = self.shard_servers(options=options)
-        member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers(options=options)
+        (member,) = self.found_with_shards(shards, "async")
         self.through(member, "SET", KEYS[0], KEYS[0])
         wait_until(lambda: keys_at(replica) and info(replica)["aof_rewrite_in_progress"] == "0", "the copy")
         member.kill()
@@ -287,9 +299,11 @@ class Shards(IdentityTest):
     def lose_cluster_of(self, servers, meanwhile):
         """Founds a shard and loses its cluster. meanwhile() runs while each server has one key. The
         servers that still run then get all keys."""
-        member, = self.found_with_shards([servers], "async")
+        (member,) = self.found_with_shards([servers], "async")
         self.through(member, "SET", KEYS[0], KEYS[0])
-        wait_until(lambda: all(keys_at(one) and info(one)["aof_rewrite_in_progress"] == "0" for one in servers), "the copies")
+        wait_until(
+            lambda: all(keys_at(one) and info(one)["aof_rewrite_in_progress"] == "0" for one in servers), "the copies"
+        )
         self.lose_cluster(member)
         meanwhile()
         ask(servers[0], "MSET", *(word for key in KEYS for word in (key, key)))
@@ -304,7 +318,7 @@ class Shards(IdentityTest):
 
     @slow
     def test_an_adoption_prefers_a_running_replica_to_an_older_snapshot_of_its_primary(self):
-        (primary, replica), = self.shard_servers()
+        ((primary, replica),) = self.shard_servers()
         self.lose_cluster_of([primary, replica], lambda: ask(primary, "SAVE"))
         primary.kill()
         primary.start()
@@ -312,7 +326,7 @@ class Shards(IdentityTest):
 
     @slow
     def test_an_adoption_prefers_a_running_replica_to_an_emptier_append_only_file(self):
-        (primary, stale, replica), = self.shard_servers(copies=3, options=APPENDS)
+        ((primary, stale, replica),) = self.shard_servers(copies=3, options=APPENDS)
         self.lose_cluster_of([primary, stale, replica], lambda: stop(stale))
         primary.kill()
         stale.start()
@@ -322,7 +336,7 @@ class Shards(IdentityTest):
     def test_an_adoption_prefers_a_restarted_primary_to_its_replica_that_only_has_more_keys(self):
         for options in ((), APPENDS):
             with self.subTest(options):
-                (primary, replica), = self.shard_servers(options=options)
+                ((primary, replica),) = self.shard_servers(options=options)
                 self.lose_cluster_of([primary, replica], lambda: None)
                 ask(primary, "CONFIG", "SET", "save", "3600 1")  # saves at its end, with the last offset
                 stop(primary)
@@ -335,12 +349,12 @@ class Shards(IdentityTest):
 
     @slow
     def test_the_newest_adopted_server_takes_over_from_an_empty_primary(self):
-        (empty, stale, newest), = shards = self.shard_servers(copies=3)
+        ((empty, stale, newest),) = shards = self.shard_servers(copies=3)
         self.lose_cluster_of(shards[0], lambda: (ask(stale, "SAVE"), stop(stale)))
         ask(newest, "SAVE")
         stop(newest)
         restart_empty(empty)
-        member, = self.found_with_shards(shards, wait=False)
+        (member,) = self.found_with_shards(shards, wait=False)
         self.through(member, "DBSIZE")
         for server in (stale, newest):
             self.wait_for_refusal(member, server.start(), "of another cluster")
@@ -350,7 +364,7 @@ class Shards(IdentityTest):
 
     @slow
     def test_an_adopted_server_that_has_not_joined_keeps_what_its_primary_loses(self):
-        (primary, replica), = self.shard_servers()
+        ((primary, replica),) = self.shard_servers()
         self.lose_cluster_of([primary, replica], lambda: ask(primary, "SAVE"))
         ask(replica, "CONFIG", "SET", "maxmemory", "1gb")
         member = self.adopt_anew(primary, replica)
@@ -379,37 +393,42 @@ class Shards(IdentityTest):
 
     @slow
     def test_a_pool_without_copies_does_not_serve_the_server_of_another_cluster(self):
-        (primary, _), = shards = self.shard_servers()
+        ((primary, _),) = shards = self.shard_servers()
         self.write_keys(self.found_with_shards(shards)[0])
         other = self.found_anew("z", backends=[primary.address], busy_timeout="200ms")
         other.proxy.wait_until_ready()
         with Resp(other.proxy.address()) as client:
+
             def is_told():
                 self.assertIsInstance(client.ask("FLUSHALL"), Error)
                 return "delete its key ~q:view" in " ".join(other.cli("status").stdout.split())
+
             wait_until(is_told, "the reason")
         self.assertEqual(keys_at(primary), set(KEYS))
 
     @slow
     def test_a_cache_does_not_serve_the_server_of_another_cluster_that_was_too_busy_to_show_its_mark(self):
-        (primary, _), = shards = self.shard_servers()
+        ((primary, _),) = shards = self.shard_servers()
         self.found_with_shards(shards)
         copy = self.redis("--busy-reply-threshold", "10")
         ask(copy, "MSET", VIEW, ask(primary, "GET", VIEW), "k", "v")
-        other = self.found_anew("z", backends=[copy.address], on_eject="rehash", busy_timeout="200ms",
-                                reconnect_backoff_max="50ms")
+        other = self.found_anew(
+            "z", backends=[copy.address], on_eject="rehash", busy_timeout="200ms", reconnect_backoff_max="50ms"
+        )
         other.proxy.wait_until_ready()
         with Resp(other.proxy.address()) as client:
             with busy(copy):
-                wait_until(lambda: client.ask("GET", "k").startswith(b"BUSY")
-                           or "BUSY" in other.proxy.status()["pools"][0]["backends"][0].get("last_refusal", ""),
-                           "a new connection")
+                wait_until(
+                    lambda: client.ask("GET", "k").startswith(b"BUSY")
+                    or "BUSY" in other.proxy.status()["pools"][0]["backends"][0].get("last_refusal", ""),
+                    "a new connection",
+                )
             self.assertIsInstance(client.ask("DEL", "k"), Error)
         self.assertEqual(keys_at(copy), {"k"})
 
     def test_a_missing_mark_does_not_make_a_server_foreign(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.through(member, "EVAL", "return redis.call('FLUSHALL')", 1, "k")
         self.write_keys(member)
         self.wait_until_replicates(member, replica, primary)
@@ -420,20 +439,20 @@ class Shards(IdentityTest):
 
 class FirstStart(IdentityTest):
     def empty_and_full(self):
-        (empty, full), = self.shard_servers(options=APPENDS)
+        ((empty, full),) = self.shard_servers(options=APPENDS)
         ask(full, "MSET", *(word for key in KEYS for word in (key, key)))
         return empty, full
 
     def test_an_empty_server_does_not_become_the_primary_beside_one_with_keys(self):
         empty, full = self.empty_and_full()
-        member, = self.found_with_shards([[empty, full]], wait=False)
+        (member,) = self.found_with_shards([[empty, full]], wait=False)
         self.assert_serves_keys(member)
         self.wait_until_replicates(member, empty, full)
 
     def test_neither_if_the_server_with_keys_starts_later(self):
         empty, full = self.empty_and_full()
         stop(full)
-        member, = self.found_with_shards([[empty, full]], wait=False)
+        (member,) = self.found_with_shards([[empty, full]], wait=False)
         self.through(member, "DBSIZE")
         full.start()
         self.wait_until_replicates(member, empty, full)
@@ -443,7 +462,7 @@ class FirstStart(IdentityTest):
     def test_a_late_server_does_not_bring_old_keys_into_a_shard_that_has_served(self):
         empty, full = self.empty_and_full()
         stop(full)
-        member, = self.found_with_shards([[empty, full]], wait=False)
+        (member,) = self.found_with_shards([[empty, full]], wait=False)
         self.through(member, "SET", "job", 1)
         full.start()
         self.wait_for_refusal(member, full, "has other keys")
@@ -455,7 +474,7 @@ class FirstStart(IdentityTest):
         self.run_flags = ["--allow-hidden-keys"]
         first, full = self.empty_and_full()
         ask(first, "SET", "other", 1)
-        member, = self.found_with_shards([[first, full]], wait=False)
+        (member,) = self.found_with_shards([[first, full]], wait=False)
         status = self.wait_for_status(member, "FLUSHALL deletes 200 keys")
         self.assertEqual(status.count("FLUSHALL"), status.count("FLUSHALL deletes 200 keys"))
         self.assertIn("FLUSHALL deletes 200 keys", run(QUORATE, "check", "--online", member.config).stdout)
@@ -512,11 +531,12 @@ class Memcached(IdentityTest):
     @slow
     def test_a_server_of_another_cluster_is_not_flushed(self):
         servers = [self.memcached() for _ in range(3)]
-        member, = self.found_with_shards([servers[:2]], "async", protocol="memcached")
+        (member,) = self.found_with_shards([servers[:2]], "async", protocol="memcached")
         self.assertEqual(Cache(self, member.proxy.address()).set(b"k", b"v"), [b"STORED"])
         self.lose_cluster(member)
-        member = self.found_anew(consistency="async", backends=[[servers[2].address, servers[0].address]],
-                                 protocol="memcached")
+        member = self.found_anew(
+            consistency="async", backends=[[servers[2].address, servers[0].address]], protocol="memcached"
+        )
         self.wait_for_refusal(member, servers[0], "of another cluster")
         time.sleep(4)  # a new replica is flushed after 3 s
         self.assertEqual(Cache(self, servers[0].address).get([b"k"]), {b"k": b"v"})

@@ -19,8 +19,12 @@ class SettingsTest(FaultsTest):
         """Returns a member that is not started yet."""
         addresses = [one.address for one in servers]
         name, peer = f"m{len(self.proxies)}", f"{HOST}:{free_port()}"
-        return self.member(name, {"consistency": mode, "backends": [addresses] if mode in SHARDS else addresses,
-                                  **pool}, listen=peer, bootstrap=[f"{name}={peer}"])
+        return self.member(
+            name,
+            {"consistency": mode, "backends": [addresses] if mode in SHARDS else addresses, **pool},
+            listen=peer,
+            bootstrap=[f"{name}={peer}"],
+        )
 
     def servers(self, mode, options):
         return [self.shard_server(*options) for _ in range({"none": 1, "quorum": 3}.get(mode, 2))]
@@ -30,11 +34,18 @@ class SettingsTest(FaultsTest):
             self.readmit(member, servers)
             if mode in SHARDS:
                 return len({info(one)["master_replid"] for one in servers}) == 1 and (
-                    self.counting(member) == {one.address for one in servers})
-            pool, = member.proxy.status()["pools"]
-            return mode == "none" or pool["replication"]["slots"]["in_place"] == 4096 and all(
-                one["state"] == "up" and one["run_id"].startswith(info(server)["run_id"])
-                for one, server in zip(pool["backends"], servers))
+                    self.counting(member) == {one.address for one in servers}
+                )
+            (pool,) = member.proxy.status()["pools"]
+            return (
+                mode == "none"
+                or pool["replication"]["slots"]["in_place"] == 4096
+                and all(
+                    one["state"] == "up" and one["run_id"].startswith(info(server)["run_id"])
+                    for one, server in zip(pool["backends"], servers)
+                )
+            )
+
         wait_until(is_whole, "all copies", 40)
 
     def assert_works(self, options, modes, servers=None, **pool):
@@ -54,8 +65,9 @@ class SettingsTest(FaultsTest):
             self.through(member, "INCR", "k0")
             restart_empty(server)
         self.wait_until_healthy(member, mode, servers)
-        self.assertEqual([self.through(member, "GET", f"k{n}") for n in range(1, KEYS)],
-                         [b"%d" % n for n in range(1, KEYS)])
+        self.assertEqual(
+            [self.through(member, "GET", f"k{n}") for n in range(1, KEYS)], [b"%d" % n for n in range(1, KEYS)]
+        )
         self.assertEqual(len(self.through(member, "KEYS", "*")), KEYS)
         self.assertEqual(self.through(member, "DBSIZE"), KEYS)
         member.end()
@@ -71,9 +83,11 @@ class SettingsTest(FaultsTest):
                 if mode == "none":
                     wait_until(lambda: member.get("/readyz")[0] == 200, "the pool")
                 else:
+
                     def is_told():
                         text = " ".join(member.cli("status").stdout.split())
                         return words in text and "by itself" not in text
+
                     wait_until(is_told, f"a status with {words!r} that promises no end")
                 member.end()
 
@@ -81,8 +95,7 @@ class SettingsTest(FaultsTest):
 class Lines(SettingsTest):
     @slow
     def test_the_lines_of_helm_charts_work(self):
-        self.assert_works([*renamed(("FLUSHDB", ""), ("FLUSHALL", ""), ("DEBUG", "")), "--appendonly", "yes"],
-                          MODES)
+        self.assert_works([*renamed(("FLUSHDB", ""), ("FLUSHALL", ""), ("DEBUG", "")), "--appendonly", "yes"], MODES)
 
     @slow
     def test_a_quorum_server_without_flushdb_is_emptied_in_steps(self):
@@ -143,7 +156,7 @@ class Differences(SettingsTest):
     @slow
     def test_replica_priority_orders_the_candidates_and_0_is_never_promoted(self):
         servers = [self.shard_server("--replica-priority", one) for one in ("100", "0", "50", "10")]
-        member, = self.found_with_shards([servers])
+        (member,) = self.found_with_shards([servers])
         self.fill(member)
         for primary, successor in ((0, 3), (3, 2)):
             for replica in (one for one in servers if one.child.runs() and one is not servers[primary]):

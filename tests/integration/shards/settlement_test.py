@@ -21,7 +21,7 @@ class SettlementTest(FaultsTest):
 
     def start(self, shards=1, options=(), **pool):
         self.groups = self.shard_servers(shards, options=options)
-        self.node, = self.found_with_shards(self.groups, **pool)
+        (self.node,) = self.found_with_shards(self.groups, **pool)
         self.proxy = self.node.proxy
         return self.primary_of(self.node, self.groups[0])
 
@@ -34,6 +34,7 @@ class SettlementTest(FaultsTest):
     def blocked(self, *command, client=None):
         def count():
             return self.through(self.node, "CLIENT", "LIST").count(b"flags=b")
+
         client, before = client or self.client(), count()
         client.send(*command)
         wait_until(lambda: count() > before, f"{command[0]} to block")
@@ -43,17 +44,21 @@ class SettlementTest(FaultsTest):
         def are_linked():
             self.readmit(self.node, sum(self.groups, []))
             return self.counting(self.node) >= {one.address for one in sum(self.groups, [])}
+
         wait_until(are_linked, "every replica to be in sync", 60)
 
 
 class CommandsInFlight(SettlementTest):
     def send_to_frozen(self, primary, *more):
         """Returns the clients of many kinds of commands, each with the replies that it must get."""
-        kinds = [([("INCR", "a"), ("GET", "a"), ("INCR", "a")], [1, b"1", 2]),
-                 ([("MULTI",), ("INCR", "b"), ("EXEC",), ("INCR", "b")], [b"OK", b"QUEUED", [1], 2]),
-                 ([("MULTI",), ("INCR", "c"), ("CLIENT", "GETNAME"), ("EXEC",)], [b"OK", b"QUEUED", b"QUEUED", [1, None]]),
-                 ([("APPEND", "d", LARGE), ("STRLEN", "d")], [len(LARGE), len(LARGE)]),
-                 ([("SELECT", 3), ("INCR", "a")], [b"OK", 1]), *more]
+        kinds = [
+            ([("INCR", "a"), ("GET", "a"), ("INCR", "a")], [1, b"1", 2]),
+            ([("MULTI",), ("INCR", "b"), ("EXEC",), ("INCR", "b")], [b"OK", b"QUEUED", [1], 2]),
+            ([("MULTI",), ("INCR", "c"), ("CLIENT", "GETNAME"), ("EXEC",)], [b"OK", b"QUEUED", b"QUEUED", [1, None]]),
+            ([("APPEND", "d", LARGE), ("STRLEN", "d")], [len(LARGE), len(LARGE)]),
+            ([("SELECT", 3), ("INCR", "a")], [b"OK", 1]),
+            *more,
+        ]
         clients = [self.client() for _ in kinds]
         self.wait_for_copies_again()
         primary.freeze()
@@ -108,6 +113,7 @@ class CommandsInFlight(SettlementTest):
             with contextlib.suppress(EOFError, OSError), Resp(self.proxy.address()) as client:
                 found = client.ask_all([("MGET", *keys), *(("GET", key) for key in keys)])
                 return None in found and found
+
         self.assertIn(b"unavailable", wait_until(replies, "errors beside replies")[0])
 
     @slow
@@ -122,13 +128,22 @@ class CommandsInFlight(SettlementTest):
                     with Resp(self.proxy.address()) as client:
                         while not stopping.is_set():
                             rounds[number] += 1
-                            replies = client.ask_all([("INCR", key), ("EVAL", INCREMENT, 1, key), ("GET", key),
-                                                      ("MULTI",), ("INCR", key), ("EXEC",)])
+                            replies = client.ask_all(
+                                [
+                                    ("INCR", key),
+                                    ("EVAL", INCREMENT, 1, key),
+                                    ("GET", key),
+                                    ("MULTI",),
+                                    ("INCR", key),
+                                    ("EXEC",),
+                                ]
+                            )
                             if replies != [value + 1, value + 2, b"%d" % (value + 2), b"OK", b"QUEUED", [value + 3]]:
                                 return problems.append((value, replies))
                             value += 3
                 except (EOFError, OSError):
                     closed.append(key)
+
         closed = []
         threads = [threading.Thread(target=count, args=(number,), daemon=True) for number in range(len(rounds))]
         self.addCleanup(stopping.set)
@@ -141,7 +156,9 @@ class CommandsInFlight(SettlementTest):
             victim.start()
             wait_until(lambda: self.stage(self.node, victim) != "primary", "the failover")
             before = list(rounds)
-            wait_until(lambda: problems or all(now > then + 5 for now, then in zip(rounds, before)), "all clients to go on")
+            wait_until(
+                lambda: problems or all(now > then + 5 for now, then in zip(rounds, before)), "all clients to go on"
+            )
         stopping.set()
         for thread in threads:
             thread.join()
@@ -153,15 +170,17 @@ class BlockedClients(SettlementTest):
     def test_each_kind_goes_on_waiting_at_the_new_primary_and_gets_the_reply_of_a_plain_server(self):
         primary = self.start()
         plain = self.redis()
-        kinds = [(("BLPOP", "none", "K", 0), ("RPUSH", "K", "x", "y")),
-                 (("BRPOP", "K", 60), ("RPUSH", "K", LARGE)),
-                 (("BLMOVE", "K", "to", "LEFT", "RIGHT", 0), ("RPUSH", "K", "x")),
-                 (("BRPOPLPUSH", "K", "to", 0), ("RPUSH", "K", "x")),
-                 (("BLMPOP", 0, 2, "none", "K", "RIGHT", "COUNT", 2), ("RPUSH", "K", "x", "y", "z")),
-                 (("BZPOPMAX", "K", 0), ("ZADD", "K", 1.5, "m")),
-                 (("BZMPOP", 0, 1, "K", "MIN"), ("ZADD", "K", 1, "m")),
-                 (("XREAD", "BLOCK", 0, "STREAMS", "K", "$"), ("XADD", "K", "1-1", "f", "v")),
-                 (("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "K", ">"), ("XADD", "K", "1-1", "f", "v"))]
+        kinds = [
+            (("BLPOP", "none", "K", 0), ("RPUSH", "K", "x", "y")),
+            (("BRPOP", "K", 60), ("RPUSH", "K", LARGE)),
+            (("BLMOVE", "K", "to", "LEFT", "RIGHT", 0), ("RPUSH", "K", "x")),
+            (("BRPOPLPUSH", "K", "to", 0), ("RPUSH", "K", "x")),
+            (("BLMPOP", 0, 2, "none", "K", "RIGHT", "COUNT", 2), ("RPUSH", "K", "x", "y", "z")),
+            (("BZPOPMAX", "K", 0), ("ZADD", "K", 1.5, "m")),
+            (("BZMPOP", 0, 1, "K", "MIN"), ("ZADD", "K", 1, "m")),
+            (("XREAD", "BLOCK", 0, "STREAMS", "K", "$"), ("XADD", "K", "1-1", "f", "v")),
+            (("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "K", ">"), ("XADD", "K", "1-1", "f", "v")),
+        ]
         writer, waiting = self.client(), []
         for protocol in (2, 3):
             for commands in kinds:
@@ -192,7 +211,7 @@ class BlockedClients(SettlementTest):
         while clients:
             pushes.append(time.monotonic())
             writer.ask("RPUSH", "jobs", "x")
-            served, = select.select(list(clients), [], [], 30)[0]
+            (served,) = select.select(list(clients), [], [], 30)[0]
             # A stalled worker loses its turn, which may have begun with the pop of the element before.
             if time.monotonic() - pushes[-2] < LONGEST_TURN:
                 self.assertEqual(list(clients).index(served), 0)

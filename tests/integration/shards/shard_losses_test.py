@@ -27,8 +27,16 @@ class ReadBack(LossesTest):
         self.through(self.members[0], "SADD", "added", *range(100))
         client = self.stop_shipping()
         self.add(client, range(100, 300))
-        client.ask_all([("PUBLISH", "news", "x"), ("SCARD", "added"), ("MULTI",),
-                        ("SADD", "added", 300), ("SADD", "added", 301), ("EXEC",)])
+        client.ask_all(
+            [
+                ("PUBLISH", "news", "x"),
+                ("SCARD", "added"),
+                ("MULTI",),
+                ("SADD", "added", 300),
+                ("SADD", "added", 301),
+                ("EXEC",),
+            ]
+        )
         self.assertEqual(client.ask("EVAL", "return redis.call('SADD', KEYS[1], 302)", 1, "added"), 1)
         self.fail_over(self.primary.freeze)
         self.assertEqual(members_of(self.replica), set(range(100)))
@@ -51,8 +59,11 @@ class ReadBack(LossesTest):
         loss = self.lose_and_replay("redis-server")
         for member in self.members:
             self.failover(member, "counted")
-            event = [one for one in json.loads(member.proxy.get("/api/v1/timeline", member.proxy.token())[1])["events"]
-                     if one["kind"] == "writes_lost"][-1]
+            event = [
+                one
+                for one in json.loads(member.proxy.get("/api/v1/timeline", member.proxy.token())[1])["events"]
+                if one["kind"] == "writes_lost"
+            ][-1]
             self.assertNotIn('"added"', member.get("/api/v1/timeline")[1])
             self.assertEqual((event["count"], event["exact"], event["file"]), (203, True, loss["file"]))
             if member.name == loss["member"]:
@@ -61,8 +72,9 @@ class ReadBack(LossesTest):
             self.assertEqual(member.proxy.metric("quorate_lost_writes_estimated"), 0)
             self.assertEqual(member.proxy.metric("quorate_failovers_total"), 1)
             wait_until(lambda: 'lost="203 writes' in member.proxy.log(), "the count in the log")
-        self.assertIn(f"kept in {loss['file']} in the data_dir of member {loss['member']}",
-                      self.members[1].cli("status").stdout)
+        self.assertIn(
+            f"kept in {loss['file']} in the data_dir of member {loss['member']}", self.members[1].cli("status").stdout
+        )
 
     def test_redis_7_4_hands_its_writes_back(self):
         self.lose_and_replay(harness.newer_redis("7.4"))
@@ -111,6 +123,7 @@ class ReadBack(LossesTest):
                 done.append(len(done))
                 stale.send("SADD", "added", len(done))
                 return False
+
             wait_until(is_refused, "the former primary to refuse writes")
         loss = self.failover(self.members[0], "counted")
         self.assertEqual(loss["writes"], len(done))
@@ -164,8 +177,8 @@ class Estimates(LossesTest):
         self.wait_until_replicates(self.members[0], self.primary, self.replica)
 
     def test_a_lone_primary_that_restarts_has_lost_its_keys(self):
-        (server,), = shards = self.shard_servers(copies=1)
-        member, = self.found_with_shards(shards, "all")
+        ((server,),) = shards = self.shard_servers(copies=1)
+        (member,) = self.found_with_shards(shards, "all")
         self.fill(member, 100)
         # The member has the answer to its first poll when it sends the second.
         with Resp(server.address) as monitor:
@@ -181,17 +194,24 @@ class Estimates(LossesTest):
 @slow
 class Watching(LossesTest):
     def test_every_page_tells_of_one_copy_and_all_loses_no_acknowledged_write(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "all")
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "all")
         proxy = member.proxy
 
         def replicas():
             return self.ok(member.cli("pool", "list")).split("\t")[3]
+
         wait_until(lambda: replicas() == "2", "two copies")
-        wait_until(lambda: any(one.get("role") == "in-sync" and "lag_ms" in one for one in json.loads(
-            self.ok(member.cli("backend", "list", "-o", "json")))), "a replica with its lag")
-        wait_until(lambda: "[+]pool p: 1 of 1 shards have a second copy"
-                   in member.get("/readyz?verbose")[1], "readiness")
+        wait_until(
+            lambda: any(
+                one.get("role") == "in-sync" and "lag_ms" in one
+                for one in json.loads(self.ok(member.cli("backend", "list", "-o", "json")))
+            ),
+            "a replica with its lag",
+        )
+        wait_until(
+            lambda: "[+]pool p: 1 of 1 shards have a second copy" in member.get("/readyz?verbose")[1], "readiness"
+        )
         self.assert_valid_metrics(member.get("/metrics")[1])
 
         self.wait_for_copies(member, shards)
@@ -200,8 +220,9 @@ class Watching(LossesTest):
         warning = f"has only one copy, on {replica.address}"
         for command in (["backend", "list"], ["pool", "list"]):
             self.assertIn(warning, member.cli(*command).stderr)
-        self.assertRegex(member.cli("status").stdout,
-                         rf"(?s)only one copy\n.*takeover +{primary.address} +{replica.address}")
+        self.assertRegex(
+            member.cli("status").stdout, rf"(?s)only one copy\n.*takeover +{primary.address} +{replica.address}"
+        )
         self.assertEqual(replicas(), "1")
         code, ready = member.get("/readyz?verbose")
         self.assertEqual((code, warning in ready), (200, True))
@@ -215,6 +236,7 @@ class Watching(LossesTest):
 
         def lines():
             return len(proxy.events("only one copy")) - len(proxy.events("second copy in sync"))
+
         wait_until(lambda: lines() == 1 and len(proxy.events("failover")) == 1, "the log")
         primary.start()
         wait_until(lambda: lines() == 0, "the second copy in the log", 40)
@@ -228,7 +250,7 @@ class Watching(LossesTest):
 
     def test_a_memcached_pool_shows_its_failover_and_why_a_server_cannot_join(self):
         primary, replica = servers = [self.memcached(), self.memcached()]
-        member, = self.found_with_shards([servers], "async", protocol="memcached")
+        (member,) = self.found_with_shards([servers], "async", protocol="memcached")
         primary.kill()
         self.assertIn("are misses", self.failover(member, "harmless")["lost"])
         self.assertIn(f"has only one copy, on {replica.address}", member.cli("backend", "list").stderr)
@@ -236,18 +258,22 @@ class Watching(LossesTest):
         wait_until(lambda: self.refusal(member, primary), "the reason")
 
     def test_an_observer_shows_why_a_server_is_not_admitted_and_then_its_lag(self):
-        (primary, replica), = shards = self.shard_servers()
+        ((primary, replica),) = shards = self.shard_servers()
         ask(primary, "SET", "k", "v")
         ask(replica, "SET", "precious", 1)
-        member, = self.found_with_shards(shards, "async", wait=False)
+        (member,) = self.found_with_shards(shards, "async", wait=False)
         pool = {key: value for key, value in member.pools["p"].items() if key != "listen"}
         observer = self.join("o", [member], pool, role="observer")
         self.wait_for_refusal(observer, replica, "keys")
         self.assertEqual(observer.proxy.metric("quorate_shard_join_refused", backend=replica.address), 1)
         wait_until(lambda: observer.proxy.events("server cannot join"), "the reason in the log")
         ask(replica, "FLUSHALL")
-        wait_until(lambda: self.refusal(observer, replica) == "" and any(
-            "lag_bytes" in one for one in self.shards(observer)[0]["replicas"]), "the lag", 40)
+        wait_until(
+            lambda: self.refusal(observer, replica) == ""
+            and any("lag_bytes" in one for one in self.shards(observer)[0]["replicas"]),
+            "the lag",
+            40,
+        )
 
 
 if __name__ == "__main__":

@@ -31,8 +31,7 @@ class WithoutTheGroup(AllTest):
 
     def start(self, count=1, database=0, **pool):
         self.groups = self.shard_servers(count)
-        backends = [[{"address": server.address, "db": database} for server in servers]
-                    for servers in self.groups]
+        backends = [[{"address": server.address, "db": database} for server in servers] for servers in self.groups]
         pool = {"consistency": "all", "backends": backends, "busy_timeout": "120s", **pool}
         (self.voter,) = self.found("a", pool)
         self.observer = self.join("o", [self.voter], pool, role="observer")
@@ -48,9 +47,14 @@ class WithoutTheGroup(AllTest):
             self.wait_for_copies(self.observer, self.groups)
             self.voter.proxy.freeze()
             return self.counting(self.observer) >= wanted
+
         wait_until(all_stay_in_sync, "a frozen group whose replicas are in sync")
-        self.replicas = [server for servers in self.groups for server in servers
-                          if server is not self.primary_of(self.observer, servers)]
+        self.replicas = [
+            server
+            for servers in self.groups
+            for server in servers
+            if server is not self.primary_of(self.observer, servers)
+        ]
         for replica in self.replicas:
             replica.freeze()
 
@@ -62,8 +66,10 @@ class WithoutTheGroup(AllTest):
         """Returns the future of the last reply to `commands`, once one more reply waits."""
         before = self.observer.proxy.metric(WAITING)
         future = self.in_background(lambda: client.ask_all(commands)[-1])
-        wait_until(lambda: future.done() or self.observer.proxy.metric(WAITING) > before,
-                   f"the reply to {commands[-1][0]} to wait")
+        wait_until(
+            lambda: future.done() or self.observer.proxy.metric(WAITING) > before,
+            f"the reply to {commands[-1][0]} to wait",
+        )
         return future
 
     def test_every_kind_of_reply_waits_for_the_replicas(self):
@@ -98,11 +104,12 @@ class WithoutTheGroup(AllTest):
             (LARGE, ("GET", "large")),
             (b"OK", ("SET", "option", "v", "KEEPTTL")),
             (b"PONG", ("SET", "b", "1"), ("PING",)),
-            (b"lib", ("FUNCTION", "LOAD",
-                      "#!lua name=lib\nredis.register_function('f', function() return 1 end)")),
+            (b"lib", ("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")),
         ]
-        waiting = [(expected, commands[-1][0], self.held(self.client(self.observer), *commands))
-                   for expected, *commands in kinds]
+        waiting = [
+            (expected, commands[-1][0], self.held(self.client(self.observer), *commands))
+            for expected, *commands in kinds
+        ]
         waiting.append((b"t", "RESP3", self.held(resp3, ("GET", "text"))))
         waiting.append((b"OK", "SELECT", self.held(in_database, ("SET", "c", "1"))))
         waiting.append((b"1", "TRACKING", self.held(tracking, ("GET", "{w}a"))))
@@ -130,8 +137,7 @@ class WithoutTheGroup(AllTest):
     def test_early_reads_do_not_wait_and_a_pool_may_have_its_own_database(self):
         self.start(reads="early", database=2, connections=3)
         self.freeze_replicas()
-        writes = [self.held(self.client(self.observer), ("SET", f"k{number}", number))
-                  for number in range(4)]
+        writes = [self.held(self.client(self.observer), ("SET", f"k{number}", number)) for number in range(4)]
         self.assertEqual(self.client(self.observer).ask("GET", "k3"), b"3")
         self.assertFalse(any(write.done() for write in writes))
         self.thaw_replicas()
@@ -149,8 +155,10 @@ class WithoutTheGroup(AllTest):
         # The write follows WATCH, so the failover does not send it again.
         write = self.held(self.client(self.observer), ("WATCH", "a"), ("MULTI",), ("SET", "a", "new"), ("EXEC",))
         transaction = self.held(self.client(self.observer), ("MULTI",), ("GET", "a"), ("EXEC",))
-        reads = [self.held(self.client(self.observer), *commands)
-                 for commands in ([("GET", "a")], [("GET", "a"), ("GET", "a")])]
+        reads = [
+            self.held(self.client(self.observer), *commands)
+            for commands in ([("GET", "a")], [("GET", "a"), ("GET", "a")])
+        ]
         primary.kill()
         self.thaw_replicas()
         self.voter.proxy.thaw()
@@ -217,8 +225,11 @@ class WithTheGroup(AllTest):
     def test_the_cluster_writes_the_view_again_whatever_a_script_has_made_of_it(self):
         (member,) = self.found_with_shards(self.shard_servers(), busy_timeout="60s")
         client = self.client(member)
-        for harm in ("redis.call('FLUSHALL')", "redis.call('SET', '~q:view', string.rep('1', 2e6))",
-                     "redis.call('DEL', '~q:view') redis.call('LPUSH', '~q:view', 1)"):
+        for harm in (
+            "redis.call('FLUSHALL')",
+            "redis.call('SET', '~q:view', string.rep('1', 2e6))",
+            "redis.call('DEL', '~q:view') redis.call('LPUSH', '~q:view', 1)",
+        ):
             self.assertEqual(client.ask("EVAL", harm + " return 1", 0), 1)
 
     def test_clients_see_no_acks(self):
@@ -249,6 +260,7 @@ class WithTheGroup(AllTest):
                 replies = client.ask_all([("INCR", "n"), ("MULTI",), ("INCR", "n"), ("EXEC",)])
                 self.assertEqual(replies, [done[0] + 1, b"OK", b"QUEUED", [done[0] + 2]])
                 done[0] += 2
+
         loading = self.in_background(load)
         for consistency in ("all", "async", "all", "none"):
             self.ok(member.cli("pool", "set", "--consistency", consistency, "--yes"))
@@ -262,13 +274,20 @@ class WithTheGroup(AllTest):
     def test_histories_through_three_proxies_are_linearizable_while_primaries_are_killed(self):
         (servers,) = self.shard_servers(copies=3)
         members = self.found_with_shards([servers], names="abc")
-        record = Record([member.proxy.address() for member in members], keys=10, new_keys_every=600,
-                        pause=0.01, client_timeout=30, refusals=(b"ERR backend",))
+        record = Record(
+            [member.proxy.address() for member in members],
+            keys=10,
+            new_keys_every=600,
+            pause=0.01,
+            client_timeout=30,
+            refusals=(b"ERR backend",),
+        )
         self.addCleanup(record.stop)
 
         def go_on():
             wanted = record.count("acknowledged") + 300
             wait_until(lambda: record.failures or record.count("acknowledged") >= wanted, "more replies", 60)
+
         for _ in range(2):
             go_on()
             self.wait_for_copies(members[0], [servers])
@@ -294,6 +313,7 @@ class WithTheGroup(AllTest):
                 serial += 16
                 replies = client.ask_all([("SADD", "set", name) for name in names])
                 acknowledged.extend(name for name, reply in zip(names, replies) if reply == 1)
+
         loads = [self.in_background(load, self.client(member), number) for number in range(4)]
         wait_until(lambda: len(acknowledged) >= 2000, "some writes")
         self.wait_for_copies(member, [servers])

@@ -8,8 +8,8 @@ from harness.shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, re
 class Failing(FaultsTest):
     @slow
     def test_the_replica_is_promoted_when_the_primary_is_killed_and_the_old_primary_rejoins(self):
-        (first, second), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((first, second),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         adder = self.adder(member)
         for old, new in ((first, second), (second, first)):
             self.wait_until_replicates(member, new, old)
@@ -24,8 +24,8 @@ class Failing(FaultsTest):
 
     @slow
     def test_writes_go_on_when_the_replica_is_killed_and_it_is_filled_again(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         adder = self.adder(member)
         replica.kill()
         adder.goes_on()
@@ -38,8 +38,8 @@ class Failing(FaultsTest):
 
     @slow
     def test_a_frozen_primary_is_replaced_and_rejoins_when_it_thaws(self):
-        (old, new), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, busy_timeout="1s")
+        ((old, new),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, busy_timeout="1s")
         adder = self.adder(member)
         self.wait_until_replicates(member, new, old)
         old.freeze()
@@ -51,8 +51,8 @@ class Failing(FaultsTest):
 
     @slow
     def test_a_frozen_replica_is_dropped_and_joins_when_it_thaws(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         replica.freeze()
         self.fill(member)
         self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
@@ -61,7 +61,7 @@ class Failing(FaultsTest):
         self.assert_filled(replica)
 
     def test_a_replica_that_is_cut_off_from_its_primary_is_dropped_until_the_link_heals(self):
-        (primary, replica), = self.shard_servers()
+        ((primary, replica),) = self.shard_servers()
         member, links = self.found_with_links([primary, replica])
         self.assertNotEqual(int(info(replica)["master_port"]), primary.port)
         links.cut_both("", primary.address)
@@ -73,8 +73,8 @@ class Failing(FaultsTest):
 
     @slow
     def test_two_replicas_survive_two_primaries(self):
-        servers, = shards = self.shard_servers(copies=3)
-        member, = self.found_with_shards(shards)
+        (servers,) = shards = self.shard_servers(copies=3)
+        (member,) = self.found_with_shards(shards)
         adder = self.adder(member)
         for _ in range(2):
             primary = self.primary_of(member, servers)
@@ -89,8 +89,7 @@ class Failing(FaultsTest):
     def test_a_whole_zone_fails_with_its_servers_and_its_proxy(self):
         shards = self.shard_servers(count=3)
         zones = [["east", "west"], ["west", "east"], ["east", "west"]]
-        backends = [[{"address": one.address, "zone": zone} for one, zone in zip(*pair)]
-                    for pair in zip(shards, zones)]
+        backends = [[{"address": one.address, "zone": zone} for one, zone in zip(*pair)] for pair in zip(shards, zones)]
         members = self.found("abc", {"consistency": "all", "backends": backends})
         self.wait_for_copies(members[0], shards)
         leader = self.leader(members)
@@ -107,8 +106,8 @@ class Failing(FaultsTest):
 
     @slow
     def test_bounded_loss_stops_a_primary_that_has_no_replica_and_no_group(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "async", bounded_loss=True)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "async", bounded_loss=True)
         wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound")
         self.assertEqual(setting(primary, "min-replicas-max-lag"), "3")
         member.proxy.freeze()
@@ -130,7 +129,7 @@ class Restarting(FaultsTest):
         """A primary that comes back empty never empties its replica, even after CONFIG REWRITE."""
         servers = [self.server_with_file() for _ in range(2)]
         old, new = servers
-        member, = self.found_with_shards([servers])
+        (member,) = self.found_with_shards([servers])
         self.fill(member)
         self.wait_until_replicates(member, new, old)
         for one in servers:
@@ -144,8 +143,8 @@ class Restarting(FaultsTest):
         self.assert_filled(old)
 
     def test_a_primary_that_comes_back_with_an_old_file_does_not_stay_primary(self):
-        (old, new), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((old, new),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.through(member, "SET", "k", "old")
         self.assertEqual(ask(old, "SAVE"), b"OK")
         self.through(member, "SET", "k", "new")
@@ -160,7 +159,7 @@ class Restarting(FaultsTest):
 
     def test_a_replica_that_restarts_with_its_rewritten_file_joins_again(self):
         primary, replica = servers = [self.server_with_file() for _ in range(2)]
-        member, = self.found_with_shards([servers])
+        (member,) = self.found_with_shards([servers])
         self.assertEqual(ask(replica, "CONFIG", "REWRITE"), b"OK")
         replica.kill()
         self.fill(member)
@@ -170,8 +169,8 @@ class Restarting(FaultsTest):
 
     @slow
     def test_a_shard_serves_again_after_all_its_servers_have_restarted(self):
-        servers, = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        (servers,) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.fill(member)
         self.wait_until_replicates(member, servers[1], servers[0])
         member.proxy.freeze()
@@ -199,7 +198,7 @@ class Restarting(FaultsTest):
         for options in ((), ("--appendonly", "yes", "--appendfsync", "always")):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
-                member, = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
+                (member,) = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
                 wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
                 self.assertEqual(ask(primary, "SAVE"), b"OK")
                 self.fill(member)
@@ -212,10 +211,14 @@ class Restarting(FaultsTest):
 
     @slow
     def test_an_empty_primary_waits_for_a_stopped_replica_that_may_have_data(self):
-        for mode, *options in ("async", "--save", "3600 1"), ("async", "--appendonly", "yes", "--appendfsync", "always"), ("all",):
+        for mode, *options in (
+            ("async", "--save", "3600 1"),
+            ("async", "--appendonly", "yes", "--appendfsync", "always"),
+            ("all",),
+        ):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
-                member, = self.found_with_shards([[primary, replica]], mode, [f"a{len(options)}"])
+                (member,) = self.found_with_shards([[primary, replica]], mode, [f"a{len(options)}"])
                 wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
                 self.fill(member)
                 wait_until(lambda: ask(replica, "GET", "k99"), "the keys to be copied")
@@ -233,8 +236,8 @@ class Restarting(FaultsTest):
 
     @slow
     def test_a_replica_that_returns_with_an_older_file_than_its_primary_joins(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.fill(member)
         for one in (replica, primary):
             self.assertEqual(ask(one, "SAVE"), b"OK")
@@ -242,8 +245,8 @@ class Restarting(FaultsTest):
         self.wait_until_replicates(member, replica, primary)
 
     def test_a_replica_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "async")
         self.assertEqual(ask(replica, "SAVE"), b"OK")
         self.restart_one_by_one(member, primary, replica)
         self.wait_until_replicates(member, replica, primary)
@@ -257,7 +260,7 @@ class Draining(FaultsTest):
                 self.switches_over(consistency)
 
     def switches_over(self, consistency):
-        (old, new), = shards = self.shard_servers()
+        ((old, new),) = shards = self.shard_servers()
         names = [consistency + letter for letter in "abc"]
         members = self.found_with_shards(shards, consistency, names, request_timeout="30s")
         adders = [self.adder(one, one.name) for one in members]
@@ -275,8 +278,7 @@ class Draining(FaultsTest):
 @slow
 class LosingTheLeader(FaultsTest):
     def test_the_next_leader_ends_a_join(self):
-        primary, replica = servers = [self.shard_server("--rdb-key-save-delay", "1000000")
-                                       for _ in range(2)]
+        primary, replica = servers = [self.shard_server("--rdb-key-save-delay", "1000000") for _ in range(2)]
         ask(primary, "MSET", *(word for n in range(2) for word in (f"k{n}", n)))
         members = self.found_with_shards([servers], names="abc", wait=False)
         wait_until(lambda: info(replica)["role"] == "slave", "the join to begin")
@@ -288,7 +290,7 @@ class LosingTheLeader(FaultsTest):
         wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
 
     def test_the_next_leader_ends_a_failover_whose_replica_was_promoted(self):
-        (old, new), = shards = self.shard_servers()
+        ((old, new),) = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         leader = self.leader(members)
         others = [one for one in members if one is not leader]
@@ -308,7 +310,7 @@ class LosingTheLeader(FaultsTest):
         self.assert_nothing_lost(others[0], adder)
 
     def test_a_recovered_group_uses_views_above_all_that_it_has_missed(self):
-        (old, new), = shards = self.shard_servers()
+        ((old, new),) = shards = self.shard_servers()
         survivor, *others = members = self.found_with_shards(shards, names="abc")
         self.fill(survivor)
         survivor.kill()

@@ -24,12 +24,21 @@ SEED = int(os.environ.get("SEED", "1"))
 
 class Soak(Faults, NetworkTest):
     def faults(self):
-        return [self.server_dies, self.primary_restarts_at_once, self.server_freezes,
-                self.server_is_cut_off, self.replica_is_cut_from_primary,
-                self.primary_dies_behind_a_cut,
-                self.server_is_drained, self.proxy_dies, self.proxy_freezes, self.proxy_is_cut_off,
-                self.primary_and_proxy_are_cut_off, self.primary_and_leader_die,
-                self.proxy_sleeps_through_a_failover]
+        return [
+            self.server_dies,
+            self.primary_restarts_at_once,
+            self.server_freezes,
+            self.server_is_cut_off,
+            self.replica_is_cut_from_primary,
+            self.primary_dies_behind_a_cut,
+            self.server_is_drained,
+            self.proxy_dies,
+            self.proxy_freezes,
+            self.proxy_is_cut_off,
+            self.primary_and_proxy_are_cut_off,
+            self.primary_and_leader_die,
+            self.proxy_sleeps_through_a_failover,
+        ]
 
     def any_primary(self):
         return self.primary_of(self.all[0], self.draw.choice(self.groups))
@@ -86,8 +95,10 @@ class Soak(Faults, NetworkTest):
         primary = self.cut_a_primary_from_its_replicas()
         time.sleep(self.draw.uniform(0.02, 0.1))
         primary.kill()
-        wait_until(lambda: all(one["primary"] != primary.address for one in self.shards(self.all[0])),
-                   "a replica to be promoted")
+        wait_until(
+            lambda: all(one["primary"] != primary.address for one in self.shards(self.all[0])),
+            "a replica to be promoted",
+        )
         self.links.heal()
         self.bring_back(primary)
 
@@ -95,11 +106,11 @@ class Soak(Faults, NetworkTest):
         server, member = self.any_server(), self.draw.choice(self.all)
         errors = self.load.count("refused") + self.load.count("unknown")
         self.ok(member.cli("backend", "drain", server.address, "--yes"))
-        wait_until(lambda: all(server.address not in self.counting(one) for one in self.all),
-                   "the server to leave its shard")
+        wait_until(
+            lambda: all(server.address not in self.counting(one) for one in self.all), "the server to leave its shard"
+        )
         self.go_on(self.load, 0.5)
-        self.assertEqual(self.load.count("refused") + self.load.count("unknown"), errors,
-                         "errors during a drain")
+        self.assertEqual(self.load.count("refused") + self.load.count("unknown"), errors, "errors during a drain")
         self.ok(member.cli("backend", "ready", server.address, "--yes"))
 
     def primary_and_proxy_are_cut_off(self):
@@ -140,11 +151,11 @@ class Soak(Faults, NetworkTest):
     def test_everything_at_once(self):
         print(f"      SEED={SEED}")
         self.draw = random.Random(SEED)
-        self.found_behind_links(3, 3 - SEED % 2, ("--enable-debug-command", "yes"),
-                                consistency="all", busy_timeout="1s")
+        self.found_behind_links(
+            3, 3 - SEED % 2, ("--enable-debug-command", "yes"), consistency="all", busy_timeout="1s"
+        )
         self.all = self.members
-        self.load = self.record(self.all, clients=CLIENTS, seed=SEED,
-                                refusals=(*CERTAINLY_NOT, b"ERR backend"))
+        self.load = self.record(self.all, clients=CLIENTS, seed=SEED, refusals=(*CERTAINLY_NOT, b"ERR backend"))
         self.addCleanup(self.load.stop)
         windows = self.suffer(self.wait_until_healed)
         self.load.stop()

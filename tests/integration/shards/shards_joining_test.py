@@ -8,30 +8,56 @@ from harness import HOST, free_port, newer_redis, slow, valkey, wait_until
 from harness.resp import Error, Resp
 from harness.shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, setting, view_at
 
-RIGHTS = ("+@all", "-@admin", "+config|get", "+config|set", "+replicaof", "+failover",
-          "+replconf", "+psync", "+acl|setuser", "+client|kill", "+client|list", "~*", "&*")
+RIGHTS = (
+    "+@all",
+    "-@admin",
+    "+config|get",
+    "+config|set",
+    "+replicaof",
+    "+failover",
+    "+replconf",
+    "+psync",
+    "+acl|setuser",
+    "+client|kill",
+    "+client|list",
+    "~*",
+    "&*",
+)
 
 
 class Joining(FaultsTest):
     def test_the_first_primary_keeps_its_keys_and_the_replica_forgets_the_password(self):
-        (primary, replica), = shards = self.shard_servers()
+        ((primary, replica),) = shards = self.shard_servers()
         ask(primary, "SET", "k", "v")
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         self.assertEqual(ask(replica, "GET", "k"), b"v")
         self.assertEqual(setting(replica, "masteruser"), "quorate-replica")
         wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
-        wait_until(lambda: view_at(replica) == self.shards(member)[0]["view"],
-                   "the view of the map")
+        wait_until(lambda: view_at(replica) == self.shards(member)[0]["view"], "the view of the map")
         self.assertNotRegex(member.proxy.log(), "\\b[0-9a-f]{32}\\b")
 
     def test_servers_with_a_user_that_has_only_the_documented_rights_fail_over(self):
-        (old, new), = shards = self.shard_servers(options=(
-            "--user", "default", "off", "--user", "proxy", "on", ">secret", *RIGHTS,
-            "--user", "test", "on", ">test", "+@all", "~*"))
+        ((old, new),) = shards = self.shard_servers(
+            options=(
+                "--user",
+                "default",
+                "off",
+                "--user",
+                "proxy",
+                "on",
+                ">secret",
+                *RIGHTS,
+                "--user",
+                "test",
+                "on",
+                ">test",
+                "+@all",
+                "~*",
+            )
+        )
         old.login = new.login = ("test", "test")
-        backends = [[{"address": one.address, "user": "proxy", "password": "secret"}
-                     for one in (old, new)]]
-        member, = self.found("a", {"consistency": "all", "backends": backends})
+        backends = [[{"address": one.address, "user": "proxy", "password": "secret"} for one in (old, new)]]
+        (member,) = self.found("a", {"consistency": "all", "backends": backends})
         self.wait_for_copies(member, shards)
         self.fill(member)
         self.ok(member.cli("backend", "drain", old.address, "--yes"))
@@ -46,7 +72,7 @@ class Joining(FaultsTest):
         source = self.shard_server("--repl-diskless-sync-delay", "0")
         first = self.shard_server("--replicaof", HOST, str(source.port), "--replica-read-only", "no")
         wait_until(lambda: info(first)["master_link_status"] == "up", "the link")
-        member, = self.found("a", {"consistency": "none", "backends": [[first.address, source.address]]})
+        (member,) = self.found("a", {"consistency": "none", "backends": [[first.address, source.address]]})
         self.through(member, "SET", "k", "v")
         member.change(do="pool set", pool="p", consistency="all")
         self.wait_for_refusal(member, first, "writable replica")
@@ -56,19 +82,23 @@ class Joining(FaultsTest):
 
     def test_servers_on_unix_sockets_reach_each_other_by_replicate_from(self):
         servers = [self.shard_server("--unixsocket", self.path(f"{n}.sock")) for n in range(2)]
-        backends = [[{"address": "unix:" + self.path(f"{n}.sock"), "replicate_from": one.address}
-                     for n, one in enumerate(servers)]]
-        member, = self.found("a", {"consistency": "all", "backends": backends})
+        backends = [
+            [
+                {"address": "unix:" + self.path(f"{n}.sock"), "replicate_from": one.address}
+                for n, one in enumerate(servers)
+            ]
+        ]
+        (member,) = self.found("a", {"consistency": "all", "backends": backends})
         self.fill(member)
         wait_until(lambda: len(self.counting(member)) == 2, "the replica to be in sync")
         self.assert_filled(servers[1])
 
     def test_a_full_noeviction_server_joins_and_is_promoted_with_its_own_limit(self):
-        (old, new), = shards = self.shard_servers()
+        ((old, new),) = shards = self.shard_servers()
         ask(old, "SETRANGE", "large", 8 << 20, "x")
         for one in (old, new):
             ask(one, "CONFIG", "SET", "maxmemory", "4mb")
-        member, = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards)
         self.wait_until_replicates(member, new, old)
         old.kill()
         self.wait_for_stage(member, new, "primary")
@@ -80,15 +110,15 @@ class Joining(FaultsTest):
     def test_a_replica_with_a_full_disk_says_so_and_stops_no_write(self):
         primary, replica = self.shard_server(), self.shard_server()
         os.rmdir(replica.folder)
-        member, = self.found_with_shards([[primary, replica]], wait=False)
+        (member,) = self.found_with_shards([[primary, replica]], wait=False)
         self.fill(member)
         wait_until(lambda: self.refusal(member, replica), "a refusal", 40)
         self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
         self.through(member, "SET", "k", "v")
 
     def test_a_primary_with_a_full_disk_is_replaced(self):
-        (old, new), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((old, new),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.fill(member)
         self.wait_until_replicates(member, new, old)
         self.break_disk(old)
@@ -102,10 +132,9 @@ class LargeData(FaultsTest):
     def slow_join(self):
         """Returns (member, primary, replica). The replica takes 2 s to load, and says so."""
         primary = self.shard_server("--enable-debug-command", "yes")
-        replica = self.shard_server("--key-load-delay", "20000",
-                                     "--loading-process-events-interval-bytes", "1024")
+        replica = self.shard_server("--key-load-delay", "20000", "--loading-process-events-interval-bytes", "1024")
         ask(primary, "MSET", *(word for n in range(100) for word in (f"k{n}", os.urandom(1024))))
-        member, = self.found_with_shards([[primary, replica]], wait=False)
+        (member,) = self.found_with_shards([[primary, replica]], wait=False)
         return member, primary, replica
 
     def test_a_join_outlasts_the_health_checks_that_a_loading_server_fails(self):
@@ -121,11 +150,12 @@ class LargeData(FaultsTest):
                 ask(primary, "DEBUG", "CHANGE-REPL-ID")
                 ask(primary, "CLIENT", "KILL", "TYPE", "replica")
             return "could not join" in self.refusal(member, replica)
+
         wait_until(is_told, "the join to fail")
 
     def test_a_replica_that_lacks_more_than_the_backlog_catches_up_without_a_full_resync(self):
-        (primary, replica), = shards = self.shard_servers(options=("--maxmemory", "160mb"))
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers(options=("--maxmemory", "160mb"))
+        (member,) = self.found_with_shards(shards)
         replica.freeze()
         with Resp(primary.address) as client:
             for _ in range(60):
@@ -138,7 +168,7 @@ class LargeData(FaultsTest):
 
 class Refusing(FaultsTest):
     def refused(self, primary, other, words):
-        member, = self.found_with_shards([[primary, other]], wait=False)
+        (member,) = self.found_with_shards([[primary, other]], wait=False)
         self.wait_for_refusal(member, other, words)
         self.fill(member)
         wait_until(lambda: words in "".join(member.proxy.events("server cannot join")), "the log line")
@@ -146,7 +176,7 @@ class Refusing(FaultsTest):
         return member
 
     def test_a_server_with_keys_in_any_database_joins_only_after_flushall(self):
-        (primary, other), = self.shard_servers()
+        ((primary, other),) = self.shard_servers()
         ask(primary, "SET", "k", "v")
         with Resp(other.address) as client:
             client.ask_all([("SELECT", 5), ("SET", "precious", 1)])
@@ -156,7 +186,7 @@ class Refusing(FaultsTest):
         wait_until(lambda: not self.refusal(member, other), "the refusal to end")
 
     def test_a_server_with_the_keys_of_another_shard_is_refused(self):
-        (primary, other), = self.shard_servers()
+        ((primary, other),) = self.shard_servers()
         ask(primary, "SET", "k", "v")
         ask(other, "SET", "precious", 1)
         member = self.refused(primary, other, "keys")
@@ -165,24 +195,27 @@ class Refusing(FaultsTest):
         self.assertEqual(ask(other, "GET", "precious"), b"1")
 
     def test_two_shards_do_not_fight_for_one_server_with_two_addresses(self):
-        (first, second), = self.shard_servers()
+        ((first, second),) = self.shard_servers()
         shared = self.shard_server("--unixsocket", self.path("s.sock"))
         alias = SimpleNamespace(address="unix:" + self.path("s.sock"))
-        backends = [[first.address, shared.address],
-                    [second.address, {"address": alias.address, "replicate_from": shared.address}]]
-        member, = self.found("a", {"consistency": "all", "backends": backends})
-        wait_until(lambda: any("is the same server as p/" in self.refusal(member, one)
-                               for one in (shared, alias)), "one address to be refused")
+        backends = [
+            [first.address, shared.address],
+            [second.address, {"address": alias.address, "replicate_from": shared.address}],
+        ]
+        (member,) = self.found("a", {"consistency": "all", "backends": backends})
+        wait_until(
+            lambda: any("is the same server as p/" in self.refusal(member, one) for one in (shared, alias)),
+            "one address to be refused",
+        )
 
     def test_a_node_of_redis_cluster_is_refused(self):
         other = self.shard_server("--cluster-enabled", "yes", "--cluster-port", str(free_port()))
         self.refused(self.shard_server(), other, "cluster-enabled")
 
     def test_a_server_that_a_sentinel_watches_is_refused(self):
-        (primary, other), = self.shard_servers()
+        ((primary, other),) = self.shard_servers()
         port = free_port()
-        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\n"
-                                           f"sentinel monitor m {HOST} {other.port} 1\n")
+        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\nsentinel monitor m {HOST} {other.port} 1\n")
         sentinel = self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
         wait_until(lambda: ask(other, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel")
         member = self.refused(primary, other, "Sentinel")
@@ -190,13 +223,14 @@ class Refusing(FaultsTest):
         self.wait_until_replicates(member, other, primary)
 
     def test_a_server_with_less_memory_is_refused(self):
-        self.refused(self.shard_server("--maxmemory", "200mb"),
-                     self.shard_server("--maxmemory", "100mb"), "maxmemory")
+        self.refused(self.shard_server("--maxmemory", "200mb"), self.shard_server("--maxmemory", "100mb"), "maxmemory")
 
     def test_a_server_with_another_eviction_policy_is_refused(self):
-        self.refused(self.shard_server("--maxmemory", "200mb"),
-                     self.shard_server("--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru"),
-                     "policy")
+        self.refused(
+            self.shard_server("--maxmemory", "200mb"),
+            self.shard_server("--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru"),
+            "policy",
+        )
 
     def test_a_server_without_a_right_is_refused_with_the_name_of_the_command(self):
         other = self.shard_server("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof")
@@ -210,8 +244,8 @@ class Meddling(FaultsTest):
     def setUp(self):
         super().setUp()
         acl = self.write("users.acl", "user default on nopass ~* &* +@all\n")
-        (self.primary, self.replica), = shards = self.shard_servers(options=("--aclfile", acl))
-        self.proxy, = self.found_with_shards(shards)
+        ((self.primary, self.replica),) = shards = self.shard_servers(options=("--aclfile", acl))
+        (self.proxy,) = self.found_with_shards(shards)
         self.fill(self.proxy)
         self.wait_until_replicates(self.proxy, self.replica, self.primary)
 
@@ -276,8 +310,7 @@ class Meddling(FaultsTest):
         for _ in range(3):
             view = view_at(self.primary)
             with Resp(self.primary.address) as client:
-                client.ask_all([("CONFIG", "SET", "maxmemory", 1), ("GET", VIEW),
-                                ("CONFIG", "SET", "maxmemory", 0)])
+                client.ask_all([("CONFIG", "SET", "maxmemory", 1), ("GET", VIEW), ("CONFIG", "SET", "maxmemory", 0)])
             self.through(self.proxy, "SET", "k", "v")
             self.wait_for_view(view)
         self.assertGreater(int(info(self.primary)["evicted_keys"]), 100)
@@ -294,8 +327,8 @@ class Meddling(FaultsTest):
 
 class NewerServers(FaultsTest):
     def goes_through_all_steps(self, program, *options):
-        (first, second), = shards = self.shard_servers(options=options, program=program)
-        member, = self.found_with_shards(shards, request_timeout="30s")
+        ((first, second),) = shards = self.shard_servers(options=options, program=program)
+        (member,) = self.found_with_shards(shards, request_timeout="30s")
         adder = self.adder(member)
         self.ok(member.cli("backend", "drain", first.address, "--yes"))
         self.wait_for_stage(member, second, "primary")

@@ -38,13 +38,14 @@ class Operating(ShardsTest):
 
     def set_consistency(self, member, consistency):
         self.ok(member.cli("pool", "set", "--consistency", consistency, "--yes"))
-        wait_until(lambda: member.proxy.status()["pools"][0]["settings"]["consistency"] == consistency,
-                   "the new consistency")
+        wait_until(
+            lambda: member.proxy.status()["pools"][0]["settings"]["consistency"] == consistency, "the new consistency"
+        )
 
     @slow
     def test_a_live_pool_gets_replicas_and_changes_its_consistency_without_losing_a_key(self):
         shards = self.shard_servers(2)
-        a, = self.found("a", {"backends": [servers[0].address for servers in shards]})
+        (a,) = self.found("a", {"backends": [servers[0].address for servers in shards]})
         self.fill(a)
         with Counter(a) as counter:
             plan = self.ok(a.cli("pool", "set", "--consistency", "async", "--dry-run"))
@@ -77,7 +78,9 @@ class Operating(ShardsTest):
         a, b, _ = self.found_with_shards([old], names="abc")
         name = self.shards(a)[0]["name"]
         self.assertRegex(name, "^s-[0-9a-f]{6}$")
-        self.assertIn(f"to shard {name} of p", self.ok(a.cli("backend", "add", new[0].address, "--shard", name, "--dry-run")))
+        self.assertIn(
+            f"to shard {name} of p", self.ok(a.cli("backend", "add", new[0].address, "--shard", name, "--dry-run"))
+        )
         self.fill(a)
         with Counter(b) as counter:
             for leaving, coming in zip(old, new):
@@ -93,7 +96,7 @@ class Operating(ShardsTest):
     @slow
     def test_the_plan_of_a_change_without_migration_counts_the_keys_that_it_hides(self):
         first, second, third = self.shard_servers(3)
-        a, = self.found_with_shards([first], "async")
+        (a,) = self.found_with_shards([first], "async")
         self.ok(a.cli("backend", "add", "--yes", *(server.address for server in second)))
         self.wait_for_copies(a, [first, second])
         self.fill(a)
@@ -115,10 +118,10 @@ class Operating(ShardsTest):
 
     @slow
     def test_a_server_with_other_keys_is_not_added_and_the_command_says_why(self):
-        (primary, replica, stranger), = self.shard_servers(copies=3)
+        ((primary, replica, stranger),) = self.shard_servers(copies=3)
         with Resp(stranger.address) as client:
             client.ask_all([("SELECT", "5"), ("SET", "precious", "1")])
-            a, = self.found_with_shards([[primary, replica]])
+            (a,) = self.found_with_shards([[primary, replica]])
             for unchecked in [], ["--skip-check"]:
                 refused = a.cli("backend", "replace", replica.address, stranger.address, "--yes", *unchecked)
                 self.assertEqual(refused.returncode, 1)
@@ -130,8 +133,8 @@ class Operating(ShardsTest):
         self.wait_for_copies(a, [[primary, replica]])
 
     def test_the_only_copy_of_a_shard_is_given_up_only_by_force(self):
-        (primary, successor), = self.shard_servers()
-        a, = self.found_with_shards([[primary]])
+        ((primary, successor),) = self.shard_servers()
+        (a,) = self.found_with_shards([[primary]])
         self.fill(a)
         self.assertIn("no replica is in sync", a.cli("backend", "drain", primary.address, "--yes").stderr)
         primary.kill()
@@ -140,8 +143,8 @@ class Operating(ShardsTest):
         self.fill(a)
 
     def test_a_dead_last_server_is_reported_and_a_replacement_that_waits_can_be_forced(self):
-        (primary, successor), = self.shard_servers()
-        a, = self.found_with_shards([[primary]])
+        ((primary, successor),) = self.shard_servers()
+        (a,) = self.found_with_shards([[primary]])
         self.fill(a)
         primary.kill()
         wait_until(lambda: "does not serve" in a.cli("status").stdout, "the note in the status")
@@ -155,13 +158,16 @@ class Operating(ShardsTest):
 class Checking(ShardsTest):
     def check(self, *servers):
         """Returns the exit code of `check --online`, and the state of each server."""
-        member = self.member("a", {"consistency": "all", "backends": [[one.address for one in servers]]},
-                             bootstrap=[f"a={HOST}:{free_port()}"])
+        member = self.member(
+            "a",
+            {"consistency": "all", "backends": [[one.address for one in servers]]},
+            bootstrap=[f"a={HOST}:{free_port()}"],
+        )
         done = run(QUORATE, "check", "--online", member.config)
         return done.returncode, [line.split("\t")[-1] for line in done.stdout.splitlines()]
 
     def test_a_replica_may_be_empty_or_replicate_already(self):
-        (primary, replica), = self.shard_servers()
+        ((primary, replica),) = self.shard_servers()
         with Resp(primary.address) as client:
             client.ask("SET", "k", "v")
         self.assertEqual(self.check(primary, replica), (0, ["ok", "ok"]))
@@ -170,8 +176,22 @@ class Checking(ShardsTest):
 
     def test_each_missing_right_and_each_refusal_is_named(self):
         primary = self.redis("--maxmemory", "64mb")
-        managed = self.redis("--maxmemory", "64mb", "--rename-command", "CONFIG", "", "--user",
-                             "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof", "-client|kill")
+        managed = self.redis(
+            "--maxmemory",
+            "64mb",
+            "--rename-command",
+            "CONFIG",
+            "",
+            "--user",
+            "default",
+            "on",
+            "nopass",
+            "~*",
+            "&*",
+            "+@all",
+            "-replicaof",
+            "-client|kill",
+        )
         small = self.redis("--maxmemory", "32mb")
         used = self.redis("--maxmemory", "64mb")
         for server in (primary, used):

@@ -15,7 +15,7 @@ class Killing(FaultsTest):
     TIMES = {}
 
     def test_writes_go_on_within_a_second_of_a_kill(self):
-        (old, new), = shards = self.shard_servers()
+        ((old, new),) = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         adder = self.adder(members[0])
         pauses = []

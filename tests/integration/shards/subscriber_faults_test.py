@@ -72,9 +72,12 @@ class Subscriber(Background):
 
     def lacks(self, acknowledged):
         heard = {key: set(numbers) for key, numbers in list(self.numbers.items())}
-        return [(topic, channel, number) for verb, channel, number in acknowledged
-                for topic in (self.topics if self.has_patterns else [channel])
-                if verb == self.verb and number > self.after and number not in heard.get((topic, channel), ())]
+        return [
+            (topic, channel, number)
+            for verb, channel, number in acknowledged
+            for topic in (self.topics if self.has_patterns else [channel])
+            if verb == self.verb and number > self.after and number not in heard.get((topic, channel), ())
+        ]
 
 
 class Case(NetworkTest, FaultsTest):
@@ -114,9 +117,11 @@ class Case(NetworkTest, FaultsTest):
 
     def fail_server(self, server, fault):
         """Returns the function that ends the fault."""
-        begin, end = {"kill": (server.kill, lambda: self.restart_empty(server)),
-                      "freeze": (server.freeze, server.thaw),
-                      "cut": (lambda: self.cut_off(server), self.links.heal)}[fault]
+        begin, end = {
+            "kill": (server.kill, lambda: self.restart_empty(server)),
+            "freeze": (server.freeze, server.thaw),
+            "cut": (lambda: self.cut_off(server), self.links.heal),
+        }[fault]
         begin()
         return end
 
@@ -185,8 +190,9 @@ class All(Case):
     def test_monitor_and_patterns_show_nothing_of_the_proxy(self):
         for consistency in ("async", "all"):
             servers = self.shard_servers(options=EVENTS)
-            member, = self.found_with_shards(servers, consistency, consistency[1],
-                                             users="user default on nopass ~* &* +@all")
+            (member,) = self.found_with_shards(
+                servers, consistency, consistency[1], users="user default on nopass ~* &* +@all"
+            )
             monitor, listener, client = (self.client(member) for _ in range(3))
             monitor.ask("MONITOR")
             listener.ask("PSUBSCRIBE", "*")
@@ -200,8 +206,9 @@ class All(Case):
             if consistency == "all":  # these commands wait in the proxy
                 self.assertEqual([client.ask(pop, "empty", 0.01) for pop in ("BLPOP", "BZPOPMIN")], [None, None])
             client.ask("GET", "k")
-            self.assertEqual([monitor.read().split(b'"')[1] for _ in range(4)],
-                             [b"PSUBSCRIBE", b"SET", b"PUNSUBSCRIBE", b"GET"])
+            self.assertEqual(
+                [monitor.read().split(b'"')[1] for _ in range(4)], [b"PSUBSCRIBE", b"SET", b"PUNSUBSCRIBE", b"GET"]
+            )
 
 
 class Quorum(Case):
@@ -232,7 +239,9 @@ class Quorum(Case):
             server = self.servers[number % 3]
             feeds = min(map(self.feeds_at, self.servers))  # a server may still list closed ones
             if fault == "kill":  # the pool must keep its data
-                wait_until(lambda: all(self.members[0].state(one.address) == "up" for one in self.servers), "the resync", 120)
+                wait_until(
+                    lambda: all(self.members[0].state(one.address) == "up" for one in self.servers), "the resync", 120
+                )
             if fault == "one link":
                 self.links.cut_both(self.members[-1].name, server.name)
             end = self.links.heal if fault == "one link" else self.fail_server(server, fault)

@@ -45,8 +45,10 @@ class TamperingTest(FaultsTest):
 
 
 class Guard(TamperingTest):
-    USERS = ("user default on nopass ~* &* +@all\nuser app on >p ~app:* +@read +@write +@scripting -@dangerous\n"
-             "user wide on >p ~* &* +@all -@dangerous")
+    USERS = (
+        "user default on nopass ~* &* +@all\nuser app on >p ~app:* +@read +@write +@scripting -@dangerous\n"
+        "user wide on >p ~* &* +@all -@dangerous"
+    )
 
     def test_a_restricted_user_reaches_neither_set_repl_nor_the_keys_of_the_cluster(self):
         for program in ("redis-server", valkey()):
@@ -55,23 +57,39 @@ class Guard(TamperingTest):
             for user in ("app", "wide"):
                 with self.subTest(program=program, user=user), Resp(proxy.address()) as client:
                     client.ask("AUTH", user, "p")
-                    for code in ("redis.set_repl(redis.REPL_NONE)", "server['set' .. '_repl'](0)",
-                                 "#!lua\nredis.set_repl(redis.REPL_AOF)"):
+                    for code in (
+                        "redis.set_repl(redis.REPL_NONE)",
+                        "server['set' .. '_repl'](0)",
+                        "#!lua\nredis.set_repl(redis.REPL_AOF)",
+                    ):
                         self.assertIn(b"can't call redis.set_repl", client.ask("EVAL", code, 1, "app:k"))
                         name = client.ask("SCRIPT", "LOAD", code)
                         self.assertIn(b"can't call redis.set_repl", client.ask("EVALSHA", name, 1, "app:k"))
-                    for code in ("rawget(redis, 'set_repl')(0)", "_G.redis.set_repl(0)", "getfenv(0).redis.set_repl(0)",
-                                 "getmetatable(redis).__index.set_repl(0)", "loadstring('redis.set_repl(0)')()"):
+                    for code in (
+                        "rawget(redis, 'set_repl')(0)",
+                        "_G.redis.set_repl(0)",
+                        "getfenv(0).redis.set_repl(0)",
+                        "getmetatable(redis).__index.set_repl(0)",
+                        "loadstring('redis.set_repl(0)')()",
+                    ):
                         self.assertIsInstance(client.ask("EVAL", code, 1, "app:k"), Error, code)
                     library = "#!lua name=l\nredis.register_function('f', function() redis.set_repl(0) end)"
                     for words in (["FUNCTION", "LOAD", library], ["FUNCTION", "RESTORE", "x"], ["FCALL", "f", 0]):
                         self.assertRegex(client.ask(*words), b"^NOPERM")
                     client.ask("RPUSH", "app:l", 1)
-                    for call in (f"set {VIEW} x", f"mset app:k 1 {VIEW} x", f"copy app:l {VIEW}",
-                                 f"sort app:l store app:s store {VIEW}", "zadd ~q:fence 1 x", "publish ~q:e:1 1"):
+                    for call in (
+                        f"set {VIEW} x",
+                        f"mset app:k 1 {VIEW} x",
+                        f"copy app:l {VIEW}",
+                        f"sort app:l store app:s store {VIEW}",
+                        "zadd ~q:fence 1 x",
+                        "publish ~q:e:1 1",
+                    ):
                         reply = client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call.split())
                         self.assertIn(b"The user executing the script can't", reply, call)
-                    self.assertEqual(client.ask("EVAL", "return redis.call('set', KEYS[1], '~q:value')", 1, "app:k"), b"OK")
+                    self.assertEqual(
+                        client.ask("EVAL", "return redis.call('set', KEYS[1], '~q:value')", 1, "app:k"), b"OK"
+                    )
             self.assertEqual(ask(server, "KEYS", "~*"), [])
 
 
@@ -82,8 +100,8 @@ class Replicas(TamperingTest):
 
     @slow
     def test_replicas_that_a_client_has_broken_get_a_full_resync_by_themselves(self):
-        (primary, *replicas), = shards = self.shard_servers(copies=3)
-        member, = self.found_with_shards(shards)
+        ((primary, *replicas),) = shards = self.shard_servers(copies=3)
+        (member,) = self.found_with_shards(shards)
         self.fill(member)
         before = full_resyncs(primary)
         self.through(member, "EVAL", WITHOUT_REPLICATION, 1, "own")
@@ -96,8 +114,8 @@ class Replicas(TamperingTest):
 
     def lose_primary(self, consistency):
         """The primary dies before the leader has seen the errors of its replicas."""
-        (primary, *replicas), = shards = self.shard_servers(copies=3)
-        member, = self.found_with_shards(shards, consistency)
+        ((primary, *replicas),) = shards = self.shard_servers(copies=3)
+        (member,) = self.found_with_shards(shards, consistency)
         self.fill(member)
         member.proxy.freeze()
         self.break_replicas(primary.address)
@@ -108,7 +126,7 @@ class Replicas(TamperingTest):
 
     def assert_goes_on_with_the_keys(self, member, servers):
         self.assertEqual(self.through(member, "DBSIZE"), 100)
-        loss, = member.proxy.status()["pools"][0]["failovers"]["newest"]
+        (loss,) = member.proxy.status()["pools"][0]["failovers"]["newest"]
         self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
         self.wait_for_copies(member, [servers])
         for server in servers:
@@ -138,8 +156,8 @@ class Replicas(TamperingTest):
     @slow
     def test_an_old_snapshot_is_not_preferred_to_broken_replicas_whatever_the_marks_say(self):
         for name, forgery in (("a", lambda first: ["DEL", VIEW]), ("b", lambda first: ["SET", VIEW, first])):
-            (primary, *replicas), = shards = self.shard_servers(copies=3)
-            member, = self.found_with_shards(shards, names=name)
+            ((primary, *replicas),) = shards = self.shard_servers(copies=3)
+            (member,) = self.found_with_shards(shards, names=name)
             first = ask(primary, "GET", VIEW)
             self.through(member, "SET", "k0", 0)
             member.proxy.freeze()
@@ -162,9 +180,10 @@ class Replicas(TamperingTest):
     def test_a_replica_keeps_its_keys_if_the_primary_dies_in_the_resync(self):
         for program, load in ((newer_redis("8.8"), "flushdb"), (valkey(), "flush-before-load")):
             with self.subTest(load):
-                (primary, replica), = shards = self.shard_servers(
-                    options=("--repl-diskless-load", load, "--rdbcompression", "no"), program=program)
-                member, = self.found_with_shards(shards, names=load[-1])
+                ((primary, replica),) = shards = self.shard_servers(
+                    options=("--repl-diskless-load", load, "--rdbcompression", "no"), program=program
+                )
+                (member,) = self.found_with_shards(shards, names=load[-1])
                 self.fill(member)
                 self.through(member, "MSET", *(word for n in range(200) for word in (f"large{n}", "x" * 20_000)))
                 ask(primary, "CONFIG", "SET", "rdb-key-save-delay", 50_000)
@@ -177,15 +196,20 @@ class Replicas(TamperingTest):
 
     @slow
     def test_a_replica_that_keeps_failing_waits_longer_for_each_resync(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         before = full_resyncs(primary)
 
         def has_failed_twice():
             self.break_replicas(member.proxy.address())
-            return re.search("again after a full resync.*2 failed joins, next attempt in", self.refusal(member, replica))
+            return re.search(
+                "again after a full resync.*2 failed joins, next attempt in", self.refusal(member, replica)
+            )
+
         wait_until(has_failed_twice, "the second pause")
-        wait_until(lambda: "do not restart or empty" in self.incidents(member).get("one_copy", {}).get("next", ""), "the hint")
+        wait_until(
+            lambda: "do not restart or empty" in self.incidents(member).get("one_copy", {}).get("next", ""), "the hint"
+        )
         self.wait_until_replicates(member, replica, primary)
         self.assertLessEqual(full_resyncs(primary), before + 4)
 
@@ -193,36 +217,51 @@ class Replicas(TamperingTest):
 class ReservedKeys(TamperingTest):
     def test_no_command_names_a_key_of_the_cluster_in_a_pool_without_copies(self):
         server = self.redis()
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "RPUSH", "l", 1)
         large = "x" * 300_000
         with Resp(member.proxy.address()) as client:
-            for words in (["SET", VIEW, FOREIGN], ["SET", "~q:other", large], ["MSET", "a", large, VIEW, FOREIGN],
-                          ["RENAME", "l", VIEW], ["COPY", "l", VIEW], ["SORT", "l", "STORE", VIEW], ["GET", VIEW],
-                          ["ZADD", "~q:fence", 1, "x"], ["BLMOVE", "l", VIEW, "LEFT", "LEFT", 1],
-                          ["EVAL", f"return 1 --{large}", 1, VIEW]):
+            for words in (
+                ["SET", VIEW, FOREIGN],
+                ["SET", "~q:other", large],
+                ["MSET", "a", large, VIEW, FOREIGN],
+                ["RENAME", "l", VIEW],
+                ["COPY", "l", VIEW],
+                ["SORT", "l", "STORE", VIEW],
+                ["GET", VIEW],
+                ["ZADD", "~q:fence", 1, "x"],
+                ["BLMOVE", "l", VIEW, "LEFT", "LEFT", 1],
+                ["EVAL", f"return 1 --{large}", 1, VIEW],
+            ):
                 self.assertIn(b'keys that begin with "~q:"', client.ask(*words), words[0])
                 self.assertRegex(client.ask_all([["MULTI"], words, ["EXEC"]])[2], b"^EXECABORT")
             self.assertEqual(client.ask("MSET", "~other", VIEW, "a", large), b"OK")
         self.assertEqual(ask(server, "KEYS", "~q*"), [])
 
     def test_a_command_above_max_split_passes_if_its_keys_come_first(self):
-        member, = self.found("a", {"backends": [self.redis().address], "max_split": "1MiB"})
+        (member,) = self.found("a", {"backends": [self.redis().address], "max_split": "1MiB"})
         self.through(member, "SADD", "s", 1)
         large = "x" * 2_000_000
         with Resp(member.proxy.address()) as client:
-            for words, reply in ((["MSET", "a", large], b"OK"), (["SMOVE", "s", "t", large], 0),
-                                 (["EVAL", "return #ARGV[1]", 0, large], len(large)),
-                                 (["EVAL", "return #ARGV[1]", 2, "a", "b", large], len(large))):
+            for words, reply in (
+                (["MSET", "a", large], b"OK"),
+                (["SMOVE", "s", "t", large], 0),
+                (["EVAL", "return #ARGV[1]", 0, large], len(large)),
+                (["EVAL", "return #ARGV[1]", 2, "a", "b", large], len(large)),
+            ):
                 self.assertEqual(client.ask(*words), reply)
             for words in (["MSET", "a", large, VIEW, 1], ["MSET", VIEW, large], ["EVAL", "return 1", 2, large, VIEW]):
                 self.assertIsInstance(client.ask(*words), Error)
 
     def test_nor_does_a_command_of_memcached(self):
-        member, = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address]})
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address]})
         with socket.create_connection(member.proxy.host_and_port()) as client, client.makefile("rb") as replies:
-            for request, reply in ((b"set ~other 0 0 1", b"STORED"), (b"set ~q:origin 0 0 1", b"SERVER_ERROR"),
-                                   (b"ms ~q:fence:1 1", b"SERVER_ERROR"), (b"ms fnE6b3JpZ2lu 1 b", b"SERVER_ERROR")):
+            for request, reply in (
+                (b"set ~other 0 0 1", b"STORED"),
+                (b"set ~q:origin 0 0 1", b"SERVER_ERROR"),
+                (b"ms ~q:fence:1 1", b"SERVER_ERROR"),
+                (b"ms fnE6b3JpZ2lu 1 b", b"SERVER_ERROR"),
+            ):
                 client.sendall(request + b"\r\n9\r\n")
                 self.assertRegex(replies.readline(), b"^" + reply, request)
 
@@ -232,34 +271,49 @@ class Marks(TamperingTest):
         def is_true():
             marks = {ask(one, "GET", VIEW) for one in servers}
             mark = marks.pop()
-            return (not marks and isinstance(mark, bytes) and mark.split()[3:] == before.split()[3:]
-                    and int(mark.split()[0]) == self.shards(member)[0]["view"] < 1000 and mark.split()[1] == before.split()[1]
-                    and int(mark.split()[2]) >> 32 == 1 and all(ask(one, "TTL", VIEW) == -1 for one in servers))
+            return (
+                not marks
+                and isinstance(mark, bytes)
+                and mark.split()[3:] == before.split()[3:]
+                and int(mark.split()[0]) == self.shards(member)[0]["view"] < 1000
+                and mark.split()[1] == before.split()[1]
+                and int(mark.split()[2]) >> 32 == 1
+                and all(ask(one, "TTL", VIEW) == -1 for one in servers)
+            )
+
         wait_until(is_true, "the true mark")
         self.through(member, "SET", "k", "v")
 
     @slow
     def test_each_kind_of_forged_mark_is_written_again(self):
-        servers, = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        (servers,) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         first = ask(servers[0], "GET", VIEW)
-        for forgery in (lambda _: FOREIGN, lambda _: "garbage", lambda _: first, lambda mark: b"0" * 400 + mark,
-                        lambda mark: changed(mark, 0, lambda _: 2_000_000_000),
-                        lambda mark: changed(mark, 1, lambda _: 4_000_000_000),
-                        lambda mark: changed(mark, 2, lambda number: number + (1 << 32))):
+        for forgery in (
+            lambda _: FOREIGN,
+            lambda _: "garbage",
+            lambda _: first,
+            lambda mark: b"0" * 400 + mark,
+            lambda mark: changed(mark, 0, lambda _: 2_000_000_000),
+            lambda mark: changed(mark, 1, lambda _: 4_000_000_000),
+            lambda mark: changed(mark, 2, lambda number: number + (1 << 32)),
+        ):
             self.forge(member, forgery(ask(servers[0], "GET", VIEW)))
             self.assert_is_written_again(member, servers, first)
-        for code in (f"redis.call('DEL', '{VIEW}')", f"redis.call('DEL', '{VIEW}') redis.call('SADD', '{VIEW}', 1)",
-                     f"redis.call('EXPIRE', '{VIEW}', 1000)",
-                     f"local mark = redis.call('GET', '{VIEW}') redis.call('SET', '{VIEW}', '{FOREIGN}') "
-                     f"redis.set_repl(redis.REPL_NONE) redis.call('SET', '{VIEW}', mark)"):
+        for code in (
+            f"redis.call('DEL', '{VIEW}')",
+            f"redis.call('DEL', '{VIEW}') redis.call('SADD', '{VIEW}', 1)",
+            f"redis.call('EXPIRE', '{VIEW}', 1000)",
+            f"local mark = redis.call('GET', '{VIEW}') redis.call('SET', '{VIEW}', '{FOREIGN}') "
+            f"redis.set_repl(redis.REPL_NONE) redis.call('SET', '{VIEW}', mark)",
+        ):
             self.script(member, code)
             self.assert_is_written_again(member, servers, first)
         self.assertEqual((full_resyncs(servers[0]), member.proxy.status()["pools"][0]["failovers"]["newest"]), (1, []))
 
     def test_a_forged_mark_keeps_neither_a_new_proxy_out_nor_a_replica_from_its_promotion(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
         self.fill(member)
         for loses_primary in (False, True):
             member.kill()
@@ -272,10 +326,12 @@ class Marks(TamperingTest):
 
     def test_a_pool_without_copies_loses_a_forged_mark_and_a_forged_fence(self):
         server = self.redis()
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "SET", "k", "v")
         name = ask(server, "CLIENT", "LIST").split(b"name=q:proxy:")[1].split(b"/")[1].split(b":")[0]
-        self.script(member, f"redis.call('SET', '{VIEW}', ARGV[1]) redis.call('ZADD', '~q:fence', 1e9, ARGV[2])", FOREIGN, name)
+        self.script(
+            member, f"redis.call('SET', '{VIEW}', ARGV[1]) redis.call('ZADD', '~q:fence', 1e9, ARGV[2])", FOREIGN, name
+        )
         wait_until(lambda: ask(server, "KEYS", "*") == [b"k"], "the repair")
         member.kill()
         ask(server, "SET", VIEW, FOREIGN)
@@ -285,26 +341,33 @@ class Marks(TamperingTest):
     @slow
     def test_a_full_server_loses_a_forged_mark_and_a_fence_of_the_wrong_type(self):
         server = self.redis("--maxmemory", "3mb")
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "SET", "k", "v")
-        self.script(member, f"redis.call('MSET', '{VIEW}', ARGV[1], '~q:fence', 'x') redis.call('SETRANGE', 'k', 4e6, 'x')", FOREIGN)
+        self.script(
+            member,
+            f"redis.call('MSET', '{VIEW}', ARGV[1], '~q:fence', 'x') redis.call('SETRANGE', 'k', 4e6, 'x')",
+            FOREIGN,
+        )
         wait_until(lambda: ask(server, "KEYS", "*") == [b"k"], "the repair")
 
     @slow
     def test_a_fence_of_the_wrong_type_stops_no_migration(self):
         old, new = self.redis(), self.redis()
-        member, = self.found("a", {"backends": [old.address]})
+        (member,) = self.found("a", {"backends": [old.address]})
         self.fill(member)
         self.script(member, "redis.call('SET', '~q:fence', 'x')")
         self.ok(member.cli("backend", "replace", old.address, new.address, "--yes", "--no-wait"))
-        wait_until(lambda: self.through(member, "INCR", "n") and int(ask(new, "GET", "n") or 0) > int(ask(old, "GET", "n") or 0),
-                   "the cutover")
+        wait_until(
+            lambda: self.through(member, "INCR", "n")
+            and int(ask(new, "GET", "n") or 0) > int(ask(old, "GET", "n") or 0),
+            "the cutover",
+        )
         self.assert_filled(new)
 
     @slow
     def test_a_mark_is_forged_if_it_comes_before_the_first_look_at_an_empty_server(self):
         server = self.shard_server()
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "SET", "k", "v")
         self.forge(member, FOREIGN)
         wait_until(lambda: ask(server, "GET", VIEW) is None, "the first repair")
@@ -317,10 +380,12 @@ class Marks(TamperingTest):
     @slow
     def test_a_mark_stays_and_the_pool_serves_if_the_claim_cannot_be_read(self):
         server = self.redis("--rename-command", "CONFIG", "")
-        member, = self.found("a", {"backends": [server.address]})
+        (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "SET", "k", "v")
         self.forge(member, FOREIGN)
-        wait_until(lambda: f"send it DEL {VIEW}" in self.incidents(member).get("mark_changed", {}).get("why", ""), "the hint")
+        wait_until(
+            lambda: f"send it DEL {VIEW}" in self.incidents(member).get("mark_changed", {}).get("why", ""), "the hint"
+        )
         member.kill()
         self.assertEqual(self.through(member.start(), "GET", "k"), b"v")
         self.assertEqual(ask(server, "GET", VIEW), FOREIGN.encode())
@@ -329,8 +394,8 @@ class Marks(TamperingTest):
 
     @slow
     def test_the_hint_names_the_client_that_keeps_a_replica_from_getting_in_sync(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "async")
         replica.kill()
 
         def is_named():
@@ -338,12 +403,13 @@ class Marks(TamperingTest):
             if not replica.child.runs() and "mark_changed" in self.incidents(member):
                 replica.start()
             return "find the client" in self.incidents(member).get("one_copy", {}).get("next", "")
+
         wait_until(is_named, "the hint")
 
     @slow
     def test_the_advice_for_a_forged_mark_that_has_outlived_its_server_helps(self):
         server = self.shard_server()
-        member, = self.found_with_shards([[server]])
+        (member,) = self.found_with_shards([[server]])
         self.fill(member)
         member.kill()
         ask(server, "SET", VIEW, FOREIGN)
@@ -358,8 +424,13 @@ class Marks(TamperingTest):
     def test_marks_get_their_mac_and_claim_only_with_cluster_version_4(self):
         servers = self.shard_servers()[0]
         peer = f"{HOST}:{free_port()}"
-        member = self.member("a", {"consistency": "all", "backends": [[one.address for one in servers]]},
-                             listen=peer, bootstrap=[f"a={peer}"], max_cluster_version=3).start()
+        member = self.member(
+            "a",
+            {"consistency": "all", "backends": [[one.address for one in servers]]},
+            listen=peer,
+            bootstrap=[f"a={peer}"],
+            max_cluster_version=3,
+        ).start()
         self.wait_for_copies(member, [servers])
         self.assertEqual((ask(servers[0], "GET", VIEW).split()[2], setting(servers[0], CLAIM)), (b"0", ""))
         member.kill()
@@ -383,16 +454,24 @@ class Marks(TamperingTest):
 
     @slow
     def test_a_cluster_leaves_its_servers_to_another_one_that_adopts_them(self):
-        servers, = shards = self.shard_servers()
-        old, = self.found_with_shards(shards)
+        (servers,) = shards = self.shard_servers()
+        (old,) = self.found_with_shards(shards)
         self.fill(old)
         old_mark = ask(servers[0], "GET", VIEW)
         peer = f"{HOST}:{free_port()}"
-        new = self.member("z", {"consistency": "all", "backends": [[one.address for one in servers]]},
-                          listen=peer, bootstrap=[f"z={peer}"]).start()
-        wait_until(lambda: new.cli("pool", "adopt", "--yes").returncode == 0 and new.has_newest_version(), "the founding")
-        wait_until(lambda: self.shards(new) and (self.shards(new)[0]["view"] or new.cli("pool", "adopt", "--yes") is None),
-                   "the adoption")
+        new = self.member(
+            "z",
+            {"consistency": "all", "backends": [[one.address for one in servers]]},
+            listen=peer,
+            bootstrap=[f"z={peer}"],
+        ).start()
+        wait_until(
+            lambda: new.cli("pool", "adopt", "--yes").returncode == 0 and new.has_newest_version(), "the founding"
+        )
+        wait_until(
+            lambda: self.shards(new) and (self.shards(new)[0]["view"] or new.cli("pool", "adopt", "--yes") is None),
+            "the adoption",
+        )
         self.assert_yields(old, new, servers, "of another cluster")
         new.proxy.freeze()
         claim = setting(servers[0], CLAIM)
@@ -408,7 +487,7 @@ class Marks(TamperingTest):
 
     @slow
     def test_a_generation_leaves_its_servers_to_a_newer_one(self):
-        servers, = shards = self.shard_servers()
+        (servers,) = shards = self.shard_servers()
         recovered, *others = members = self.found_with_shards(shards, names="abc")
         self.fill(recovered)
         recovered.kill()
@@ -425,9 +504,9 @@ class Marks(TamperingTest):
     @slow
     def test_a_pool_without_copies_leaves_the_mark_of_a_cluster_that_takes_its_server(self):
         server = self.shard_server()
-        plain, = self.found("z", {"backends": [server.address]})
+        (plain,) = self.found("z", {"backends": [server.address]})
         self.fill(plain)
-        other, = self.found_with_shards([[server]])
+        (other,) = self.found_with_shards([[server]])
         self.through(other, "GET", "k7")
         mark = ask(server, "GET", VIEW)
         before = looks(server)

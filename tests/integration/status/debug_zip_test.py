@@ -9,8 +9,21 @@ import redis
 from harness import QUORATE, connect, main, run, wait_until
 from harness.cluster import SECRET, ClusterTest
 
-PARTS = {"README.txt", "readyz.txt", "status.json", "members.json", "timeline.json", "top.json", "history.json", "slowlog.json",
-         "metrics.txt", "ring.json", "pools.toml", "config.toml", "limits.txt"}
+PARTS = {
+    "README.txt",
+    "readyz.txt",
+    "status.json",
+    "members.json",
+    "timeline.json",
+    "top.json",
+    "history.json",
+    "slowlog.json",
+    "metrics.txt",
+    "ring.json",
+    "pools.toml",
+    "config.toml",
+    "limits.txt",
+}
 
 
 class DebugZip(ClusterTest):
@@ -30,9 +43,15 @@ class DebugZip(ClusterTest):
         echoing = self.redis("--rename-command", "HELLO", "", "--rename-command", "AUTH", "")
         self.env["FROM_OUTSIDE"] = "hush-environment"
         self.other_pools = {"old": {"backends": [{"address": echoing.address, "password": "hush-echoed"}]}}
-        member, = self.found("a", {"backends": [{"address": server.address, "password": "hush-server"}],
-                                   "password": "${env:FROM_OUTSIDE}", "users": "user hush-user on >hush-acl ~* +@all"},
-                             observer_secret="hush-observers-of-the-cluster")
+        (member,) = self.found(
+            "a",
+            {
+                "backends": [{"address": server.address, "password": "hush-server"}],
+                "password": "${env:FROM_OUTSIDE}",
+                "users": "user hush-user on >hush-acl ~* +@all",
+            },
+            observer_secret="hush-observers-of-the-cluster",
+        )
         proxy = member.proxy
         client = redis.Redis(*proxy.host_and_port(), username="hush-user", password="hush-acl", client_name="hush-name")
         client.set("hush-key", "hush-value" * 1000)
@@ -42,7 +61,9 @@ class DebugZip(ClusterTest):
         holder.send_packed_command([b"*3\r\n$4\r\nMSET\r\n$1\r\nk\r\n$4000000\r\n" + b"x" * 2_000_000])
         wait_until(lambda: "hush-name" in proxy.get("/api/v1/status", proxy.token())[1], "the client among the largest")
         self.assertIn("hush-name", run(QUORATE, "status", "--admin", proxy.admin, env=self.env).stdout)
-        self.assertEqual([set(one) & {"address", "name", "user"} for one in proxy.status()["memory"]["largest_clients"][:1]], [set()])
+        self.assertEqual(
+            [set(one) & {"address", "name", "user"} for one in proxy.status()["memory"]["largest_clients"][:1]], [set()]
+        )
         wait_until(lambda: "hush-key" in proxy.get("/api/v1/top", proxy.token())[1], "the key among the hot keys")
         old = connect(proxy.address("old"))
         self.addCleanup(old.close)
@@ -65,7 +86,9 @@ class DebugZip(ClusterTest):
 
     def test_the_file_says_what_is_missing_without_the_token_and_when_the_proxy_is_frozen_or_dead(self):
         proxy, _ = self.redis_pool(1, password="hush")
-        done, parts = self.collect(proxy, "-c", proxy.config, env=dict(self.env, XDG_RUNTIME_DIR=self.path("elsewhere")))
+        done, parts = self.collect(
+            proxy, "-c", proxy.config, env=dict(self.env, XDG_RUNTIME_DIR=self.path("elsewhere"))
+        )
         self.assertEqual((done.returncode, set(parts) ^ PARTS), (1, {"config.toml", "limits.txt", "config-file.toml"}))
         self.assertRegex(parts["README.txt"], "limits.txt +MISSING: .*no token")
 

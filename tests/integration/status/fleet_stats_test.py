@@ -30,8 +30,12 @@ def long_commands(member, seconds):
         if "_latency_seconds_bucket" in line and "blocking" not in line:
             series, bound, count = line.replace('"} ', 'le="').split('le="')
             counts.setdefault(series, {})[float(bound)] = int(count)
-    return Counter({series: max(buckets.values()) - max(count for bound, count in buckets.items() if bound < seconds)
-                    for series, buckets in counts.items()})
+    return Counter(
+        {
+            series: max(buckets.values()) - max(count for bound, count in buckets.items() if bound < seconds)
+            for series, buckets in counts.items()
+        }
+    )
 
 
 class Fleet(IncidentTest):
@@ -55,9 +59,15 @@ class Fleet(IncidentTest):
             (shown,) = top["pools"]
             rates = {one["name"]: one["stats"]["rate"] for one in top["fleet"]["proxies"]}
             self.assertAlmostEqual(shown["stats"]["rate"], sum(rates.values()), delta=0.1)
-            return (list(rates) == list("abcxy") and rates["c"] and rates["y"] and shown["backends"][0]["stats"]["rate"]
-                    and {one["name"] for one in shown["commands"]} == {"get", "strlen"}
-                    and {one["key"] for one in shown["hot_keys"]} == keys)
+            return (
+                list(rates) == list("abcxy")
+                and rates["c"]
+                and rates["y"]
+                and shown["backends"][0]["stats"]["rate"]
+                and {one["name"] for one in shown["commands"]} == {"get", "strlen"}
+                and {one["key"] for one in shown["hot_keys"]} == keys
+            )
+
         for member in (*voters, x):
             wait_until(lambda: shows_all(member, {"of-c", "of-y"}), f"all traffic at {member.name}")
         wait_until(lambda: shows_all(y, {"of-y"}), "all traffic, but only its own keys, at the restricted observer")
@@ -72,7 +82,10 @@ class Fleet(IncidentTest):
             ask(server, "CLIENT", "PAUSE", 1200, "WRITE")
             at_y.ask_all([("DEL", "k")] * 5)
             told = [one.proxy.status()["incidents"]["active"] for one in (a, c, x)]
-            return all(any(one["member"] == "y" and "p answers slowly" in str(one) for one in active) for active in told)
+            return all(
+                any(one["member"] == "y" and "p answers slowly" in str(one) for one in active) for active in told
+            )
+
         wait_until(all_name_the_slow_proxy, "the slow sidecar in each status", 40)
 
         wait_until(lambda: names(a) == ("abcxy", ""), "all proxies")
@@ -85,8 +98,10 @@ class Fleet(IncidentTest):
     @slow
     def test_blocking_commands_are_not_slow_in_any_mode(self):
         shards = {mode: self.shard_servers() for mode in ("async", "all")}
-        self.other_pools = {mode: {"consistency": mode, "backends": [[one.address for one in shard]]}
-                            for mode, (shard,) in shards.items()}
+        self.other_pools = {
+            mode: {"consistency": mode, "backends": [[one.address for one in shard]]}
+            for mode, (shard,) in shards.items()
+        }
         self.other_pools["quorum"] = {"consistency": "quorum", "backends": [self.redis().address for _ in range(3)]}
         (member,) = self.found("a", {"backends": [self.redis().address]})
         for mode, servers in shards.items():
@@ -101,8 +116,13 @@ class Fleet(IncidentTest):
 
     def block_in_every_pool(self, member, seconds):
         ms = int(1000 * seconds)
-        waits = [("BLPOP", "l", seconds), ("BLMOVE", "l", "l", "LEFT", "LEFT", seconds), ("BZPOPMIN", "z", seconds),
-                 ("XREAD", "BLOCK", ms, "STREAMS", "s", "$"), ("WAIT", 5, ms)]
+        waits = [
+            ("BLPOP", "l", seconds),
+            ("BLMOVE", "l", "l", "LEFT", "LEFT", seconds),
+            ("BZPOPMIN", "z", seconds),
+            ("XREAD", "BLOCK", ms, "STREAMS", "s", "$"),
+            ("WAIT", 5, ms),
+        ]
         clients = []
         for pool in member.pools:
             for pings in (1, 500):  # after many commands, the next ones are no samples
@@ -119,10 +139,16 @@ class Servers(IncidentTest):
     def test_redis_and_memcached_tell_their_memory_keys_and_evictions(self):
         redis = self.redis("--maxmemory", "4mb", "--maxmemory-policy", "allkeys-lru", "--requirepass", "secret")
         memcached = self.memcached("-m", "4", "-Y", self.write("users", "app:secret\n"))
-        proxy = self.quorate({
-            "p": {"backends": [{"address": redis.address, "password": "secret"}], **PATIENT},
-            "m": {"protocol": "memcached", **PATIENT,
-                  "backends": [{"address": memcached.address, "user": "app", "password": "secret"}]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [{"address": redis.address, "password": "secret"}], **PATIENT},
+                "m": {
+                    "protocol": "memcached",
+                    **PATIENT,
+                    "backends": [{"address": memcached.address, "user": "app", "password": "secret"}],
+                },
+            }
+        )
         value = b"v" * 50_000
         with Resp(proxy.address()) as client, connect(proxy.address("m")) as text:
             for number in range(150):

@@ -35,22 +35,36 @@ class HintsTest(IncidentTest):
     def wait_until_well(self, proxy):
         """Ignores that the host is overloaded, because other work on it may be the cause. Ignores drift, because
         the commands of the hints change no file."""
+
         def is_well():
             status = proxy.status()
             return all(one["healthy"] for one in status["pools"]) and all(
-                one["why"] == "this host is overloaded" or one["kind"] == "drift" for one in status["incidents"]["active"])
+                one["why"] == "this host is overloaded" or one["kind"] == "drift"
+                for one in status["incidents"]["active"]
+            )
+
         wait_until(is_well, "all to be well", 60)
 
     def fill(self, proxy, pool="p"):
         self.wait_until_well(proxy)
-        wait_until(lambda: set(self.answers(proxy, [("SET", key, key) for key in KEYS], pool)) == {b"OK"},
-                   "the keys to be written")
+        wait_until(
+            lambda: set(self.answers(proxy, [("SET", key, key) for key in KEYS], pool)) == {b"OK"},
+            "the keys to be written",
+        )
 
     def hint(self, proxy, name, advice, seconds=30):
         """Returns the incident `name`, once its hint has the words that the case then obeys."""
+
         def found():
-            return next((one for one in proxy.status()["incidents"]["active"]
-                         if re.fullmatch(name, one["id"]) and advice in one["next"]), None)
+            return next(
+                (
+                    one
+                    for one in proxy.status()["incidents"]["active"]
+                    if re.fullmatch(name, one["id"]) and advice in one["next"]
+                ),
+                None,
+            )
+
         try:
             return wait_until(found, f"the incident {name} with the hint '{advice}'", seconds)
         except AssertionError as error:
@@ -63,6 +77,7 @@ class HintsTest(IncidentTest):
         def works():
             last[:] = [self.follow(incident, *more, **placeholders)]
             return last[0].returncode == 0
+
         try:
             wait_until(works, incident["command"])
         except AssertionError:
@@ -70,11 +85,13 @@ class HintsTest(IncidentTest):
 
     def assert_repaired(self, proxy, pool="p"):
         self.wait_until_well(proxy)
-        wait_until(lambda: self.answers(proxy, [("GET", key) for key in KEYS], pool) ==
-                   [key.encode() for key in KEYS], "every key to be there")
+        wait_until(
+            lambda: self.answers(proxy, [("GET", key) for key in KEYS], pool) == [key.encode() for key in KEYS],
+            "every key to be there",
+        )
 
     def one_member(self, servers, **pool):
-        member, = self.found("a", {"backends": [one.address for one in servers], **pool})
+        (member,) = self.found("a", {"backends": [one.address for one in servers], **pool})
         self.fill(member.proxy)
         return member
 
@@ -86,8 +103,9 @@ class HintsTest(IncidentTest):
 class Kinds(HintsTest):
     def test_every_kind_of_incident_has_a_case(self):
         proxy, _ = self.redis_pool(1)
-        kinds = re.findall(r'(?m)^quorate_(?:pool_incident|cluster_incidents)\{.*kind="(\w+)"',
-                           proxy.get("/metrics")[1])
+        kinds = re.findall(
+            r'(?m)^quorate_(?:pool_incident|cluster_incidents)\{.*kind="(\w+)"', proxy.get("/metrics")[1]
+        )
         self.assertEqual(set(kinds), COVERED)
 
 
@@ -107,9 +125,12 @@ class Servers(HintsTest):
     @covers("unavailable", "prefix_refused")
     def test_a_dead_server_is_started_again(self):
         own, ledger = self.redis(), self.shard_server()
-        proxy = self.quorate({
-            "p": {"backends": [own.address], "rule": [{"prefix": "k1", "pool": "ledger"}]},
-            "ledger": {"backends": [ledger.address], **QUICK}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [own.address], "rule": [{"prefix": "k1", "pool": "ledger"}]},
+                "ledger": {"backends": [ledger.address], **QUICK},
+            }
+        )
         self.fill(proxy)
         ask(ledger, "SAVE")
         ledger.kill()
@@ -139,6 +160,7 @@ class Servers(HintsTest):
             ask(server, "CLIENT", "PAUSE", 1200, "WRITE")
             self.answers(proxy, [("DEL", "other")] * 5)
             return proxy.metric("quorate_pool_incident", kind="slow")
+
         wait_until(is_slow, "the incident")
         incident = self.hint(proxy, "slow:p", "find the slow")
         self.assertEqual(incident["backend"], server.address)
@@ -153,8 +175,10 @@ class Servers(HintsTest):
         ask(server, "SET", "u:1", "old")
         ask(server, "CONFIG", "SET", "min-replicas-to-write", 1)
         self.answers(proxy, [("DEL", "u:1")])
-        self.assertIn("has missed 1 delete; the last attempt failed with NOREPLICAS",
-                      self.hint(proxy, "deletes_kept:p", "accept writes")["why"])
+        self.assertIn(
+            "has missed 1 delete; the last attempt failed with NOREPLICAS",
+            self.hint(proxy, "deletes_kept:p", "accept writes")["why"],
+        )
         ask(server, "CONFIG", "SET", "min-replicas-to-write", 0)
         wait_until(lambda: not proxy.metric("quorate_pool_incident", kind="deletes_kept"), "the replay")
         self.assertEqual(ask(server, "DBSIZE"), len(KEYS))
@@ -165,8 +189,11 @@ class Servers(HintsTest):
         proxy, (server,) = self.redis_pool(1, **QUICK)
         self.fill(proxy)
         ask(server, "CONFIG", "SET", "maxmemory", 1)
-        wait_until(lambda: self.answers(proxy, [("SET", "x", 1)]) and
-                   proxy.metric("quorate_pool_incident", kind="writes_refused"), "the refusals to be told")
+        wait_until(
+            lambda: self.answers(proxy, [("SET", "x", 1)])
+            and proxy.metric("quorate_pool_incident", kind="writes_refused"),
+            "the refusals to be told",
+        )
         self.hint(proxy, "writes_refused:p", "raise the server's maxmemory")
         ask(server, "CONFIG", "SET", "maxmemory", 0)
         self.assert_repaired(proxy)
@@ -193,12 +220,15 @@ class Servers(HintsTest):
     def test_a_seed_is_started(self):
         primary, port = self.redis(), free_port()
         ask(primary, "MSET", *[word for key in KEYS for word in (key, key)])
-        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "m",
-                                    "backends": [f"{HOST}:{port}"], **QUICK}}, ready=False)
+        proxy = self.quorate(
+            {"p": {"discovery": "sentinel", "sentinel_name": "m", "backends": [f"{HOST}:{port}"], **QUICK}}, ready=False
+        )
         incident = self.hint(proxy, "discovery:p", "start a seed")
         self.assertNotEqual(self.follow(incident).returncode, 0)
-        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\ndir {self.folder}\n"
-                                           f"sentinel monitor m {HOST} {primary.port} 1\n")
+        file = self.write(
+            "sentinel.conf",
+            f"bind {HOST}\nport {port}\ndir {self.folder}\nsentinel monitor m {HOST} {primary.port} 1\n",
+        )
         self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
         self.obey(incident)
         self.assert_repaired(proxy)
@@ -209,9 +239,13 @@ class Servers(HintsTest):
         ca = Authority(self.folder)
         site = ca.issue("first")
         server = self.redis()
-        proxy = self.quorate({"p": {"backends": [server.address]},
-                              "t": {"backends": [self.redis().address], "listen": harness.tls_listener("site")}},
-                             tls={"site": site.profile()})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [server.address]},
+                "t": {"backends": [self.redis().address], "listen": harness.tls_listener("site")},
+            },
+            tls={"site": site.profile()},
+        )
         self.fill(proxy)
         for seconds in (2, 4, 8, 16):  # on a slow machine, a certificate may expire before the reload
             site.replace_with(ca.issue("brief", days=(-1, seconds / DAY)))
@@ -274,10 +308,14 @@ class Values(HintsTest):
     @covers("encryption_key_missing")
     def test_a_proxy_with_another_key_gets_the_key_of_the_pool(self):
         voter = self.one_member([self.redis()], **self.ENCRYPTED)
-        observer = self.join("o", [voter], {"backends": voter.pools["p"]["backends"], **self.ENCRYPTED,
-                                            "encrypt_keys": ["A" * 43 + "="]}, role="observer")
+        observer = self.join(
+            "o",
+            [voter],
+            {"backends": voter.pools["p"]["backends"], **self.ENCRYPTED, "encrypt_keys": ["A" * 43 + "="]},
+            role="observer",
+        )
         incident = self.hint(observer.proxy, "encryption_key_missing:p", "copy the encrypt_keys of another proxy")
-        key_id, = voter.proxy.status()["pools"][0]["policies"]["key_ids"]
+        (key_id,) = voter.proxy.status()["pools"][0]["policies"]["key_ids"]
         sentence = f"p refuses keys that begin with 'k': encrypt_keys lacks the key {key_id}"
         code, lines = observer.get("/readyz?verbose")
         self.assertEqual(code, 503)
@@ -285,7 +323,10 @@ class Values(HintsTest):
         status = observer.cli("status")
         self.assertEqual(status.returncode, 1)
         self.assertIn(f"{key_id} (missing)", status.stdout)
-        self.assertEqual([isinstance(one, Error) for one in self.answers(observer.proxy, [("GET", "k1"), ("GET", "x")])], [True, False])
+        self.assertEqual(
+            [isinstance(one, Error) for one in self.answers(observer.proxy, [("GET", "k1"), ("GET", "x")])],
+            [True, False],
+        )
         self.incident(voter.proxy, "proxy_impaired:o", "refuses keys that begin with 'k'", key_id)
         self.assertEqual(voter.get("/readyz")[0], 200)
         observer.pools["p"].update(self.ENCRYPTED)
@@ -300,7 +341,9 @@ class Values(HintsTest):
         proxy, (server,) = self.redis_pool(1, **self.ENCRYPTED)
         self.fill(proxy)
         ask(server, "APPEND", "k1", "!")
-        wait_until(lambda: self.answers(proxy, [("GET", "k1")]) and proxy.events("values cannot be decoded"), "the log's line")
+        wait_until(
+            lambda: self.answers(proxy, [("GET", "k1")]) and proxy.events("values cannot be decoded"), "the log's line"
+        )
         self.assertIn("were changed", self.hint(proxy, "decode_errors:p", "write these values again")["why"])
         self.assertEqual(proxy.get("/readyz")[0], 200)
         self.answers(proxy, [("SET", "k1", "k1")])
@@ -327,8 +370,12 @@ class Caches(HintsTest):
     @covers("unleased_fills")
     def test_a_prefix_that_is_not_cache_aside_leaves_the_list(self):
         member = self.one_member([self.redis()], lease_prefixes=["session:", "user:"])
-        self.assertEqual(self.answers(member.proxy, [("SET", "session:1", 1), ("MGET", "session:1", "user:1"), ("SET", "user:1", 1)]),
-                         [b"OK", [None, None], b"OK"])
+        self.assertEqual(
+            self.answers(
+                member.proxy, [("SET", "session:1", 1), ("MGET", "session:1", "user:1"), ("SET", "user:1", 1)]
+            ),
+            [b"OK", [None, None], b"OK"],
+        )
         incident = self.hint(member.proxy, "unleased_fills:p", "take the prefix out of lease_prefixes")
         self.assertIn("1 of 1 SET under the prefix 'session:' ", incident["why"])
         self.assertNotIn("user:", str(incident))
@@ -345,9 +392,13 @@ class Caches(HintsTest):
 
         def miss_and_fill(keys):
             return self.answers(proxy, [("MGET", *keys), ("MSET", *[word for key in keys for word in (key, 1)])])
+
         keys = [f"user:{number}" for number in range(1000)]
         self.answers(proxy, [("MGET", *keys[:20]), ("DEL", *keys[:20])])  # this reader is slow
-        wait_until(lambda: miss_and_fill(keys[:20]) and proxy.metric("quorate_lease_fills_total", outcome="short") >= 20, "short fills")
+        wait_until(
+            lambda: miss_and_fill(keys[:20]) and proxy.metric("quorate_lease_fills_total", outcome="short") >= 20,
+            "short fills",
+        )
         incident = self.hint(proxy, "short_fills:p", "raise lease_wait")
         self.assertIn("under the prefix 'user:' ", incident["why"])
         file = Path(proxy.config)
@@ -358,7 +409,9 @@ class Caches(HintsTest):
 
     @covers("near_cache_off")
     def test_a_client_turns_its_own_cache_off(self):
-        proxy, _ = self.redis_pool(1, near_cache_prefixes=["k"], near_cache_admit_after=1, near_cache_max_staleness="10s")
+        proxy, _ = self.redis_pool(
+            1, near_cache_prefixes=["k"], near_cache_admit_after=1, near_cache_max_staleness="10s"
+        )
         self.fill(proxy)
         reads = [("GET", "k1")] * 10
         with Resp(proxy.address()) as tracking:
@@ -383,8 +436,14 @@ class Copies(HintsTest):
     @covers("fewer_copies")
     def test_a_lost_server_with_a_password_is_replaced(self):
         servers = [self.redis("--requirepass", "hush") for _ in range(4)]
-        member, = self.found("a", {"consistency": "quorum", "replicas": 3, "backends": [
-            {"address": one.address, "password": "hush"} for one in servers[:3]]})
+        (member,) = self.found(
+            "a",
+            {
+                "consistency": "quorum",
+                "replicas": 3,
+                "backends": [{"address": one.address, "password": "hush"} for one in servers[:3]],
+            },
+        )
         self.fill(member.proxy)
         servers[0].kill()
         incident = self.hint(member.proxy, "fewer_copies:p", "if it is lost for good")
@@ -399,8 +458,8 @@ class Copies(HintsTest):
 
     @covers("one_copy")
     def test_a_lost_primary_is_replaced(self):
-        (primary, _), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "all")
+        ((primary, _),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "all")
         self.fill(member.proxy)
         primary.kill()
         wait_until(lambda: self.primary_of(member, shards[0]) is not primary, "the failover")
@@ -414,8 +473,8 @@ class Copies(HintsTest):
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
 
     def test_a_lost_replica_for_which_an_empty_primary_waits_is_given_up(self):
-        (primary, replica), = shards = self.shard_servers(options=("--save", "3600 1"))
-        member, = self.found_with_shards(shards, "all")
+        ((primary, replica),) = shards = self.shard_servers(options=("--save", "3600 1"))
+        (member,) = self.found_with_shards(shards, "all")
         replica.kill()
         wait_until(lambda: member.state(replica.address) == "ejected", "the ejection")
         restart_empty(primary)
@@ -427,8 +486,8 @@ class Copies(HintsTest):
 
     def test_a_shard_whose_servers_are_all_lost_is_given_up(self):
         for name in "ab":  # the first server to be ejected is the primary, and then the replica
-            (replica, primary), = shards = self.shard_servers()
-            member, = self.found_with_shards(shards, "all", name)
+            ((replica, primary),) = shards = self.shard_servers()
+            (member,) = self.found_with_shards(shards, "all", name)
             self.ok(member.cli("backend", "drain", replica.address, "--yes"))
             self.ok(member.cli("backend", "ready", replica.address))
             self.wait_for_copies(member, shards)
@@ -441,8 +500,9 @@ class Copies(HintsTest):
             if first is primary:
                 wait_until(lambda: "no replica is in sync" in member.get("/api/v1/status")[1], "the refusal")
             self.give_up_shard(member)
-            self.obey(self.hint(member.proxy, "one_copy:p", "lost for good"), "--yes",
-                      NEW_ADDRESS=self.shard_server().address)
+            self.obey(
+                self.hint(member.proxy, "one_copy:p", "lost for good"), "--yes", NEW_ADDRESS=self.shard_server().address
+            )
             self.wait_until_well(member.proxy)
 
     def assert_refused(self, member, old, new, reason, *how_to_add):
@@ -454,9 +514,11 @@ class Copies(HintsTest):
 
     def unfit_servers(self):
         """Returns pairs of the address of a server that no pool can use, and the reason."""
-        return [(self.redis("--requirepass", "hush").address, "wrong password"),
-                (self.memcached().address, "Protocol error"),
-                (self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port())).address, "cluster mode")]
+        return [
+            (self.redis("--requirepass", "hush").address, "wrong password"),
+            (self.memcached().address, "Protocol error"),
+            (self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port())).address, "cluster mode"),
+        ]
 
     def test_a_server_that_cannot_work_is_refused_with_its_reason(self):
         servers = [self.redis()]
@@ -471,14 +533,19 @@ class Copies(HintsTest):
     def test_a_server_that_cannot_hold_copies_is_refused_with_its_reason(self):
         full = self.redis()
         ask(full, "SET", "foreign", 1)
-        unfit = [*self.unfit_servers(), (full.address, "has (other )?keys"),
-                 (self.redis("--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru").address, "maxmemory"),
-                 (self.redis("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-@admin", "-@scripting").address,
-                  "NOPERM")]
+        unfit = [
+            *self.unfit_servers(),
+            (full.address, "has (other )?keys"),
+            (self.redis("--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru").address, "maxmemory"),
+            (
+                self.redis("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-@admin", "-@scripting").address,
+                "NOPERM",
+            ),
+        ]
         for name, mode in ("a", "quorum"), ("b", "all"):
-            servers, = self.shard_servers(copies=3)
+            (servers,) = self.shard_servers(copies=3)
             backends = [one.address for one in servers]
-            member, = self.found(name, {"consistency": mode, "backends": [backends] if mode == "all" else backends})
+            (member,) = self.found(name, {"consistency": mode, "backends": [backends] if mode == "all" else backends})
             self.fill(member.proxy)
             twin = f"[::ffff:{HOST}]:{servers[0].port}", "is the same server as"
             for new, reason in *unfit, twin:
@@ -486,8 +553,8 @@ class Copies(HintsTest):
             self.assert_repaired(member.proxy)
 
     def test_a_server_that_lacks_only_one_feature_is_accepted_with_a_warning(self):
-        servers, = self.shard_servers()
-        member, = self.found_with_shards([servers])
+        (servers,) = self.shard_servers()
+        (member,) = self.found_with_shards([servers])
         self.fill(member.proxy)
         new = self.shard_server()
         ask(new, "ACL", "SETUSER", "default", "-failover")
@@ -517,8 +584,9 @@ class Copies(HintsTest):
         self.obey(incident)
         self.obey({"command": incident["command"].replace("--dry-run", "--yes")})
         for is_first in True, False:
-            self.obey(self.hint(member.proxy, "fewer_copies:p", "lost for good"), "--yes",
-                      NEW_ADDRESS=self.redis().address)
+            self.obey(
+                self.hint(member.proxy, "fewer_copies:p", "lost for good"), "--yes", NEW_ADDRESS=self.redis().address
+            )
             if is_first:
                 self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
         self.assert_repaired(member.proxy)
@@ -536,14 +604,17 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "unavailable:p", "pool recover")
         self.obey({"command": incident["command"].replace("--dry-run", "--yes")})
         for _ in range(2):
-            self.obey(self.hint(member.proxy, "(fewer_copies|unavailable):p", "backend replace"), "--yes",
-                      NEW_ADDRESS=self.redis().address)
+            self.obey(
+                self.hint(member.proxy, "(fewer_copies|unavailable):p", "backend replace"),
+                "--yes",
+                NEW_ADDRESS=self.redis().address,
+            )
         self.fill(member.proxy)
 
     @covers("server_setup")
     def test_a_replica_is_allowed_to_be_promoted(self):
-        (_, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "all")
+        ((_, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "all")
         self.fill(member.proxy)
         ask(replica, "CONFIG", "SET", "replica-priority", 0)
         incident = self.hint(member.proxy, "server_setup:p", "change the servers' configuration")
@@ -553,7 +624,7 @@ class Copies(HintsTest):
 
     @covers("mark_changed")
     def test_the_client_that_forges_the_mark_is_stopped(self):
-        member, = self.found_with_shards(self.shard_servers(), "all")
+        (member,) = self.found_with_shards(self.shard_servers(), "all")
         self.fill(member.proxy)
         for _ in range(3):  # each reply waits for the repair
             self.answers(member.proxy, [("EVAL", "redis.call('SET', '~q:view', 'forged')", 0)])
@@ -573,8 +644,11 @@ class Copies(HintsTest):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
         ask(servers[0], "HSET", "~q:f:1", *[word for slot in range(4096) for word in (slot, "x")])
-        wait_until(lambda: self.answers(member.proxy, [("SET", KEYS[0], KEYS[0])]) and
-                   member.proxy.metric("quorate_backend_damaged"), "the damage to be found")
+        wait_until(
+            lambda: self.answers(member.proxy, [("SET", KEYS[0], KEYS[0])])
+            and member.proxy.metric("quorate_backend_damaged"),
+            "the damage to be found",
+        )
         self.obey(self.hint(member.proxy, "damage:p", "replace it"), "--yes", NEW_ADDRESS=self.redis().address)
         self.assert_repaired(member.proxy)
 
@@ -615,7 +689,9 @@ class Copies(HintsTest):
         with Resp(member.proxy.address()) as client:
             client.ask_all([("MULTI",), ("SADD", "a", 2), ("SADD", "b", 2)])
             client.send("EXEC")
-            self.assertTrue(self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")["client_data_hidden"])
+            self.assertTrue(
+                self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")["client_data_hidden"]
+            )
             self.assertRegex(member.cli("status").stdout, "key '[ab]': ")
             for path in ("/api/v1/status", "/api/v1/timeline", "/readyz?verbose"):
                 self.assertNotIn("key '", member.get(path)[1])
@@ -662,8 +738,12 @@ class Members(HintsTest):
         self.ok(members[0].cli("backend", "add", silent.address, "--skip-check", "--yes", "--no-wait"))
         self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
         for member in members:
-            member.pools["q"] = {"listen": f"{HOST}:{free_port()}", "protocol": "redis", "discovery": "cluster",
-                                 "backends": [f"{HOST}:1"]}
+            member.pools["q"] = {
+                "listen": f"{HOST}:{free_port()}",
+                "protocol": "redis",
+                "discovery": "cluster",
+                "backends": [f"{HOST}:1"],
+            }
             self.reload(member)
         for member in members:
             self.incident(member.proxy, "discovery:q")
@@ -717,6 +797,7 @@ class Members(HintsTest):
                 proxy.thaw()
                 time.sleep(0.03)
             return "give the proxy more CPU" in self.cli(proxy, "status").stdout
+
         wait_until(is_told_while_starved, "the hint")
         IncidentTest.wait_until_well(self, proxy)
         self.assert_repaired(proxy)
@@ -744,7 +825,9 @@ class Members(HintsTest):
     def test_an_old_proxy_is_upgraded(self):
         voter = self.one_member([self.redis()])
         wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 3, "the newest version")
-        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=3)
+        old = self.join(
+            "o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=3
+        )
         self.hint(old.proxy, "outdated", "upgrade this proxy")
         old.end()
         old.cluster["max_cluster_version"] = None
@@ -785,7 +868,7 @@ class Members(HintsTest):
     def test_another_proxy_gets_the_password(self):
         first, second = (self.redis("--requirepass", "hush") for _ in range(2))
         pool = {"backends": [{"address": first.address, "password": "hush"}]}
-        voter, = self.found("a", {**pool, "password_hosts": [f"{HOST}/32"]})
+        (voter,) = self.found("a", {**pool, "password_hosts": [f"{HOST}/32"]})
         observer = self.join("o", [voter], pool, role="observer")
         self.ok(voter.cli("backend", "add", second.address, "--yes"))
         wait_until(lambda: voter.state(second.address) == "up", "the new server")
@@ -802,8 +885,11 @@ class Members(HintsTest):
     def test_the_network_between_two_members_is_repaired(self):
         links = Links()
         self.addCleanup(links.close)
-        members = self.found("abc", {"consistency": "quorum", "replicas": 3,
-                                     "backends": [self.redis().address for _ in range(3)]}, links=links)
+        members = self.found(
+            "abc",
+            {"consistency": "quorum", "replicas": 3, "backends": [self.redis().address for _ in range(3)]},
+            links=links,
+        )
         leader = self.leader(members)
         one, other = (member for member in members if member is not leader)
         self.fill(one.proxy)

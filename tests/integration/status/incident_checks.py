@@ -28,7 +28,8 @@ class IncidentTest(ShardsTest):
         ours, its = pty.openpty()
         env = {name: value for name, value in self.env.items() if name != "NO_COLOR"}
         with open(ours, "rb", 0) as screen, subprocess.Popen(
-                [QUORATE, *words, "--admin", proxy.admin], stdout=its, stderr=subprocess.DEVNULL, env=env):
+            [QUORATE, *words, "--admin", proxy.admin], stdout=its, stderr=subprocess.DEVNULL, env=env
+        ):
             os.close(its)
             text = b""
             try:
@@ -40,9 +41,17 @@ class IncidentTest(ShardsTest):
 
     def incident(self, proxy, name, *words):
         """Returns the incident with the id `name`, once its JSON has all `words`."""
+
         def found():
-            return next((one for one in proxy.status()["incidents"]["active"] if one["id"] == name
-                         and all(word in json.dumps(one) for word in words)), None)
+            return next(
+                (
+                    one
+                    for one in proxy.status()["incidents"]["active"]
+                    if one["id"] == name and all(word in json.dumps(one) for word in words)
+                ),
+                None,
+            )
+
         try:
             return wait_until(found, f"the incident {name} with {words}", 30)
         except AssertionError as error:
@@ -52,6 +61,7 @@ class IncidentTest(ShardsTest):
         def is_well():
             status = proxy.status()
             return status["incidents"]["state"] == "well" and all(one["healthy"] for one in status["pools"])
+
         wait_until(is_well, "all to be well", 60)
 
     def lines_of(self, proxy, name):

@@ -27,8 +27,11 @@ class Alone(IncidentTest):
         self.assertAlmostEqual(int(re.search(r"about (\d+) %", incident["what"])[1]), share, delta=8)
         status = self.cli(proxy, "status")
         self.assertEqual(status.returncode, 1)
-        self.assertRegex(status.stdout, rf"\Ap +DOWN +refuses writes and reads of about .*{servers[0].address}: "
-                                        r"connection refused\n.* down \d.*\n +next: start the server again")
+        self.assertRegex(
+            status.stdout,
+            rf"\Ap +DOWN +refuses writes and reads of about .*{servers[0].address}: "
+            r"connection refused\n.* down \d.*\n +next: start the server again",
+        )
         self.assertEqual(self.cli(proxy, "status", "-o", "json").returncode, 1)
         self.assertIn("\x1b[1;31mp  DOWN", self.on_terminal(proxy, "status"))
         code, ready = proxy.get("/readyz?verbose")
@@ -46,11 +49,15 @@ class Alone(IncidentTest):
         self.assertRegex(began, 'level=error event="pool refuses writes" pool=p .*connection refused')
         self.assertRegex(ended, r'event="pool accepts writes again" pool=p after=[\d.]+m?s')
         story = re.findall(r'event="(backend [^"]*)"', proxy.log())
-        self.assertEqual([one for one in story if one != "backend has restarted"],
-                         ["backend down", "backend ejected", "backend connected", "backend in use"])
+        self.assertEqual(
+            [one for one in story if one != "backend has restarted"],
+            ["backend down", "backend ejected", "backend connected", "backend in use"],
+        )
         events = self.timeline(proxy)["events"]
-        self.assertEqual([one["kind"] for one in events if not one["kind"].startswith("incident")],
-                         ["noticed", "ejected", "ring_changed", "connected", "ring_changed", "in_use"])
+        self.assertEqual(
+            [one["kind"] for one in events if not one["kind"].startswith("incident")],
+            ["noticed", "ejected", "ring_changed", "connected", "ring_changed", "in_use"],
+        )
         self.assertEqual(self.timeline(proxy, events[-1]["time_ms"] + 1)["events"], [])
         self.assertEqual(proxy.get("/api/v1/timeline?since_ms=x")[0], 400)
 
@@ -58,9 +65,12 @@ class Alone(IncidentTest):
         servers = [self.memcached() for _ in range(5)]
         spare = {"address": servers[4].address, "spare": True}
         pool = {"protocol": "memcached", **QUICK}
-        proxy = self.quorate({
-            "p": {**pool, "on_eject": "rehash", "backends": [one.address for one in servers[:2]]},
-            "s": {**pool, "on_eject": "spare", "backends": [servers[2].address, servers[3].address, spare]}})
+        proxy = self.quorate(
+            {
+                "p": {**pool, "on_eject": "rehash", "backends": [one.address for one in servers[:2]]},
+                "s": {**pool, "on_eject": "spare", "backends": [servers[2].address, servers[3].address, spare]},
+            }
+        )
         self.wait_until_well(proxy)
         servers[0].kill()
         servers[2].kill()
@@ -75,12 +85,17 @@ class Alone(IncidentTest):
 
     def test_a_wrong_password_and_a_wrong_protocol_are_named(self):
         right, locked, other = self.redis(), self.redis("--requirepass", "secret"), self.memcached()
-        proxy = self.quorate({
-            "p": {"backends": [right.address, {"address": locked.address, "password": "wrong"}], **QUICK},
-            "m": {"backends": [other.address], **QUICK}}, ready=False)
+        proxy = self.quorate(
+            {
+                "p": {"backends": [right.address, {"address": locked.address, "password": "wrong"}], **QUICK},
+                "m": {"backends": [other.address], **QUICK},
+            },
+            ready=False,
+        )
         incident = self.incident(proxy, "unavailable:p", "wrong password or user: WRONGPASS")
-        protocol = self.incident(proxy, "unavailable:m", "does not speak the pool's protocol",
-                                 "refuses all writes", "min_up")
+        protocol = self.incident(
+            proxy, "unavailable:m", "does not speak the pool's protocol", "refuses all writes", "min_up"
+        )
         self.assertIn(other.address, self.follow(protocol).stdout)
         self.assertRegex(proxy.get("/readyz?verbose")[1], rf"{locked.address}: wrong password")
         self.assertRegex(self.ok(self.cli(proxy, "backend", "list")), rf"{locked.address}.*\twrong password")
@@ -97,13 +112,19 @@ class Alone(IncidentTest):
     def test_a_server_that_is_full_or_a_replica_refuses_writes_although_it_answers(self):
         full, replica = self.redis("--maxmemory", "1"), self.redis("--replicaof", HOST, str(free_port()))
         lonely = self.redis("--min-replicas-to-write", "1")
-        proxy = self.quorate({"p": {"backends": [full.address, self.redis().address]},
-                              "r": {"backends": [replica.address]}, "n": {"backends": [lonely.address]}})
+        proxy = self.quorate(
+            {
+                "p": {"backends": [full.address, self.redis().address]},
+                "r": {"backends": [replica.address]},
+                "n": {"backends": [lonely.address]},
+            }
+        )
 
         def is_told(pool):
             with Resp(proxy.address(pool)) as client:
                 client.ask_all([("SET", f"k{number}", "v") for number in range(30)])
             return proxy.metric("quorate_pool_incident", pool=pool, kind="writes_refused")
+
         wait_until(lambda: is_told("p"), "the refusals to be told")
         incident = self.incident(proxy, "writes_refused:p", "refuses writes of about", "OOM", "maxmemory")
         self.assertEqual((incident["backend"], incident["severity"]), (full.address, "down"))
@@ -125,11 +146,14 @@ class Alone(IncidentTest):
 
     def test_discovery_without_an_answer_and_with_a_dead_primary(self):
         primary, port = self.redis(), free_port()
-        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "m",
-                                    "backends": [f"{HOST}:{port}"], **QUICK}}, ready=False)
+        proxy = self.quorate(
+            {"p": {"discovery": "sentinel", "sentinel_name": "m", "backends": [f"{HOST}:{port}"], **QUICK}}, ready=False
+        )
         self.assertEqual(self.incident(proxy, "discovery:p", "refused")["severity"], "down")
-        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\ndir {self.folder}\n"
-                                           f"sentinel monitor m {HOST} {primary.port} 1\n")
+        file = self.write(
+            "sentinel.conf",
+            f"bind {HOST}\nport {port}\ndir {self.folder}\nsentinel monitor m {HOST} {primary.port} 1\n",
+        )
         self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
         self.wait_until_well(proxy)
         primary.kill()
@@ -139,9 +163,19 @@ class Alone(IncidentTest):
     def test_a_thousand_dead_backends_take_a_few_lines(self):
         port = free_port()
         dead = [f"127.1.{number // 250}.{number % 250 + 1}:{port}" for number in range(1000)]
-        proxy = self.quorate({"p": {"backends": dead, "eject_after": 0, "probe_interval": "1m",
-                                    "reconnect_backoff": "1m", "reconnect_backoff_max": "1m"}},
-                             workers=1, ready=False)
+        proxy = self.quorate(
+            {
+                "p": {
+                    "backends": dead,
+                    "eject_after": 0,
+                    "probe_interval": "1m",
+                    "reconnect_backoff": "1m",
+                    "reconnect_backoff_max": "1m",
+                }
+            },
+            workers=1,
+            ready=False,
+        )
         incident = self.incident(proxy, "unavailable:p", "1000 of 1000 servers are gone")
         self.assertLess(len(json.dumps(incident)), 1500)
         self.assertLess(len(self.cli(proxy, "status").stdout.split("\n\n")[0].splitlines()), 12)
@@ -151,8 +185,9 @@ class InQuorumPool(IncidentTest):
     @slow
     def test_the_loss_of_a_majority_and_the_recovery_that_is_advised(self):
         servers = [self.redis() for _ in range(3)]
-        member, = self.found("a", {"consistency": "quorum", "replicas": 3,
-                                   "backends": [one.address for one in servers]})
+        (member,) = self.found(
+            "a", {"consistency": "quorum", "replicas": 3, "backends": [one.address for one in servers]}
+        )
         proxy = member.proxy
         self.wait_until_well(proxy)
         servers[0].kill()
@@ -171,6 +206,7 @@ class InQuorumPool(IncidentTest):
 
         def restarted_in_use():
             return [line for line in proxy.events("backend in use") if servers[2].address not in line]
+
         in_use = restarted_in_use()
         servers[0].start()
         servers[1].start()
@@ -190,8 +226,9 @@ class InQuorumPool(IncidentTest):
     @slow
     def test_a_server_that_returns_empty_is_connected_then_filled_then_in_use(self):
         servers = [self.redis() for _ in range(3)]
-        members = self.found("abc", {"consistency": "quorum", "replicas": 3,
-                                     "backends": [one.address for one in servers]})
+        members = self.found(
+            "abc", {"consistency": "quorum", "replicas": 3, "backends": [one.address for one in servers]}
+        )
         for member in members:
             self.wait_until_well(member.proxy)
             wait_until(lambda one=member: one.proxy.events("caught up"), "the start to end")
@@ -201,9 +238,14 @@ class InQuorumPool(IncidentTest):
             wait_until(lambda one=member: one.state(servers[0].address) == "ejected", "the ejection")
         servers[0].start()
         for member in members:
+
             def events(proxy=member.proxy):
-                return [one for one in self.timeline(proxy, began)["events"]
-                        if one["backend"] == servers[0].address and not one["kind"].startswith("incident")]
+                return [
+                    one
+                    for one in self.timeline(proxy, began)["events"]
+                    if one["backend"] == servers[0].address and not one["kind"].startswith("incident")
+                ]
+
             wait_until(lambda: events()[-1]["kind"] == "in_use", "the server to be in use", 60)
             kinds = [one["kind"] for one in events()]
             self.assertEqual((kinds.count("in_use"), "connected" in kinds), (1, True), kinds)
@@ -218,22 +260,28 @@ class InQuorumPool(IncidentTest):
     @slow
     def test_full_replicas_first_miss_writes_and_then_refuse_them(self):
         servers = [self.redis() for _ in range(3)]
-        member, = self.found("a", {"consistency": "quorum", "replicas": 3,
-                                   "backends": [one.address for one in servers]})
+        (member,) = self.found(
+            "a", {"consistency": "quorum", "replicas": 3, "backends": [one.address for one in servers]}
+        )
         self.wait_until_well(member.proxy)
 
         def severities():
             with Resp(member.proxy.address()) as client:
                 client.ask("SET", "k", "v")
-            return [one["severity"] for one in member.proxy.status()["incidents"]["active"]
-                    if one["kind"] == "writes_refused"]
+            return [
+                one["severity"]
+                for one in member.proxy.status()["incidents"]["active"]
+                if one["kind"] == "writes_refused"
+            ]
+
         for server, severity in zip(servers, ("degraded", "down")):
             ask(server, "CONFIG", "SET", "maxmemory", "1")
             wait_until(lambda wanted=severity: severities() == [wanted], severity, 40)
 
     def test_a_server_with_data_says_why_it_may_not_join(self):
-        member, = self.found("a", {"consistency": "quorum", "replicas": 3,
-                                   "backends": [self.redis().address for _ in range(3)]})
+        (member,) = self.found(
+            "a", {"consistency": "quorum", "replicas": 3, "backends": [self.redis().address for _ in range(3)]}
+        )
         full = self.redis()
         ask(full, "SET", "precious", 1)
         self.ok(member.cli("backend", "add", "--yes", full.address, "--no-wait", "--skip-check"))
@@ -242,16 +290,18 @@ class InQuorumPool(IncidentTest):
 
     @slow
     def test_a_shard_has_one_copy_and_then_none(self):
-        (primary, replica), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards, "async")
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "async")
         proxy = member.proxy
         self.wait_until_well(proxy)
         self.wait_for_copies(member, shards)
         primary.kill()
         wait_until(lambda: self.primary_of(member, shards[0]) is replica, "the failover")
         self.incident(proxy, "one_copy:p", f"{primary.address}: connection refused")
-        self.assertIn(("primary_changed", replica.address),
-                      [(one["kind"], one["backend"]) for one in self.timeline(proxy)["events"]])
+        self.assertIn(
+            ("primary_changed", replica.address),
+            [(one["kind"], one["backend"]) for one in self.timeline(proxy)["events"]],
+        )
         replica.kill()
         incident = self.incident(proxy, "unavailable:p", "refuses all writes", "min_up")
         self.assertEqual(member.cli("status").returncode, 1)
@@ -299,10 +349,12 @@ class Cluster(IncidentTest):
 
     def test_a_backend_that_only_one_proxy_cannot_use(self):
         server = self.redis("--requirepass", "secret")
+
         def pool(password):
             return {"backends": [{"address": server.address, "password": password}, other]}
+
         other = self.redis().address
-        voter, = self.found("a", pool("secret"))
+        (voter,) = self.found("a", pool("secret"))
         observer = self.join("o", [voter], pool("wrong"), role="observer")
         self.incident(observer.proxy, "unavailable:p", "wrong password", "fails for this proxy, but is not ejected")
         self.incident(voter.proxy, "proxy_impaired:o", "wrong password")

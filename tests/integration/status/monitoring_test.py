@@ -10,8 +10,21 @@ import urllib.request
 import redis
 import yaml
 
-from harness import (HOST, QUORATE, SOURCE, TIME_FACTOR, Test, connect, free_port, listens, main, run, slow,
-                     tls_listener, wait_until)
+from harness import (
+    HOST,
+    QUORATE,
+    SOURCE,
+    TIME_FACTOR,
+    Test,
+    connect,
+    free_port,
+    listens,
+    main,
+    run,
+    slow,
+    tls_listener,
+    wait_until,
+)
 from harness.certificates import Authority
 from harness.cluster import ClusterTest
 
@@ -37,19 +50,27 @@ class Files(Test):
     def test_each_alert_has_a_unit_test_in_which_it_is_silent_and_then_fires(self):
         done = run("promtool", "test", "rules", ALERT_TESTS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        tested = {(case["alertname"], bool(case["exp_alerts"]))
-                  for test in yaml.safe_load(read(ALERT_TESTS))["tests"] for case in test["alert_rule_test"]}
+        tested = {
+            (case["alertname"], bool(case["exp_alerts"]))
+            for test in yaml.safe_load(read(ALERT_TESTS))["tests"]
+            for case in test["alert_rule_test"]
+        }
         self.assertEqual(tested, {(name, fires) for name in ALERT_RULES for fires in (False, True)})
 
     def test_each_alert_links_to_its_page_and_the_links_of_the_pages_lead_somewhere(self):
-        self.assertEqual({os.path.basename(page) for page in PAGES},
-                         {"README.md", *(f"{name}.md" for name in ALERT_RULES)})
+        self.assertEqual(
+            {os.path.basename(page) for page in PAGES}, {"README.md", *(f"{name}.md" for name in ALERT_RULES)}
+        )
         for name, rule in ALERT_RULES.items():
             self.assertTrue(rule["annotations"]["runbook_url"].endswith(f"/runbook/{name}.md"), name)
-            self.assertEqual(re.findall(r"^## (.*)", read(RUNBOOK, f"{name}.md"), re.M),
-                             ["What it means", "What to look at", "What to do"])
-            self.assertIn(f"({name}.md) | {rule['labels']['severity']} | {rule.get('for', 'at once')} |",
-                          read(RUNBOOK, "README.md"))
+            self.assertEqual(
+                re.findall(r"^## (.*)", read(RUNBOOK, f"{name}.md"), re.M),
+                ["What it means", "What to look at", "What to do"],
+            )
+            self.assertIn(
+                f"({name}.md) | {rule['labels']['severity']} | {rule.get('for', 'at once')} |",
+                read(RUNBOOK, "README.md"),
+            )
         for page in PAGES:
             for target in re.findall(r"\]\(([^)#]+)", read(page)):
                 self.assertTrue(os.path.exists(os.path.join(RUNBOOK, target)), f"{page}: {target}")
@@ -68,18 +89,31 @@ class Files(Test):
 class Names(ClusterTest):
     def proxy_with_all_metrics(self):
         addresses = [self.redis().address for _ in range(5)]
-        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]], "compress_prefixes": [""],
-                                      "lease_prefixes": ["l:"], "near_cache_prefixes": ["n:"]}}
+        self.other_pools = {
+            "shard": {
+                "consistency": "async",
+                "backends": [addresses[3:]],
+                "compress_prefixes": [""],
+                "lease_prefixes": ["l:"],
+                "near_cache_prefixes": ["n:"],
+            }
+        }
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
-        voter, = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
-        wait_until(lambda: all(name in voter.get("/metrics")[1]
-                               for name in ("quorate_replication_slots", "quorate_shard_view")), "both pools")
+        (voter,) = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
+        wait_until(
+            lambda: all(
+                name in voter.get("/metrics")[1] for name in ("quorate_replication_slots", "quorate_shard_view")
+            ),
+            "both pools",
+        )
         return voter
 
     def test_the_reference_lists_each_metric_with_its_type_and_labels(self):
         page = self.proxy_with_all_metrics().get("/metrics")[1]
-        listed = {name: (kind, set(re.findall(r"\w+", labels)))
-                  for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", read(REFERENCE), re.M)}
+        listed = {
+            name: (kind, set(re.findall(r"\w+", labels)))
+            for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", read(REFERENCE), re.M)
+        }
         types = dict(re.findall(r"^# TYPE (\w+) (\w+)", page, re.M))
         self.assertEqual(types, {name: kind for name, (kind, _) in listed.items()})
         for name, labels in re.findall(r"^(\w+?)(?:_sum)?(\{.*\})? ", page, re.M):
@@ -98,23 +132,48 @@ class Scraped(ClusterTest):
 
     def start_prometheus(self, members):
         self.prometheus = f"{HOST}:{free_port()}"
-        config = self.write("prometheus.yml", yaml.safe_dump({
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [ALERTS],
-            "scrape_configs": [{"job_name": "quorate", "static_configs": [{"targets": [one.admin for one in members]}]}]}))
-        log = self.spawn(["prometheus", "--config.file", config, "--storage.tsdb.path", self.path("tsdb"),
-                          "--web.listen-address", self.prometheus], self.path("prometheus.log")).log
+        config = self.write(
+            "prometheus.yml",
+            yaml.safe_dump(
+                {
+                    "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+                    "rule_files": [ALERTS],
+                    "scrape_configs": [
+                        {"job_name": "quorate", "static_configs": [{"targets": [one.admin for one in members]}]}
+                    ],
+                }
+            ),
+        )
+        log = self.spawn(
+            [
+                "prometheus",
+                "--config.file",
+                config,
+                "--storage.tsdb.path",
+                self.path("tsdb"),
+                "--web.listen-address",
+                self.prometheus,
+            ],
+            self.path("prometheus.log"),
+        ).log
         wait_until(lambda: "ready to receive" in log() and listens(self.prometheus), "Prometheus to start")
 
     @slow
     def test_prometheus_answers_each_panel_and_has_each_metric_of_the_rules_and_the_runbook(self):
         servers = [self.redis() for _ in range(7)]
         addresses = [server.address for server in servers]
-        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:5]]},
-                            "cache": {"backends": addresses[5:], "compress_prefixes": ["k"],
-                                      "lease_prefixes": ["l:"], "near_cache_prefixes": ["n:"]}}
+        self.other_pools = {
+            "shard": {"consistency": "async", "backends": [addresses[3:5]]},
+            "cache": {
+                "backends": addresses[5:],
+                "compress_prefixes": ["k"],
+                "lease_prefixes": ["l:"],
+                "near_cache_prefixes": ["n:"],
+            },
+        }
         pool = {"consistency": "quorum", "backends": addresses[:3]}
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
-        voter, = self.found("a", pool)
+        (voter,) = self.found("a", pool)
         secure = tls_listener("site")
         voter.pools["cache"]["listen"] = [voter.pools["cache"]["listen"], secure]
         voter.write_config()
@@ -140,7 +199,7 @@ class Scraped(ClusterTest):
         self.assertGreater(len(queries), 30)
         for variable in dashboard["templating"]["list"][1:]:
             selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
-            queries.append(f'count by ({label}) ({selector}) unless on ({label}) vector(0)')
+            queries.append(f"count by ({label}) ({selector}) unless on ({label}) vector(0)")
         for rule in RULES:  # each selector, with its labels
             queries += re.findall(r"\b(?:quorate_|process_|backend:|up\b)[\w:]*(?:\{[^}]*\})?", rule["expr"])
         queries += {name for page in PAGES for name in re.findall(r"`(quorate_\w+)", read(page))}
@@ -153,8 +212,13 @@ class Scraped(ClusterTest):
             return {(one["labels"]["alertname"], one["labels"].get("pool")) for one in self.ask("alerts")["alerts"]}
 
         servers[0].kill()
-        expected = {("QuoratePoolDown", "cache"), ("QuorateCommandsFail", "cache"), ("QuorateBackendErrorReplies", "cache"),
-                    ("QuorateBackendDown", "p"), ("QuorateCopiesMissing", "p")}
+        expected = {
+            ("QuoratePoolDown", "cache"),
+            ("QuorateCommandsFail", "cache"),
+            ("QuorateBackendErrorReplies", "cache"),
+            ("QuorateBackendDown", "p"),
+            ("QuorateCopiesMissing", "p"),
+        }
         wait_until(lambda: active() >= expected, "the alerts of a full and of a dead server", 40)
         self.assertEqual({rule["health"] for group in self.ask("rules")["groups"] for rule in group["rules"]}, {"ok"})
 

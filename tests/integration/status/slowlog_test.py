@@ -35,12 +35,16 @@ class Alone(harness.Test):
         with redis.Redis(host, port, client_name="app") as client:
             client.register_script(TAKES_20_MS)(["k"])
             entry = client.slowlog_get()[0]
-            parts = re.fullmatch(rf"EVALSHA \w+ 1 k \(queue_us=(\d+) server_us=(\d+) replica_ack_us=0 backend={server.address}\)",
-                                 entry["command"].decode())
+            parts = re.fullmatch(
+                rf"EVALSHA \w+ 1 k \(queue_us=(\d+) server_us=(\d+) replica_ack_us=0 backend={server.address}\)",
+                entry["command"].decode(),
+            )
             self.assertEqual(int(parts[1]) + int(parts[2]), entry["duration"])
             self.assertGreaterEqual(int(parts[2]), 20000)
-            self.assertIn(f"{client.client_info()['addr']}\napp\n",
-                          run("redis-cli", "-3", "-h", host, "-p", str(port), "slowlog", "get").stdout)
+            self.assertIn(
+                f"{client.client_info()['addr']}\napp\n",
+                run("redis-cli", "-3", "-h", host, "-p", str(port), "slowlog", "get").stdout,
+            )
             self.assertIn("RESET", run("redis-cli", "-h", host, "-p", str(port), "slowlog", "help").stdout)
 
             with open(proxy.config, "a") as file:
@@ -55,28 +59,49 @@ class Alone(harness.Test):
     def test_a_flood_of_slow_commands_is_logged_at_a_limited_rate(self):
         proxy, _ = self.redis_pool(1, slowlog_log_slower_than="1us", slowlog_max_len=10000)
         with Resp(proxy.address()) as client:
+
             def some_are_left_out():
                 client.ask_all([("SLOWLOG", "RESET"), *[("GET", "k")] * 3000])
                 return 1000 <= client.ask("SLOWLOG", "LEN") < 2500
+
             wait_until(some_are_left_out, "the limit")
 
     def test_nobody_sees_secrets_or_the_data_of_other_users_and_pools(self):
         users = "user default on nopass ~* &* +@all\nuser ann on >hush ~a* +@all\nuser bob on >hush ~b* +@all"
         pool = {"backends": [self.redis().address], **EVERY_COMMAND}
-        proxy = self.quorate({"p": {**pool, "users": users}, "e": {
-            **pool, "backends": [self.redis().address], "encrypt_prefixes": ["s:"],
-            "encrypt_keys": [base64.b64encode(bytes(32 * [7])).decode()]}})
+        proxy = self.quorate(
+            {
+                "p": {**pool, "users": users},
+                "e": {
+                    **pool,
+                    "backends": [self.redis().address],
+                    "encrypt_prefixes": ["s:"],
+                    "encrypt_keys": [base64.b64encode(bytes(32 * [7])).decode()],
+                },
+            }
+        )
         with Resp(proxy.address()) as client, Resp(proxy.address("e")) as encrypted:
             encrypted.ask_all([("SET", "s:1", "hush"), ("MSET", "s:1", "hush", "s:2", "hush")])
             self.assertEqual(commands(encrypted), ["SET s:1 ... (1 more arguments)", "MSET s:1 ... (3 more arguments)"])
-            client.ask_all([("hush",), ("NOSUCH", "hush"), ("CONFIG", "SET", "masterauth", "hush"), ("ACL", "SETUSER", "x", ">hush"),
-                            ("MIGRATE", "h", 1, "k", 0, 1, "AUTH", "hush"), ("HELLO", 2, "AUTH", "ann", "hush"),
-                            ("SET", "a1", "of-ann"), ("AUTH", "bob", "hush")])
+            client.ask_all(
+                [
+                    ("hush",),
+                    ("NOSUCH", "hush"),
+                    ("CONFIG", "SET", "masterauth", "hush"),
+                    ("ACL", "SETUSER", "x", ">hush"),
+                    ("MIGRATE", "h", 1, "k", 0, 1, "AUTH", "hush"),
+                    ("HELLO", 2, "AUTH", "ann", "hush"),
+                    ("SET", "a1", "of-ann"),
+                    ("AUTH", "bob", "hush"),
+                ]
+            )
             client.send_raw(b"auth bob hush\r\n")
             client.read()
             client.ask("SET", "b1", "of-bob")
-            self.assertEqual([one for one in commands(client) if one.startswith("SET")],
-                             ["SET ... (2 more arguments)", "SET b1 of-bob"])
+            self.assertEqual(
+                [one for one in commands(client) if one.startswith("SET")],
+                ["SET ... (2 more arguments)", "SET b1 of-bob"],
+            )
             client.ask("RESET")
             self.assertIn("SET a1 of-ann", commands(client))
             self.assertNotRegex(str(commands(client)), "hush|s:1")
@@ -90,23 +115,31 @@ class Alone(harness.Test):
 
         def binary_set(key, size):
             return struct.pack(">BBHB3xI20x", 0x80, 1, len(key), 8, 8 + len(key) + size) + key + bytes(size)
+
         for request, command, key in [
-                (b"set k 0 0 4\r\nhush\r\n", "set", "k"), (b"gat 9 a b c d e\r\n", "gat", "a"), (b"mg m v\r\n", "mg", "m"),
-                (b"stats\r\n", "stats", None), (b"get " + b"k" * 200 + b"\r\n", "get", "k" * 124 + "..."),
-                (binary_set(b"b", 300_000), "set", "b"), (binary_set(b"k" * 200, 1), "set", "k" * 96 + "...")]:
+            (b"set k 0 0 4\r\nhush\r\n", "set", "k"),
+            (b"gat 9 a b c d e\r\n", "gat", "a"),
+            (b"mg m v\r\n", "mg", "m"),
+            (b"stats\r\n", "stats", None),
+            (b"get " + b"k" * 200 + b"\r\n", "get", "k" * 124 + "..."),
+            (binary_set(b"b", 300_000), "set", "b"),
+            (binary_set(b"k" * 200, 1), "set", "k" * 96 + "..."),
+        ]:
             with connect(proxy.address()) as client:
                 client.sendall(request)
                 client.recv(100)
                 entry = entries(proxy)[0]
-                self.assertEqual((entry["command"], entry["key"], entry["client"]["address"]),
-                                 (command, key, "%s:%d" % client.getsockname()))
+                self.assertEqual(
+                    (entry["command"], entry["key"], entry["client"]["address"]),
+                    (command, key, "%s:%d" % client.getsockname()),
+                )
 
     def test_commands_that_are_cut_or_broken_leave_the_log_readable(self):
         proxy, _ = self.redis_pool(1, **EVERY_COMMAND)
         chance = random.Random(1)
         for size in range(60, 135):
             request = bytearray(encode("ZUNION", 2, "k" * size, "b"))
-            request[chance.randrange(40)] = chance.choice(b"*$\r\n\"0-9\0")
+            request[chance.randrange(40)] = chance.choice(b'*$\r\n"0-9\0')
             with Resp(proxy.address()) as client:
                 client.ask_all([("MSET", "k" * size, 1, "b", 2), ("OBJECT", "k" * size), ("EVAL", " " * size, 1, "k")])
                 client.send_raw(request)
@@ -117,9 +150,23 @@ class Alone(harness.Test):
 class Modes(ShardsTest, ByzantineTest):
     def check(self, member, has_all_commands=True):
         """Returns the entry of a SET."""
-        calls = [("SET", "k", 1), ("GET", "k"), ("MGET", "k", "b", "c"), ("SET", "large", "x" * 300_000), ("GET", "large"), ("DBSIZE",)]
+        calls = [
+            ("SET", "k", 1),
+            ("GET", "k"),
+            ("MGET", "k", "b", "c"),
+            ("SET", "large", "x" * 300_000),
+            ("GET", "large"),
+            ("DBSIZE",),
+        ]
         if has_all_commands:
-            calls += [("EVAL", "return 1", 1, "k"), ("MULTI",), ("INCR", "k"), ("SLOWLOG", "LEN"), ("EXEC",), ("BLPOP", "q", 0.05)]
+            calls += [
+                ("EVAL", "return 1", 1, "k"),
+                ("MULTI",),
+                ("INCR", "k"),
+                ("SLOWLOG", "LEN"),
+                ("EXEC",),
+                ("BLPOP", "q", 0.05),
+            ]
         with Resp(member.proxy.address()) as client:
             wait_until(lambda: client.ask_all([("SET", "k", 0), ("SLOWLOG", "RESET")]) == [b"OK", b"OK"], "a write")
             for call in calls:
@@ -147,8 +194,17 @@ class Modes(ShardsTest, ByzantineTest):
 
     @slow
     def test_quorum(self):
-        self.check(*self.found("a", {"consistency": "quorum", "replicas": 3, **EVERY_COMMAND,
-                                     "backends": [self.redis().address for _ in range(3)]}))
+        self.check(
+            *self.found(
+                "a",
+                {
+                    "consistency": "quorum",
+                    "replicas": 3,
+                    **EVERY_COMMAND,
+                    "backends": [self.redis().address for _ in range(3)],
+                },
+            )
+        )
 
     @slow
     def test_byzantine(self):

@@ -26,14 +26,16 @@ LONG_TIMEOUTS = {"request_timeout": "30s", "probe_interval": "30s", "probe_timeo
 
 def failures(proxy):
     """Returns {kind: count} for the kinds that have happened."""
-    return {sample.split('kind="')[1].split('"')[0]: value
-            for sample, value in proxy.metrics().items() if sample.startswith(FAILED) and value}
+    return {
+        sample.split('kind="')[1].split('"')[0]: value
+        for sample, value in proxy.metrics().items()
+        if sample.startswith(FAILED) and value
+    }
 
 
 def slower_than(proxy, bound, command_class):
     labels = {"class": command_class}
-    return (proxy.metric(LATENCY + "_count", **labels) -
-            proxy.metric(LATENCY + "_bucket", le=bound, **labels))
+    return proxy.metric(LATENCY + "_count", **labels) - proxy.metric(LATENCY + "_bucket", le=bound, **labels)
 
 
 def fill_up(server):
@@ -63,8 +65,9 @@ class Counters(ShardsTest):
     @slow
     def test_a_quorum_pool_counts_each_command_that_its_clients_see_fail(self):
         servers = [self.redis() for _ in range(3)]
-        (member,) = self.found("a", {"backends": [one.address for one in servers],
-                                     "consistency": "quorum", "replicas": 3})
+        (member,) = self.found(
+            "a", {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
+        )
         proxy = member.proxy
         client = Resp(proxy.address())
         self.addCleanup(client.close)
@@ -90,8 +93,13 @@ class Counters(ShardsTest):
         wait_until(lambda: error_of("SET", "other", "3") == b"CLUSTERDOWN", "the pool to refuse", 30)
         counted = failures(proxy)
         self.assertEqual(sum(counted.values()), len(errors))
-        for kind, code in (("clusterdown", b"CLUSTERDOWN"), ("unknown", b"INDETERMINATE"),
-                           ("tryagain", b"TRYAGAIN"), ("oom", b"OOM"), ("client_wrongtype", b"WRONGTYPE")):
+        for kind, code in (
+            ("clusterdown", b"CLUSTERDOWN"),
+            ("unknown", b"INDETERMINATE"),
+            ("tryagain", b"TRYAGAIN"),
+            ("oom", b"OOM"),
+            ("client_wrongtype", b"WRONGTYPE"),
+        ):
             self.assertEqual(counted.get(kind, 0), errors.count(code), kind)
         self.assertGreater(proxy.metric(LATENCY + "_count", **{"class": "write"}), 0)
 
@@ -151,8 +159,10 @@ class Shown(ShardsTest):
         fill_up(servers[1])
         client = Resp(proxy.address())
         self.addCleanup(client.close)
-        spin = "local t = redis.call('TIME') repeat local n = redis.call('TIME') " \
-               "until (n[1] - t[1]) * 1e6 + n[2] - t[2] > 40000"
+        spin = (
+            "local t = redis.call('TIME') repeat local n = redis.call('TIME') "
+            "until (n[1] - t[1]) * 1e6 + n[2] - t[2] > 40000"
+        )
 
         def stats_under_load():
             client.ask_all([["EVAL", spin, 1, slow], ["SET", full, "1"]])
@@ -184,8 +194,12 @@ class Shown(ShardsTest):
             client.ask_all([["AUTH", "secret"], ["HELLO", "2", "AUTH", "me", "secret"], ["GET", "~q:own"]])
             client.ask_all([["GET", hot if number % 2 else f"cold{number}"] for number in range(5000)])
             client.ask("PING")
-        pool = wait_until(lambda: (one := self.pool_in_top(proxy))["hot_keys"] and
-                          one["hot_keys"][0]["key"].startswith("hot") and one, "the hot key")
+        pool = wait_until(
+            lambda: (one := self.pool_in_top(proxy))["hot_keys"]
+            and one["hot_keys"][0]["key"].startswith("hot")
+            and one,
+            "the hot key",
+        )
         self.assertEqual(pool["hot_keys"][0]["key"], r"hot\x1b[2J\x0a\xff\x20<b>")
         self.assertEqual((pool["large_keys"][0]["key"], pool["large_keys"][0]["command"]), ("large", "set"))
         self.assertAlmostEqual(pool["large_keys"][0]["bytes"], 200_000, delta=100)
@@ -203,8 +217,9 @@ class Shown(ShardsTest):
         self.assertIn("Keys are shown only", text)
         self.assertNotIn("large", text)
         with self.assertRaises(urllib.error.HTTPError) as refusal:
-            urllib.request.urlopen(urllib.request.Request(f"http://{proxy.admin}/api/v1/top",
-                                                          headers={"Authorization": "Bearer wrong"}))
+            urllib.request.urlopen(
+                urllib.request.Request(f"http://{proxy.admin}/api/v1/top", headers={"Authorization": "Bearer wrong"})
+            )
         self.assertEqual(refusal.exception.code, 401)
         refusal.exception.close()
 
@@ -222,8 +237,9 @@ class Shown(ShardsTest):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 12, 60, 0, 0))
-        with subprocess.Popen([QUORATE, "top", "--admin", proxy.admin], env=self.env, stdout=theirs,
-                              preexec_fn=harness.die_with_parent) as top:
+        with subprocess.Popen(
+            [QUORATE, "top", "--admin", proxy.admin], env=self.env, stdout=theirs, preexec_fn=harness.die_with_parent
+        ) as top:
             os.close(theirs)
             output = bytearray()
 

@@ -51,8 +51,12 @@ class Renewal(ClusterTest):
     def test_a_swap_of_the_folder_renews_everything_and_the_edited_file_is_not_read(self):
         self.mount(self.ca.issue("first"), password="old-word")
         server = self.redis("--requirepass", "old-word", "--tls-auth-clients", "yes", tls=self.ca.issue())
-        pool = {"listen": [tls_listener("site")], "password": self.file("password"), "backend_tls": "site",
-                "backends": [{"address": server.address, "password": self.file("password")}]}
+        pool = {
+            "listen": [tls_listener("site")],
+            "password": self.file("password"),
+            "backend_tls": "site",
+            "backends": [{"address": server.address, "password": self.file("password")}],
+        }
         proxy = self.quorate({"p": pool}, ready=False, tls={"site": self.profile}, admin={"tls": "site"})
         old = self.enterContext(Resp(proxy.address(), tls=self.ca.client()))
         direct = self.enterContext(Resp(server.address, tls=self.ca.client(self.ca.issue())))
@@ -61,8 +65,21 @@ class Renewal(ClusterTest):
 
         self.ca = Authority(self.folder, "new CA")
         served = self.ca.issue()
-        self.assertEqual(direct.ask("CONFIG", "SET", "requirepass", "new-word", "tls-cert-file", served.certificate,
-                                    "tls-key-file", served.key, "tls-ca-cert-file", served.ca), b"OK")
+        self.assertEqual(
+            direct.ask(
+                "CONFIG",
+                "SET",
+                "requirepass",
+                "new-word",
+                "tls-cert-file",
+                served.certificate,
+                "tls-key-file",
+                served.key,
+                "tls-ca-cert-file",
+                served.ca,
+            ),
+            b"OK",
+        )
         direct.ask("CLIENT", "KILL", "TYPE", "normal")
         self.mount(self.ca.issue("second"), password="new-word")
         wait_until(lambda: proxy.events("renewed"), "the renewal")
@@ -77,15 +94,32 @@ class Renewal(ClusterTest):
 
     @slow
     def test_bad_files_are_reported_keep_their_old_content_and_stop_no_other(self):
-        self.mount(self.ca.issue("first"), password="word", users="user a on >a +@all\nuser default off\n",
-                   aes=new_key(), address=self.redis().address)
-        pools = {"p": {"listen": [tls_listener("site")], "backends": [self.file("address")],
-                       "password": self.file("password"), "encrypt_prefixes": ["e:"], "encrypt_keys": [self.file("aes")]},
-                 "q": {"backends": [self.redis().address], "users": self.file("users")}}
+        self.mount(
+            self.ca.issue("first"),
+            password="word",
+            users="user a on >a +@all\nuser default off\n",
+            aes=new_key(),
+            address=self.redis().address,
+        )
+        pools = {
+            "p": {
+                "listen": [tls_listener("site")],
+                "backends": [self.file("address")],
+                "password": self.file("password"),
+                "encrypt_prefixes": ["e:"],
+                "encrypt_keys": [self.file("aes")],
+            },
+            "q": {"backends": [self.redis().address], "users": self.file("users")},
+        }
         proxy = self.quorate(pools, tls={"site": self.profile})
         second = self.ca.issue("second")
-        for name, text in dict(certificate=read(second.certificate), password="", users="user a on >a +@all\n",
-                               aes=new_key(), address="127.0.0.1:1").items():
+        for name, text in dict(
+            certificate=read(second.certificate),
+            password="",
+            users="user a on >a +@all\n",
+            aes=new_key(),
+            address="127.0.0.1:1",
+        ).items():
             self.write(name, text)
         reasons = ("does not fit", "it is empty", "without a login", "only by quorate reload", "without the key")
         wait_until(lambda: all(one in proxy.get("/readyz?verbose")[1] for one in reasons), "all reasons")
@@ -113,7 +147,7 @@ class Renewal(ClusterTest):
     @slow
     def test_the_peer_port_takes_a_new_certificate_and_reports_a_new_secret(self):
         self.mount(self.ca.issue("a"), secret=SECRET)
-        member, = self.found("a", {"backends": [self.redis().address]}, tls="peers", secret=self.file("secret"))
+        (member,) = self.found("a", {"backends": [self.redis().address]}, tls="peers", secret=self.file("secret"))
         self.mount(self.ca.issue("second", names=("a", member.peer.split(":")[0])), secret=SECRET + "2")
         wait_until(lambda: self.name_at(member.peer) == "second", "the renewal")
         self.assertIn("cluster.secret changes only at a restart", member.cli("status").stdout)

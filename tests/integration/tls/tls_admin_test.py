@@ -73,9 +73,19 @@ class AdminTls(Test):
     def test_the_proxys_user_needs_no_option_for_any_command(self):
         certificate = self.ca.issue(names=("proxy.example.com",))
         proxy = self.proxy(certificate.profile(clients="required"), certificate)
-        for words in (["status"], ["health"], ["top", "--once"], ["reload"], ["ring", "show"], ["backend", "list"],
-                      ["pool", "unpause"], ["drill", "list"], ["debug", "zip", "debug.zip"], ["backup", "saved"],
-                      ["backend", "weight", self.pools["p"]["backends"][0], "2", "--yes"]):
+        for words in (
+            ["status"],
+            ["health"],
+            ["top", "--once"],
+            ["reload"],
+            ["ring", "show"],
+            ["backend", "list"],
+            ["pool", "unpause"],
+            ["drill", "list"],
+            ["debug", "zip", "debug.zip"],
+            ["backup", "saved"],
+            ["backend", "weight", self.pools["p"]["backends"][0], "2", "--yes"],
+        ):
             self.ok(*words, "--admin", proxy.admin)
         backend = self.pools["p"]["backends"][0]
         for words in (["backup", "saved"], ["drill", "backend", backend, "--dry-run", "--allow-outage"]):
@@ -114,7 +124,12 @@ class AdminTls(Test):
         self.fails(3, "/missing", "health", "-c", "/missing")
         self.ok(*at, "--cacert", self.ca.ca, "--sni", "proxy.example.com", env=self.stranger)
         self.ok(*at, "--insecure", env=self.stranger)
-        self.ok("health", "--sni", "proxy.example.com", env=dict(self.stranger, QUORATE_ADMIN=url, QUORATE_CACERT=self.ca.ca))
+        self.ok(
+            "health",
+            "--sni",
+            "proxy.example.com",
+            env=dict(self.stranger, QUORATE_ADMIN=url, QUORATE_CACERT=self.ca.ca),
+        )
         self.ok("status", "-c", proxy.config, env=self.stranger)
 
     def test_the_file_vouches_only_for_its_own_certificate_and_the_token_needs_tls(self):

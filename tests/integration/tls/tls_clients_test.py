@@ -33,8 +33,20 @@ class RealClients(ListenerTest):
     def test_redis_cli_with_a_certificate(self):
         self.serve({"site": {"clients": "required"}})
         app = self.ca.issue("app")
-        cli = ["redis-cli", "-h", HOST, "-p", self.port(), "--tls", "--cacert", app.ca, "--cert", app.certificate,
-               "--key", app.key]
+        cli = [
+            "redis-cli",
+            "-h",
+            HOST,
+            "-p",
+            self.port(),
+            "--tls",
+            "--cacert",
+            app.ca,
+            "--cert",
+            app.certificate,
+            "--key",
+            app.key,
+        ]
         self.assertEqual(run(*cli, "SET", "k", "v").stdout, "OK\n")
         self.assertEqual(run(*cli, "-3", "GET", "k").stdout, "v\n")
         self.assertIn("errors: 0, replies: 5000", run(*cli, "--pipe", stdin="INCR n\r\n" * 5000).stdout)
@@ -42,8 +54,14 @@ class RealClients(ListenerTest):
 
     def test_redis_py_pipelines_subscribes_and_blocks(self):
         self.serve(workers=2)
-        client = redis.Redis(HOST, self.port(), ssl=True, ssl_ca_certs=self.ca.ca, ssl_check_hostname=True,
-                             socket_timeout=30 * harness.TIME_FACTOR)
+        client = redis.Redis(
+            HOST,
+            self.port(),
+            ssl=True,
+            ssl_ca_certs=self.ca.ca,
+            ssl_check_hostname=True,
+            socket_timeout=30 * harness.TIME_FACTOR,
+        )
         self.addCleanup(client.connection_pool.disconnect)
         for is_transaction in (False, True):
             pipeline = client.pipeline(is_transaction).delete("n")
@@ -69,13 +87,16 @@ class RealClients(ListenerTest):
     @unittest.skipUnless(has_npm_clients(), NEEDS_NPM_CLIENTS)
     def test_ioredis(self):
         self.serve()
-        done = run("node", os.path.join(CLIENT_PROGRAMS, "ioredis.js"), "ioredis5", HOST, self.port(), self.ca.ca, timeout=120)
+        done = run(
+            "node", os.path.join(CLIENT_PROGRAMS, "ioredis.js"), "ioredis5", HOST, self.port(), self.ca.ca, timeout=120
+        )
         self.assertEqual(done.returncode, 0, done.stderr[-4000:])
 
     def test_pymemcache(self):
         self.serve(protocol="memcached")
-        client = pymemcache.Client((HOST, self.port()), tls_context=self.context(), default_noreply=False,
-                                   timeout=30 * harness.TIME_FACTOR)
+        client = pymemcache.Client(
+            (HOST, self.port()), tls_context=self.context(), default_noreply=False, timeout=30 * harness.TIME_FACTOR
+        )
         self.addCleanup(client.close)
         values = {f"k{size}": LARGE[:size] for size in (0, 1, 16384, 900_000)}
         self.assertEqual(client.set_many(values), [])
@@ -85,8 +106,11 @@ class RealClients(ListenerTest):
         self.serve(protocol="memcached")
         for protocol in (Text, Meta, Binary):
             with self.subTest(protocol.__name__):
-                steps = [make(b"k%d" % size, LARGE[:size]) for size in (1, 100, 16384, 300_000)
-                         for make in (protocol.set, protocol.get)]
+                steps = [
+                    make(b"k%d" % size, LARGE[:size])
+                    for size in (1, 100, 16384, 300_000)
+                    for make in (protocol.set, protocol.get)
+                ]
                 requests, replies = (b"".join(side) for side in zip(*steps))
                 client = self.client()
                 client.send_raw(requests)
@@ -103,7 +127,9 @@ class Ends(ListenerTest):
         for version in VERSIONS:
             with self.subTest(version):
                 client = self.records(version).begin()
-                client.socket.sendall(client.seal(encode("SET", version, LARGE) + encode("GET", version) + encode("QUIT")))
+                client.socket.sendall(
+                    client.seal(encode("SET", version, LARGE) + encode("GET", version) + encode("QUIT"))
+                )
                 got = b""
                 for _ in range(20):  # meanwhile the proxy finds the socket full, and serves others
                     got += client.read(50_000)
@@ -114,8 +140,9 @@ class Ends(ListenerTest):
         for version in VERSIONS:
             client = self.client(context=self.context(version=version))
             for size in (*range(16350, 16390), *range(32750, 32770), 65536, 262144):
-                self.assertTrue(client.ask_all([("SET", "k", LARGE[:size]), ("GET", "k")]) == [b"OK", LARGE[:size]],
-                                (version, size))
+                self.assertTrue(
+                    client.ask_all([("SET", "k", LARGE[:size]), ("GET", "k")]) == [b"OK", LARGE[:size]], (version, size)
+                )
 
     def test_a_client_that_has_ended_its_input_gets_its_replies(self):
         self.on_server("SET", "large", LARGE)
@@ -170,9 +197,14 @@ NOAUTH = Error(b"NOAUTH Authentication required.")
 
 class CertificateUsers(ListenerTest):
     def serve_users(self, users=USERS, **settings):
-        self.serve({name: {"clients": "optional", "user_from": source}
-                    for name, source in (("cn", "cn"), ("san", "san"), ("nameless", "none"))},
-                   users=users, **settings)
+        self.serve(
+            {
+                name: {"clients": "optional", "user_from": source}
+                for name, source in (("cn", "cn"), ("san", "san"), ("nameless", "none"))
+            },
+            users=users,
+            **settings,
+        )
 
     def holder(self, common_name, source="cn", names=(), version=None):
         return self.client(source, self.context(self.ca.issue(common_name, names), version))
@@ -180,18 +212,19 @@ class CertificateUsers(ListenerTest):
     def test_the_name_that_user_from_chooses_is_the_user(self):
         self.serve_users()
         for source, common_name, names, user in (
-                ("cn", "app", ["admin"], b"app"),
-                ("cn", "admin", [], b"admin"),
-                ("san", "admin", ["nobody", "gone", "web.shop", "app"], b"web.shop"),
-                ("san", "admin", ["spiffe://shop/cart"], b"spiffe://shop/cart"),
-                ("cn", "nobody", ["app"], NOAUTH),
-                ("cn", None, ["app"], NOAUTH),
-                ("cn", "App", [], NOAUTH),
-                ("cn", "app\0.evil", [], NOAUTH),
-                ("cn", "gone", [], NOAUTH),
-                ("cn", "default", [], NOAUTH),
-                ("san", "app", ["default", "*.shop"], NOAUTH),
-                ("nameless", "app", ["app"], NOAUTH)):
+            ("cn", "app", ["admin"], b"app"),
+            ("cn", "admin", [], b"admin"),
+            ("san", "admin", ["nobody", "gone", "web.shop", "app"], b"web.shop"),
+            ("san", "admin", ["spiffe://shop/cart"], b"spiffe://shop/cart"),
+            ("cn", "nobody", ["app"], NOAUTH),
+            ("cn", None, ["app"], NOAUTH),
+            ("cn", "App", [], NOAUTH),
+            ("cn", "app\0.evil", [], NOAUTH),
+            ("cn", "gone", [], NOAUTH),
+            ("cn", "default", [], NOAUTH),
+            ("san", "app", ["default", "*.shop"], NOAUTH),
+            ("nameless", "app", ["app"], NOAUTH),
+        ):
             with self.subTest(source=source, common_name=common_name, names=names):
                 self.assertEqual(self.holder(common_name, source, names).ask("ACL", "WHOAMI"), user)
         self.assertEqual(self.client("cn").ask("ACL", "WHOAMI"), NOAUTH)
@@ -217,13 +250,27 @@ class CertificateUsers(ListenerTest):
             self.assertEqual(self.client("cn").ask("AUTH", "app", password)[:9], b"WRONGPASS")
 
     def test_AUTH_HELLO_and_RESET_change_the_user_as_in_redis_8(self):
-        server = self.redis("--aclfile", self.write("users.acl", USERS.lstrip()), "--tls-auth-clients", "yes",
-                            "--tls-auth-clients-user", "CN", program=harness.newer_redis("8.8"), tls=self.site)
+        server = self.redis(
+            "--aclfile",
+            self.write("users.acl", USERS.lstrip()),
+            "--tls-auth-clients",
+            "yes",
+            "--tls-auth-clients-user",
+            "CN",
+            program=harness.newer_redis("8.8"),
+            tls=self.site,
+        )
         self.serve_users()
         context = self.context(self.ca.issue("app"))
-        for commands, user in (([], b"app"), ([("HELLO", 3)], b"app"), ([("AUTH", "admin", "wrong")], b"app"),
-                               ([("AUTH", "admin", "secret")], b"admin"), ([("AUTH", "open")], b"default"),
-                               ([("HELLO", 3, "AUTH", "admin", "secret")], b"admin"), ([("RESET",)], NOAUTH)):
+        for commands, user in (
+            ([], b"app"),
+            ([("HELLO", 3)], b"app"),
+            ([("AUTH", "admin", "wrong")], b"app"),
+            ([("AUTH", "admin", "secret")], b"admin"),
+            ([("AUTH", "open")], b"default"),
+            ([("HELLO", 3, "AUTH", "admin", "secret")], b"admin"),
+            ([("RESET",)], NOAUTH),
+        ):
             for address in (server.address, self.at["cn"]):
                 with self.subTest(commands=commands, address=address), Resp(address, tls=context) as client:
                     self.assertEqual(client.ask_all([*commands, ("ACL", "WHOAMI")])[-1], user)

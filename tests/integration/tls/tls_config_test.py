@@ -42,12 +42,17 @@ class Check(WithAuthority):
 
     def test_tls_is_refused_if_openssl_no_longer_reports_its_records(self):
         path = self.file_with(self.site.profile())
-        env = {**self.env, "LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libsilent_openssl.so"),
-               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        env = {
+            **self.env,
+            "LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libsilent_openssl.so"),
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
+        }
         for words in (["check"], ["run", "--config"]):
             done = run(QUORATE, *words, path, env=env, timeout=20)
             self.assertEqual(done.returncode, 3, done.stderr)
-            self.assertRegex(done.stderr, r":\d+:\d+: error: .*self-test fails with OpenSSL .*: the records of TLS_\w+ differ")
+            self.assertRegex(
+                done.stderr, r":\d+:\d+: error: .*self-test fails with OpenSSL .*: the records of TLS_\w+ differ"
+            )
 
     @slow
     def test_each_mistake_in_a_profile_is_an_error_in_its_line(self):
@@ -55,24 +60,25 @@ class Check(WithAuthority):
         locked = issue(password="right")
         junk = self.write("junk", "not PEM\n")
         for key, words, profile in [
-                ("key", "fit", site.profile(key=issue().key)),
-                ("certificate", "expired", issue(days=(-9, -1)).profile()),
-                ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile()),
-                ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile(ca="")),
-                ("certificate", "expired", self.ca.intermediate("upper", (-9, -1)).intermediate().issue().profile()),
-                ("certificate", "not valid", issue(days=(1, 99)).profile()),
-                ("ca", "expired", site.profile(ca=Authority(self.folder, days=(-9, -1)).ca)),
-                ("certificate", "nowhere.pem: No such file", site.profile(certificate="nowhere.pem")),
-                ("key", "Is a directory", site.profile(key=self.folder)),
-                ("ca", "larger than", site.profile(ca="/dev/zero")),
-                ("ca", "is empty", site.profile(ca="/dev/null")),
-                ("ca", "PEM", site.profile(ca=junk)),
-                ("certificate", "PEM", site.profile(certificate=junk)),
-                ("certificate", 'needs a "key"', {"certificate": site.certificate}),
-                ("key", "key_password", locked.profile()),
-                ("key_password", "", locked.profile(key_password="wrong")),
-                ("ciphers", "RC4-MD5", site.profile(ciphers="RC4-MD5")),
-                ("server_name", 'lacks this name; it names "localhost"', site.profile(server_name="cache.example"))]:
+            ("key", "fit", site.profile(key=issue().key)),
+            ("certificate", "expired", issue(days=(-9, -1)).profile()),
+            ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile()),
+            ("certificate", "expired", self.ca.intermediate(days=(-9, -1)).issue().profile(ca="")),
+            ("certificate", "expired", self.ca.intermediate("upper", (-9, -1)).intermediate().issue().profile()),
+            ("certificate", "not valid", issue(days=(1, 99)).profile()),
+            ("ca", "expired", site.profile(ca=Authority(self.folder, days=(-9, -1)).ca)),
+            ("certificate", "nowhere.pem: No such file", site.profile(certificate="nowhere.pem")),
+            ("key", "Is a directory", site.profile(key=self.folder)),
+            ("ca", "larger than", site.profile(ca="/dev/zero")),
+            ("ca", "is empty", site.profile(ca="/dev/null")),
+            ("ca", "PEM", site.profile(ca=junk)),
+            ("certificate", "PEM", site.profile(certificate=junk)),
+            ("certificate", 'needs a "key"', {"certificate": site.certificate}),
+            ("key", "key_password", locked.profile()),
+            ("key_password", "", locked.profile(key_password="wrong")),
+            ("ciphers", "RC4-MD5", site.profile(ciphers="RC4-MD5")),
+            ("server_name", 'lacks this name; it names "localhost"', site.profile(server_name="cache.example")),
+        ]:
             with self.subTest(key=key, words=words):
                 self.assert_finds(self.file_with(profile), "error", key, words)
 
@@ -82,7 +88,9 @@ class Check(WithAuthority):
         self.assert_valid(self.file_with(self.ca.issue(password="right").profile(key_password="right")))
 
     def test_what_may_be_meant_is_only_a_warning(self):
-        self.assert_finds(self.file_with(self.ca.issue(days=(-1, 3.5)).profile()), "warning", "certificate", "in 3 days")
+        self.assert_finds(
+            self.file_with(self.ca.issue(days=(-1, 3.5)).profile()), "warning", "certificate", "in 3 days"
+        )
         elsewhere = self.ca.issue(names=["cache.example"]).profile()
         self.assert_finds(self.file_with(elsewhere, "localhost:6390"), "warning", "listen", "lacks the host")
         self.assert_valid(self.file_with(elsewhere))
@@ -94,15 +102,18 @@ class Check(WithAuthority):
         self.assert_finds(self.file_with(self.site.profile(key=key)), "warning", "key", "every user")
 
     def test_a_members_certificate_must_name_it_and_satisfy_the_other_members(self):
-        cluster = (f'[cluster]\nmember = "a"\ntls = "site"\nlisten = "{HOST}:{free_port()}"\n'
-                   f'data_dir = "{self.path("data")}"\njoin = ["{HOST}:1"]\n')
+        cluster = (
+            f'[cluster]\nmember = "a"\ntls = "site"\nlisten = "{HOST}:{free_port()}"\n'
+            f'data_dir = "{self.path("data")}"\njoin = ["{HOST}:1"]\n'
+        )
         issue = self.ca.issue
         self.assert_valid(self.file_with(issue("a").profile(), cluster=cluster))
         for key, words, profile in [
-                ("member", "exactly this name", issue("b").profile()),
-                ("tls", "would refuse", issue("a").profile(ca=Authority(self.folder, "other").ca)),
-                ("tls", "would refuse", issue("a", usages=["server"]).profile()),
-                ("tls", "would refuse", issue("a", usages=["client"]).profile())]:
+            ("member", "exactly this name", issue("b").profile()),
+            ("tls", "would refuse", issue("a").profile(ca=Authority(self.folder, "other").ca)),
+            ("tls", "would refuse", issue("a", usages=["server"]).profile()),
+            ("tls", "would refuse", issue("a", usages=["client"]).profile()),
+        ]:
             with self.subTest(words=words):
                 self.assert_finds(self.file_with(profile, cluster=cluster), "error", key, words)
 
@@ -136,7 +147,9 @@ class Running(WithAuthority):
         first, self.site = self.site, self.ca.issue("second", days=(-1, 100.5))
         text = read(self.proxy.config).replace(first.certificate, self.site.certificate)
         self.write(self.proxy.config, text.replace(first.key, self.site.key))
-        self.assertRegex(self.cli("reload", "--dry-run").stdout, r"\ntls.site: new certificates, valid until \d{4}-.* UTC\n$")
+        self.assertRegex(
+            self.cli("reload", "--dry-run").stdout, r"\ntls.site: new certificates, valid until \d{4}-.* UTC\n$"
+        )
         self.assertEqual(self.shown_names(), {"first"})
         self.assertIn("tls.site: new certificates", self.proxy.reload().stdout)
         self.assertEqual(self.shown_names(), {"second"})
@@ -156,8 +169,12 @@ class Running(WithAuthority):
         cross = self.ca.signed_by(former, (-99, -1))
         signer = self.ca.intermediate()
         bundle = self.write("bundle.pem", read(former.ca) + cross + read(self.ca.ca))
-        for issuer, more, ca in [(signer, cross, ""), (signer, cross + read(former.ca), ""), (self.ca, cross, bundle),
-                                 (signer, signer.signed_by(former, (-99, -1)), "")]:
+        for issuer, more, ca in [
+            (signer, cross, ""),
+            (signer, cross + read(former.ca), ""),
+            (self.ca, cross, bundle),
+            (signer, signer.signed_by(former, (-99, -1)), ""),
+        ]:
             self.site = issuer.issue()
             self.write(self.site.certificate, read(self.site.certificate) + more)
             self.start(ca=ca)
@@ -184,7 +201,9 @@ class Running(WithAuthority):
         self.assertEqual(plain.ask("PING"), b"PONG")
         address = self.pool["listen"]
         text = read(self.proxy.config).replace(f'"{address}"', f'{{ address = "{address}", tls = "site" }}')
-        self.write(self.proxy.config, f'{text}[tls.site]\ncertificate = "{self.site.certificate}"\nkey = "{self.site.key}"\n')
+        self.write(
+            self.proxy.config, f'{text}[tls.site]\ncertificate = "{self.site.certificate}"\nkey = "{self.site.key}"\n'
+        )
         self.assertIn(f"{address} -> {address} (tls site)", self.proxy.reload().stdout)
         self.assertEqual(self.shown_names(), {"first"})
         self.assertEqual(plain.ask("PING"), b"PONG")
@@ -199,8 +218,10 @@ class Running(WithAuthority):
         done = self.cli("status")
         self.assertEqual(done.returncode, 0)
         self.assertRegex(done.stdout, "\nRenew soon: tls.site.certificate: CN=soon,O=tests expires in 13 days, on ")
-        self.assertEqual([(one["file"], "warning" in one) for one in self.proxy.status()["certificates"]],
-                         [("certificate", True), ("ca", False)])
+        self.assertEqual(
+            [(one["file"], "warning" in one) for one in self.proxy.status()["certificates"]],
+            [("certificate", True), ("ca", False)],
+        )
 
         for seconds in (2, 4, 8, 16, 32, 64):  # on a slow machine, a certificate may expire before the reload
             self.site.replace_with(self.ca.issue("brief", days=(-1, seconds / DAY)))
@@ -230,7 +251,9 @@ class Running(WithAuthority):
             return self.proxy.metric("quorate_tls_handshake_failures_total", party="client", reason=reason)
 
         def lines(reason):
-            return [line for line in self.proxy.events("TLS handshakes failed") if f"party=client reason={reason} " in line]
+            return [
+                line for line in self.proxy.events("TLS handshakes failed") if f"party=client reason={reason} " in line
+            ]
 
         for count in range(1, 11):
             with connect(self.proxy.address()) as plain:

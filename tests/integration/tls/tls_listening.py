@@ -25,8 +25,12 @@ class ListenerTest(harness.Test):
         self.at = {one["tls"]: one["address"] for one in listen}
         self.server = self.memcached("-C") if settings.get("protocol") == "memcached" else self.redis()
         pool = {"listen": listen, "backends": [self.server.address], "request_timeout": "60s", **settings}
-        self.proxy = self.quorate({"p": pool}, workers, top={"handshake_timeout": "10m"},
-                                  tls={name: self.site.profile(**keys) for name, keys in profiles.items()})
+        self.proxy = self.quorate(
+            {"p": pool},
+            workers,
+            top={"handshake_timeout": "10m"},
+            tls={name: self.site.profile(**keys) for name, keys in profiles.items()},
+        )
 
     def port(self, profile="site"):
         return int(self.at[profile].rsplit(":", 1)[1])

@@ -74,8 +74,9 @@ class Serving(TlsCluster):
         for text in (b"readable", b"QUORATE", b"own-cluster"):
             self.assertEqual(wire.count(text), 0, text)
 
-        owner = wait_until(lambda: [one for one in members if one.name.encode() == self.route(one, "large")[b"owner"]],
-                           "an owner")[0]
+        owner = wait_until(
+            lambda: [one for one in members if one.name.encode() == self.route(one, "large")[b"owner"]], "an owner"
+        )[0]
         owner.kill()
         left = [one for one in members if one is not owner]
         for member in (*left, observer):
@@ -106,14 +107,20 @@ class Serving(TlsCluster):
 
     def test_reloads_replace_the_ca_and_close_no_connection(self):
         # The other member has no vote, so a slow machine causes no election.
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         other = self.join("b", [voter], self.pool, role="learner")
         members = [voter, other]
         wait_until(lambda: all(one.proxy.events("member connected") for one in members), "both connections")
 
         def state():
-            return [(one.member_status()["term"], one.proxy.events("member connected"),
-                     one.proxy.events("no connection to member")) for one in members]
+            return [
+                (
+                    one.member_status()["term"],
+                    one.proxy.events("member connected"),
+                    one.proxy.events("no connection to member"),
+                )
+                for one in members
+            ]
 
         wait_until(lambda: other.member_status()["has_leader"], "the learner to follow")
         before = state()
@@ -132,11 +139,14 @@ class Serving(TlsCluster):
         # A new process has only the new CA. So it needs the listener and the dialer of the other.
         other.end()
         other.start()
-        wait_until(lambda: other.proxy.events("member connected") and
-                   len(voter.proxy.events("member connected")) > len(after[0][1]), "new connections")
+        wait_until(
+            lambda: other.proxy.events("member connected")
+            and len(voter.proxy.events("member connected")) > len(after[0][1]),
+            "new connections",
+        )
 
     def test_a_certificate_that_must_wait_for_a_restart_does_not_hide_the_one_in_use(self):
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         voter.cluster["tls"] = None
         voter.tls["peers"] = self.ca.issue("a", days=(-1, 900)).profile()
         voter.write_config()
@@ -150,8 +160,10 @@ class Serving(TlsCluster):
         members = self.found("abc", self.pool, tls=None)
         added = self.redis().address
         self.leader(members)
-        wait_until(lambda: members[0].cli("backend", "add", added, "--yes").returncode == 0 or
-                   members[0].state(added), "a change")
+        wait_until(
+            lambda: members[0].cli("backend", "add", added, "--yes").returncode == 0 or members[0].state(added),
+            "a change",
+        )
         for member in members:
             member.end()
             member.cluster["tls"] = "peers"
@@ -161,8 +173,10 @@ class Serving(TlsCluster):
                 plain = members[1].proxy
                 wait_until(lambda: "this peer port speaks only TLS" in plain.log(), "the dialer's line")
                 wait_until(lambda: "this member has no [cluster] tls" in plain.log(), "the listener's line")
-                wait_until(lambda: any("TLS: " in line for line in member.proxy.events("no connection to member")),
-                           "the line of the member with TLS")
+                wait_until(
+                    lambda: any("TLS: " in line for line in member.proxy.events("no connection to member")),
+                    "the line of the member with TLS",
+                )
         self.leader(members)
         wait_until(lambda: all(one.state(added) for one in members), "the change to be kept")
 
@@ -177,16 +191,18 @@ class Serving(TlsCluster):
 
 class Impostors(TlsCluster):
     def test_a_peer_with_a_wrong_or_an_expired_certificate_or_with_none_gets_no_hello(self):
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
 
         def is_refused(certificate, reason):
             with self.assertRaises((ssl.SSLError, ConnectionError, struct.error), msg=reason):
                 Peer(voter.peer, SECRET, tls=self.context(certificate), name=b"b")
             return failed(voter, reason)
 
-        for reason, certificate in (("untrusted", Authority(self.folder, "other CA").issue("b")),
-                                    ("expired", self.ca.issue("b", days=(-2, -1))),
-                                    ("no_certificate", None)):
+        for reason, certificate in (
+            ("untrusted", Authority(self.folder, "other CA").issue("b")),
+            ("expired", self.ca.issue("b", days=(-2, -1))),
+            ("no_certificate", None),
+        ):
             wait_until(lambda: is_refused(certificate, reason), f"the count of {reason}")
         with self.assertRaisesRegex(PermissionError, "speaks only TLS"):
             Peer(voter.peer, SECRET)
@@ -204,8 +220,10 @@ class Impostors(TlsCluster):
             self.peer(voter, "b", member=3)
         self.assertEqual(refused(voter, "name"), 2)
         with self.peer(voter, "b") as peer:
-            for question in (b'{"op":"register","name":"x","address":"h:1"}',
-                             b'{"op":"admit","id":3,"address":"h:1","joining":true}'):
+            for question in (
+                b'{"op":"register","name":"x","address":"h:1"}',
+                b'{"op":"admit","id":3,"address":"h:1","joining":true}',
+            ):
                 peer.send(REQUEST, question)
                 self.assertIn(b"in the name of another member", peer.receive(RESPONSE))
 
@@ -213,11 +231,13 @@ class Impostors(TlsCluster):
         b.cluster["listen"] = c.peer
         b.write_config()
         b.start()
-        wait_until(lambda: "member b has answered at the address of another member" in voter.proxy.log(),
-                   "the dialer's refusal")
+        wait_until(
+            lambda: "member b has answered at the address of another member" in voter.proxy.log(),
+            "the dialer's refusal",
+        )
 
     def test_a_member_does_not_talk_to_a_listener_of_another_ca(self):
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         observer = self.member("o", self.pool, role="observer", join=[voter.peer])
         observer.tls["peers"] = Authority(self.folder, "other CA").issue("o").profile()
         observer.write_config()
@@ -226,22 +246,22 @@ class Impostors(TlsCluster):
         self.assertFalse(observer.member_status()["has_leader"])
 
     def test_a_restricted_observer_stays_restricted_and_keeps_to_its_name(self):
-        voter, = self.found("a", self.pool, observer_secret=OBSERVER_SECRET)
+        (voter,) = self.found("a", self.pool, observer_secret=OBSERVER_SECRET)
         observer = self.join("o", [voter], self.pool, **RESTRICTED)
         wait_until(lambda: "o" in observer.members(), "its session")
         self.assertIn("cannot change the cluster", observer.cli("backend", "add", f"{HOST}:1", "--yes").stderr)
         for name, is_done in (("x", True), ("y", False)):  # the session is named "x"
             with self.peer(voter, name, secret=OBSERVER_SECRET, restricted=True) as peer:
-                peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10 ** 9))  # Subscribe
+                peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10**9))  # Subscribe
                 peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + open_session(ord(name)))
                 self.assertEqual(peer.receive(FOLLOW, b"\4")[9] == 1, is_done, name)
 
     @slow
     def test_silent_strangers_keep_no_member_out(self):
-        voter, = self.found("a", self.pool, secret=None)
+        (voter,) = self.found("a", self.pool, secret=None)
         for number in range(300):
             stranger = self.enterContext(connect(voter.peer))
-            stranger.sendall(b"\x16\x03\x01\x02\x00"[:number % 6])
+            stranger.sendall(b"\x16\x03\x01\x02\x00"[: number % 6])
         self.wait_for_voters([voter, self.join("b", [voter], self.pool, secret=None)], "ab")
         wait_until(lambda: failed(voter, "timeout") >= 300, "the strangers to be closed")
 
@@ -249,10 +269,15 @@ class Impostors(TlsCluster):
         member = self.member("a", self.pool, secret=None, listen="192.0.2.1:7400", bootstrap=["a=192.0.2.1:7400"])
         self.ok(run(QUORATE, "check", member.config))
         member.tls["other"] = self.ca.issue().profile(clients="optional")
-        for keys, who in (({"backend_tls": "other"}, "servers"), ({"listen": [harness.tls_listener("other")]}, "clients")):
+        for keys, who in (
+            ({"backend_tls": "other"}, "servers"),
+            ({"listen": [harness.tls_listener("other")]}, "clients"),
+        ):
             member.pools["p"].update(keys)
             member.write_config()
-            self.assertIn(f"the {who} of pool p have certificates of the same CA", run(QUORATE, "check", member.config).stderr)
+            self.assertIn(
+                f"the {who} of pool p have certificates of the same CA", run(QUORATE, "check", member.config).stderr
+            )
         member.cluster["secret"] = SECRET
         member.write_config()
         self.ok(run(QUORATE, "check", member.config))
@@ -264,10 +289,10 @@ class Impostors(TlsCluster):
         self.assertIn("have certificates of the same CA", run(QUORATE, "check", member.config).stderr)
 
     def test_an_observer_with_every_right_cannot_give_a_member_another_name(self):
-        voter, = self.found("a", self.pool)
+        (voter,) = self.found("a", self.pool)
         wait_until(lambda: "a" in voter.members(), "the member's name")
         with self.peer(voter, "o") as peer:
-            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10 ** 9))  # Subscribe
+            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10**9))  # Subscribe
             describe = change(3, struct.pack("<Q", 1) + counted(b"o") + counted(voter.peer.encode()))
             peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + describe)
             self.assertIn(b"only a member itself", peer.receive(FOLLOW, b"\4"))

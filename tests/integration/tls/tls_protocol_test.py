@@ -14,9 +14,11 @@ from relay.protocols import bulk
 from tls.tls_listening import VERSIONS, ListenerTest, Resuming
 
 # The name in GnuTLS: the name of TLS 1.3, and the end of OpenSSL's name for TLS 1.2.
-CIPHERS = {"AES-128-GCM": ("TLS_AES_128_GCM_SHA256", "AES128-GCM-SHA256"),
-           "AES-256-GCM": ("TLS_AES_256_GCM_SHA384", "AES256-GCM-SHA384"),
-           "CHACHA20-POLY1305": ("TLS_CHACHA20_POLY1305_SHA256", "CHACHA20-POLY1305")}
+CIPHERS = {
+    "AES-128-GCM": ("TLS_AES_128_GCM_SHA256", "AES128-GCM-SHA256"),
+    "AES-256-GCM": ("TLS_AES_256_GCM_SHA384", "AES256-GCM-SHA384"),
+    "CHACHA20-POLY1305": ("TLS_CHACHA20_POLY1305_SHA256", "CHACHA20-POLY1305"),
+}
 TEXT = "".join(f"{number:07}," for number in range(5000))  # three records
 ECHO = encode("ECHO", TEXT).decode()
 ECHOED = f"${len(TEXT)}\n{TEXT}\n"
@@ -28,8 +30,18 @@ def only(version):
 
 class ProtocolTest(ListenerTest):
     def s_client_command(self, *options, profile="site"):
-        return ["openssl", "s_client", "-connect", self.at[profile], "-CAfile", self.ca.ca, "-verify_return_error",
-                "-groups", "X25519:P-256", *map(str, options)]
+        return [
+            "openssl",
+            "s_client",
+            "-connect",
+            self.at[profile],
+            "-CAfile",
+            self.ca.ca,
+            "-verify_return_error",
+            "-groups",
+            "X25519:P-256",
+            *map(str, options),
+        ]
 
     def s_client(self, *options, profile="site"):
         """Sends ECHO and QUIT. The result's stdout lacks the reply to QUIT."""
@@ -39,9 +51,20 @@ class ProtocolTest(ListenerTest):
 
     def gnutls(self, version, *options, cipher="AES-128-GCM", profile="site", stdin=ECHO):
         """Sends `stdin` and close_notify. The result's stderr has the report of gnutls-cli."""
-        return run("gnutls-cli", "--x509cafile", self.ca.ca, "--logfile", "/dev/stderr", "--priority",
-                   f"NORMAL:-VERS-ALL:+VERS-TLS{version}:-CIPHER-ALL:+{cipher}:-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1",
-                   *options, "-p", self.port(profile), HOST, stdin=stdin)
+        return run(
+            "gnutls-cli",
+            "--x509cafile",
+            self.ca.ca,
+            "--logfile",
+            "/dev/stderr",
+            "--priority",
+            f"NORMAL:-VERS-ALL:+VERS-TLS{version}:-CIPHER-ALL:+{cipher}:-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1",
+            *options,
+            "-p",
+            self.port(profile),
+            HOST,
+            stdin=stdin,
+        )
 
     def assert_echoed(self, done):
         """Both programs fail if the connection ends without close_notify."""
@@ -52,8 +75,10 @@ class ProtocolTest(ListenerTest):
         self.assertIn(alert, done.stderr)
 
     def wait_for_failures(self, reason, count):
-        wait_until(lambda: self.proxy.metric("quorate_tls_handshake_failures_total", reason=reason) >= count,
-                   f"{count} failures with the reason {reason}")
+        wait_until(
+            lambda: self.proxy.metric("quorate_tls_handshake_failures_total", reason=reason) >= count,
+            f"{count} failures with the reason {reason}",
+        )
 
     def is_served(self, profile, context):
         try:
@@ -82,8 +107,9 @@ class Offers(ProtocolTest):
         self.serve({"site": {}, "new": {"min_version": "1.3"}})
         for profile, option in (("site", "-tls1"), ("site", "-tls1_1"), ("new", "-tls1_2")):
             with self.subTest(profile=profile, option=option):
-                self.assert_refused(self.s_client(option, "-cipher", "ALL:@SECLEVEL=0", profile=profile),
-                                    "alert protocol version")
+                self.assert_refused(
+                    self.s_client(option, "-cipher", "ALL:@SECLEVEL=0", profile=profile), "alert protocol version"
+                )
         self.wait_for_failures("version", 3)
         self.assert_echoed(self.s_client(profile="new"))
 
@@ -91,8 +117,10 @@ class Offers(ProtocolTest):
         self.serve_both_keys()
         others = "ALL:COMPLEMENTOFALL:-ECDHE+AESGCM:-ECDHE+CHACHA20:@SECLEVEL=0"  # CBC, NULL, RSA key exchange …
         for key in self.at:
-            for options in (("-tls1_2", "-cipher", others),
-                            ("-tls1_3", "-ciphersuites", "TLS_AES_128_CCM_SHA256:TLS_AES_128_CCM_8_SHA256")):
+            for options in (
+                ("-tls1_2", "-cipher", others),
+                ("-tls1_3", "-ciphersuites", "TLS_AES_128_CCM_SHA256:TLS_AES_128_CCM_8_SHA256"),
+            ):
                 with self.subTest(key=key, options=options):
                     self.assert_refused(self.s_client(*options, profile=key), "alert handshake failure")
         self.wait_for_failures("cipher", 4)
@@ -108,17 +136,21 @@ class Offers(ProtocolTest):
         client = self.records("1.2")
         hello = client.hello()[9:]  # without the heads of the record and of the message
         suites = 35 + hello[34]
-        methods = suites + 2 + int.from_bytes(hello[suites:suites + 2], "big")
-        hello = hello[:methods] + b"\2\1\0" + hello[methods + 2:]  # DEFLATE, or none
-        client.socket.sendall(b"\x16\3\1" + (len(hello) + 4).to_bytes(2, "big") + b"\1" + len(hello).to_bytes(3, "big") + hello)
+        methods = suites + 2 + int.from_bytes(hello[suites : suites + 2], "big")
+        hello = hello[:methods] + b"\2\1\0" + hello[methods + 2 :]  # DEFLATE, or none
+        client.socket.sendall(
+            b"\x16\3\1" + (len(hello) + 4).to_bytes(2, "big") + b"\1" + len(hello).to_bytes(3, "big") + hello
+        )
         with client.socket.makefile("rb") as file:
             answer = file.read(80)
         self.assertEqual((answer[0], answer[5]), (0x16, 2), "a ServerHello")
         self.assertEqual(answer[44 + answer[43] + 2], 0)
 
     def test_plain_text_gets_an_error_that_names_TLS(self):
-        for protocol, request, error in (("redis", encode("SET", "k", "v"), b"-ERR "),
-                                         ("memcached", b"set k 0 0 1\r\nv\r\n", b"SERVER_ERROR ")):
+        for protocol, request, error in (
+            ("redis", encode("SET", "k", "v"), b"-ERR "),
+            ("memcached", b"set k 0 0 1\r\nv\r\n", b"SERVER_ERROR "),
+        ):
             self.serve(protocol=protocol)
             with self.subTest(protocol), connect(self.at["site"]) as plain, plain.makefile("rb") as file:
                 plain.sendall(request)
@@ -126,16 +158,19 @@ class Offers(ProtocolTest):
                 self.wait_for_failures("not_tls", 1)
 
     def test_clients_says_which_certificates_are_let_in(self):
-        self.serve({"open": {"clients": "none"}, "optional": {"clients": "optional"}, "required": {"clients": "required"}})
+        self.serve(
+            {"open": {"clients": "none"}, "optional": {"clients": "optional"}, "required": {"clients": "required"}}
+        )
         all_modes = set(self.at)
         for name, certificate, modes in (
-                ("no certificate", None, {"open", "optional"}),
-                ("good", self.ca.issue("app"), all_modes),
-                ("by an intermediate", self.ca.intermediate().issue("app"), all_modes),
-                ("foreign", Authority(self.folder).issue("app"), {"open"}),
-                ("expired", self.ca.issue("app", days=(-2, -1)), {"open"}),
-                ("not valid yet", self.ca.issue("app", days=(1, 2)), {"open"}),
-                ("only for servers", self.ca.issue("app", usages=["server"]), {"open"})):
+            ("no certificate", None, {"open", "optional"}),
+            ("good", self.ca.issue("app"), all_modes),
+            ("by an intermediate", self.ca.intermediate().issue("app"), all_modes),
+            ("foreign", Authority(self.folder).issue("app"), {"open"}),
+            ("expired", self.ca.issue("app", days=(-2, -1)), {"open"}),
+            ("not valid yet", self.ca.issue("app", days=(1, 2)), {"open"}),
+            ("only for servers", self.ca.issue("app", usages=["server"]), {"open"}),
+        ):
             for version in VERSIONS:
                 with self.subTest(certificate=name, version=version):
                     context = self.context(certificate, version)
@@ -152,8 +187,11 @@ class RecordLayer(ProtocolTest):
     def converse(self, *options):
         """Returns a running s_client that shows all messages, and a function that types a line and
         waits for a text."""
-        child = self.spawn(self.s_client_command("-brief", "-msg", *options), self.path(f"s_client-{len(self.children)}"),
-                           stdin=subprocess.PIPE)
+        child = self.spawn(
+            self.s_client_command("-brief", "-msg", *options),
+            self.path(f"s_client-{len(self.children)}"),
+            stdin=subprocess.PIPE,
+        )
         self.addCleanup(child.process.stdin.close)
 
         def say(line, awaited):
@@ -202,8 +240,10 @@ class RecordLayer(ProtocolTest):
         self.assert_echoed(self.s_client("-tls1_3", "-sess_out", ticket))
         self.assertIn("Max Early Data: 0\n", run("openssl", "sess_id", "-in", ticket, "-text", "-noout").stdout)
         permit_early_data(ticket)
-        done = run(*self.s_client_command("-ign_eof", "-sess_in", ticket, "-early_data",
-                                          self.write("early", "incr n\r\n")), stdin="incrby n 10\r\nquit\r\n")
+        done = run(
+            *self.s_client_command("-ign_eof", "-sess_in", ticket, "-early_data", self.write("early", "incr n\r\n")),
+            stdin="incrby n 10\r\nquit\r\n",
+        )
         self.assertIn("Early data was rejected", done.stdout)
         self.assertEqual(self.on_server("GET", "n"), b"10")
 
@@ -221,9 +261,11 @@ class RecordLayer(ProtocolTest):
 
     def test_a_replayed_dropped_or_cut_record_is_not_executed(self):
         for version in VERSIONS:
-            for name, attack in (("replayed", lambda first, second, third: first + second),
-                                 ("dropped", lambda first, second, third: third),
-                                 ("cut", lambda first, second, third: second[:-1])):
+            for name, attack in (
+                ("replayed", lambda first, second, third: first + second),
+                ("dropped", lambda first, second, third: third),
+                ("cut", lambda first, second, third: second[:-1]),
+            ):
                 with self.subTest(version=version, record=name):
                     client, key = self.records(version).begin(), name + version
                     records = [client.seal(encode("INCR", key)) for _ in range(3)]
@@ -241,11 +283,11 @@ class RecordLayer(ProtocolTest):
 
                 def send(data, client=client, step=step):
                     for begin in range(0, len(data), step):
-                        client.socket.sendall(data[begin:begin + step])
+                        client.socket.sendall(data[begin : begin + step])
                         other.ask("PING")  # the only worker has had a turn to read the piece
 
                 with self.subTest(version=version, step=step):
-                    value = TEXT.encode()[:step * 10]
+                    value = TEXT.encode()[: step * 10]
                     request = encode("ECHO", value)
                     send(client.shake_hands(send) + client.seal(request[:9]) + client.seal(request[9:] + b"quit\r\n"))
                     self.assertEqual(client.read(), bulk(value) + b"+OK\r\n")
@@ -260,11 +302,13 @@ def permit_early_data(path):
         length, head = fields[place + 1], 2
         if length > 0x80:
             head += length - 0x80
-            length = int.from_bytes(fields[place + 2:place + head], "big")
+            length = int.from_bytes(fields[place + 2 : place + head], "big")
         place += head + length
     fields = fields[:place] + b"\xaf\4\2\2\x40\0" + fields[place:]
     with open(path, "w") as file:
-        file.write(f"{first}\n{base64.encodebytes(bytes([0x30, 0x82, *len(fields).to_bytes(2, 'big')]) + fields).decode()}{last}\n")
+        file.write(
+            f"{first}\n{base64.encodebytes(bytes([0x30, 0x82, *len(fields).to_bytes(2, 'big')]) + fields).decode()}{last}\n"
+        )
 
 
 class Tickets(ProtocolTest):

@@ -67,8 +67,19 @@ class TlsTest(ShardsTest):
             certificate.replace_with(new_ca.issue("renewed"))
         served = new_ca.issue("server")
         for watcher in watchers:
-            self.assertEqual(watcher.ask("CONFIG", "SET", "tls-cert-file", served.certificate, "tls-key-file",
-                                         served.key, "tls-ca-cert-file", new_ca.ca), b"OK")
+            self.assertEqual(
+                watcher.ask(
+                    "CONFIG",
+                    "SET",
+                    "tls-cert-file",
+                    served.certificate,
+                    "tls-key-file",
+                    served.key,
+                    "tls-ca-cert-file",
+                    new_ca.ca,
+                ),
+                b"OK",
+            )
 
     def wait_until_up(self, proxy, *servers):
         wait_until(lambda: all(proxy.backend_state(one.address) == "up" for one in servers), "good probes")
@@ -78,17 +89,23 @@ class Traffic(TlsTest):
     @slow
     def test_each_backend_has_its_own_profile_and_its_password(self):
         mutual, old, plain = self.secured(*MUTUAL, "--requirepass", "word"), self.secured(*ONLY_1_2), self.redis()
-        proxy = self.proxy(self.pool({"address": mutual.address, "password": "word"},
-                                     {"address": old.address, "tls": "anonymous"},
-                                     {"address": plain.address, "tls": "none"}))
+        proxy = self.proxy(
+            self.pool(
+                {"address": mutual.address, "password": "word"},
+                {"address": old.address, "tls": "anonymous"},
+                {"address": plain.address, "tls": "none"},
+            )
+        )
         self.wait_until_up(proxy, mutual, old, plain)
         client = self.client(proxy)
         large = os.urandom(effort(6 << 20))
-        for key, in self.keys_by_owner(proxy, [mutual, old, plain], 1):
+        for (key,) in self.keys_by_owner(proxy, [mutual, old, plain], 1):
             self.assertEqual(client.ask("SET", key, large), b"OK")
             self.assertTrue(client.ask("GET", key) == large)
-            self.assertEqual(client.ask_all([("DEL", key), ("MULTI",), ("RPUSH", key, "a"), ("EXEC",),
-                                             ("BLPOP", key, 0)])[3:], [[1], [key.encode(), b"a"]])
+            self.assertEqual(
+                client.ask_all([("DEL", key), ("MULTI",), ("RPUSH", key, "a"), ("EXEC",), ("BLPOP", key, 0)])[3:],
+                [[1], [key.encode(), b"a"]],
+            )
         listener = self.client(proxy)
         listener.ask("SUBSCRIBE", "news")
         wait_until(lambda: client.ask("PUBLISH", "news", "x") == 1, "the subscription")
@@ -113,8 +130,14 @@ class Traffic(TlsTest):
     @slow
     def test_memcached_and_its_replica(self):
         servers = [self.memcached("-o", "ssl_verify_mode=2", tls=self.server_certificate) for _ in range(2)]
-        member, = self.found_with_shards([servers], "async", protocol="memcached", backend_tls="servers",
-                                         request_timeout="60s", connect_timeout="10s")
+        (member,) = self.found_with_shards(
+            [servers],
+            "async",
+            protocol="memcached",
+            backend_tls="servers",
+            request_timeout="60s",
+            connect_timeout="10s",
+        )
         value = os.urandom(900_000)
         stored = b"VALUE k 0 %d\r\n%s\r\nEND\r\n" % (len(value), value)
 
@@ -122,7 +145,10 @@ class Traffic(TlsTest):
             with connect(address, tls=context) as client, client.makefile("rb") as replies:
                 client.sendall(request)
                 return replies.read(size)
-        self.assertEqual(says(member.proxy.address(), b"set k 0 0 %d\r\n%s\r\n" % (len(value), value), 8), b"STORED\r\n")
+
+        self.assertEqual(
+            says(member.proxy.address(), b"set k 0 0 %d\r\n%s\r\n" % (len(value), value), 8), b"STORED\r\n"
+        )
         self.assertTrue(says(member.proxy.address(), b"get k\r\n", len(stored)) == stored)
         for server in servers:
             wait_until(lambda: says(server.address, b"mg k\r\n", 2, self.ca.client(self.own)) == b"HD", "the copy")
@@ -147,7 +173,11 @@ class Traffic(TlsTest):
         busy.freeze()
         dead.freeze()
         proxy = self.proxy(self.pool(busy, dead, self.secured(), eject_after=2, busy_timeout="1h"), ready=False)
-        wait_until(lambda: proxy.metric("quorate_tls_handshake_failures_total", reason="timeout") >= 2, "handshakes to time out", 60)
+        wait_until(
+            lambda: proxy.metric("quorate_tls_handshake_failures_total", reason="timeout") >= 2,
+            "handshakes to time out",
+            60,
+        )
         dead.kill()
         wait_until(lambda: proxy.backend_state(dead.address) == "ejected", "the dead server's ejection")
         self.assertNotEqual(proxy.backend_state(busy.address), "ejected")
@@ -161,12 +191,18 @@ class Traffic(TlsTest):
 
         def connection():
             """Returns the server's id of the connection that carries the client's commands."""
+
             def last_used():  # the proxy may send a request of its own behind the INCR, or close the connection
                 self.assertIsInstance(client.ask("INCR", "k"), int)
                 return re.findall(rb"^id=(\d+) .* cmd=incr ", watcher.ask("CLIENT", "LIST"), re.M)
+
             return max(map(int, wait_until(last_used, "the connection of the INCR")))
+
         first = connection()
-        self.write(proxy.config, pathlib.Path(proxy.config).read_text().replace('backend_tls = "servers"', 'backend_tls = "other"'))
+        self.write(
+            proxy.config,
+            pathlib.Path(proxy.config).read_text().replace('backend_tls = "servers"', 'backend_tls = "other"'),
+        )
         self.ok(proxy.reload())
         wait_until(lambda: connection() != first, "a connection with the other profile")
 
@@ -182,23 +218,31 @@ class Traffic(TlsTest):
 @slow
 class Refusals(TlsTest):
     def test_a_failed_handshake_is_explained_and_nothing_is_executed(self):
-        cases = {"name": (self.secured(certificate=self.ca.issue(names=["elsewhere"])), "servers", "name"),
-                 "ca": (self.secured(certificate=Authority(self.folder, "other").issue()), "servers", "trust|CA"),
-                 "expired": (self.secured(certificate=self.ca.issue(days=(-9, -1))), "servers", "expired"),
-                 "mutual": (self.secured(*MUTUAL), "anonymous", "certificate"),
-                 "old": (self.secured(*MUTUAL, *ONLY_1_2), "anonymous", "certificate")}
+        cases = {
+            "name": (self.secured(certificate=self.ca.issue(names=["elsewhere"])), "servers", "name"),
+            "ca": (self.secured(certificate=Authority(self.folder, "other").issue()), "servers", "trust|CA"),
+            "expired": (self.secured(certificate=self.ca.issue(days=(-9, -1))), "servers", "expired"),
+            "mutual": (self.secured(*MUTUAL), "anonymous", "certificate"),
+            "old": (self.secured(*MUTUAL, *ONLY_1_2), "anonymous", "certificate"),
+        }
         pools = {name: self.pool(server, backend_tls=profile) for name, (server, profile, _) in cases.items()}
         proxy = self.quorate(pools, workers=1, ready=False, tls=self.profiles)
         checked = self.check_online(pools)
         for name, (server, _, words) in cases.items():
             with self.subTest(name):
+
                 def is_explained():
-                    backend, = next(one for one in proxy.status()["pools"] if one["name"] == name)["backends"]
+                    (backend,) = next(one for one in proxy.status()["pools"] if one["name"] == name)["backends"]
                     return re.search(f"^TLS: .*({words})", backend.get("last_refusal", ""))
+
                 client = self.client(proxy, name)
-                wait_until(lambda: self.assertRegex(client.ask("SET", "k", 1), b" unavailable$") or is_explained(),
-                           "the reason in the status")
-                wait_until(lambda: re.search(f"{server.address}.*TLS: .*({words})", proxy.log()), "the reason in the log")
+                wait_until(
+                    lambda: self.assertRegex(client.ask("SET", "k", 1), b" unavailable$") or is_explained(),
+                    "the reason in the status",
+                )
+                wait_until(
+                    lambda: re.search(f"{server.address}.*TLS: .*({words})", proxy.log()), "the reason in the log"
+                )
                 self.assertRegex(checked[server.address][0], f"TLS: .*({words})")
         self.assertRegex(self.cli(proxy, "status").stdout, "TLS: .*expired")
         wait_until(lambda: "correct the certificates" in self.cli(proxy, "status").stdout, "the advice")
@@ -207,12 +251,15 @@ class Refusals(TlsTest):
         good, forgotten, plain = self.secured(*MUTUAL), self.secured(*MUTUAL), self.redis()
         cache, forgotten_cache = (self.memcached(tls=self.server_certificate) for _ in range(2))
         unable, able = self.secured("--tls-replication", "no"), self.secured()
-        found = self.check_online({
-            "a": self.pool(good, {"address": forgotten.address, "tls": "none"}),
-            "b": self.pool(plain, connect_timeout="4s" if harness.SANITIZED else "2s"),
-            "c": self.pool(cache, {"address": forgotten_cache.address, "tls": "none"}, protocol="memcached"),
-            "d": self.pool([able.address, unable.address], consistency="async")},
-            cluster={"member": "a", "listen": f"{HOST}:1", "data_dir": self.path("data"), "bootstrap": [f"a={HOST}:1"]})
+        found = self.check_online(
+            {
+                "a": self.pool(good, {"address": forgotten.address, "tls": "none"}),
+                "b": self.pool(plain, connect_timeout="4s" if harness.SANITIZED else "2s"),
+                "c": self.pool(cache, {"address": forgotten_cache.address, "tls": "none"}, protocol="memcached"),
+                "d": self.pool([able.address, unable.address], consistency="async"),
+            },
+            cluster={"member": "a", "listen": f"{HOST}:1", "data_dir": self.path("data"), "bootstrap": [f"a={HOST}:1"]},
+        )
         for server in (good, cache, able):
             self.assertRegex("|".join(found[server.address]), r"^ok\|TLSv1.3 TLS_\w+, expires \d{4}-\d\d-\d\d$")
         for server in (forgotten, forgotten_cache):
@@ -229,7 +276,9 @@ class UnlistedServers(TlsTest):
         client = self.client(proxy)
         writes = [("SET", f"k{number}", 1) for number in range(100)]
         client.ask_all(writes)
-        self.assertRegex(self.ok(self.cli(proxy, "backend", "add", added.address, "--dry-run")), r" [1-9]\d keys become orphans")
+        self.assertRegex(
+            self.ok(self.cli(proxy, "backend", "add", added.address, "--dry-run")), r" [1-9]\d keys become orphans"
+        )
         self.ok(self.cli(proxy, "backend", "add", added.address, "--yes"))
         self.wait_until_up(proxy, added)
         on_added = self.direct(added)
@@ -246,8 +295,22 @@ class UnlistedServers(TlsTest):
     def sentinel_of(self, primary):
         port = free_port()
         config = self.write("sentinel.conf", f"sentinel monitor main {HOST} {primary.port} 1\n")
-        return Server(self, ["redis-server", config, "--sentinel", "--bind", HOST, "--port", "0", "--tls-port", str(port),
-                             *self.server_certificate.redis_options()], f"{HOST}:{port}").start()
+        return Server(
+            self,
+            [
+                "redis-server",
+                config,
+                "--sentinel",
+                "--bind",
+                HOST,
+                "--port",
+                "0",
+                "--tls-port",
+                str(port),
+                *self.server_certificate.redis_options(),
+            ],
+            f"{HOST}:{port}",
+        ).start()
 
     @slow
     def test_a_sentinel_and_its_primary(self):
@@ -256,19 +319,39 @@ class UnlistedServers(TlsTest):
         pool = self.pool({"address": sentinel.address, "tls": "anonymous"}, discovery="sentinel", sentinel_name="main")
         client = self.client(self.proxy(pool))
         wait_until(lambda: client.ask("SET", "k", 1) == b"OK", "the primary")
-        self.assertEqual({address: one[0] for address, one in self.check_online({"p": pool}).items()},
-                         {sentinel.address: "ok", primary.address: "ok"})
+        self.assertEqual(
+            {address: one[0] for address, one in self.check_online({"p": pool}).items()},
+            {sentinel.address: "ok", primary.address: "ok"},
+        )
         self.drill_endpoint(f"rediss+sentinel://{sentinel.address}/main")
 
     @slow
     def test_a_redis_cluster_and_its_redirections(self):
         buses = [free_port(), free_port()]
-        nodes = [self.secured("--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", str(bus),
-                              "--cluster-announce-ip", HOST, "--requirepass", "word") for bus in buses]
+        nodes = [
+            self.secured(
+                "--cluster-enabled",
+                "yes",
+                "--tls-cluster",
+                "yes",
+                "--cluster-port",
+                str(bus),
+                "--cluster-announce-ip",
+                HOST,
+                "--requirepass",
+                "word",
+            )
+            for bus in buses
+        ]
         first, second = direct = [self.direct(node) for node in nodes]
         for number, one in enumerate(direct):
-            one.ask_all([("AUTH", "word"), ("CLUSTER", "ADDSLOTSRANGE", 8192 * number, 8192 * number + 8191),
-                         ("CLUSTER", "SET-CONFIG-EPOCH", number + 1)])
+            one.ask_all(
+                [
+                    ("AUTH", "word"),
+                    ("CLUSTER", "ADDSLOTSRANGE", 8192 * number, 8192 * number + 8191),
+                    ("CLUSTER", "SET-CONFIG-EPOCH", number + 1),
+                ]
+            )
         first.ask("CLUSTER", "MEET", HOST, nodes[1].port, buses[1])
         wait_until(lambda: all(b"cluster_state:ok" in one.ask("CLUSTER", "INFO") for one in direct), "the cluster")
         pool = self.pool({"address": nodes[0].address, "password": "word"}, discovery="cluster")
@@ -286,9 +369,28 @@ class UnlistedServers(TlsTest):
 
     def drill_endpoint(self, url):
         self.write("d.toml", '[[step]]\nrun = "true"\nundo = "true"\nfor = "1ms"\n')
-        done = run(QUORATE, "drill", "run", "d.toml", "--endpoint", url, "--cacert", self.ca.ca, "--cert",
-                   self.own.certificate, "--key", self.own.key, "--warm-up", "300ms", "--yes", "-o", "json", *LENIENT,
-                   env=self.env, cwd=self.folder)
+        done = run(
+            QUORATE,
+            "drill",
+            "run",
+            "d.toml",
+            "--endpoint",
+            url,
+            "--cacert",
+            self.ca.ca,
+            "--cert",
+            self.own.certificate,
+            "--key",
+            self.own.key,
+            "--warm-up",
+            "300ms",
+            "--yes",
+            "-o",
+            "json",
+            *LENIENT,
+            env=self.env,
+            cwd=self.folder,
+        )
         found = json.loads(done.stdout or self.fail(done.stderr))["pools"][0]["canaries"]
         self.assertGreater(found["commands"], found["errors"] + found["unknown"])
 
@@ -298,7 +400,9 @@ class Copies(TlsTest):
 
     def test_a_quorum_pool_survives_a_server(self):
         servers = [self.secured(*MUTUAL) for _ in range(3)]
-        member, = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers], **self.SETTINGS})
+        (member,) = self.found(
+            "a", {"consistency": "quorum", "backends": [one.address for one in servers], **self.SETTINGS}
+        )
         client = self.client(member.proxy)
         value = os.urandom(200_000)
         wait_until(lambda: member.proxy.status()["pools"][0]["healthy"], "all servers to be admitted")
@@ -308,7 +412,7 @@ class Copies(TlsTest):
 
     def test_a_replica_takes_over_with_every_acknowledged_write(self):
         servers = [self.secured(*MUTUAL) for _ in range(2)]
-        member, = self.found_with_shards([servers], "all", **self.SETTINGS)
+        (member,) = self.found_with_shards([servers], "all", **self.SETTINGS)
         client = self.client(member.proxy)
         wait_until(lambda: client.ask("SET", "k", "kept") == b"OK", "a write")
         self.wait_for_copies(member, [servers])
@@ -319,7 +423,7 @@ class Copies(TlsTest):
     @slow
     def test_a_former_primary_is_asked_for_its_lost_writes(self):
         servers = [self.secured() for _ in range(2)]
-        member, = self.found_with_shards([servers], "async", busy_timeout="1s", **self.SETTINGS)
+        (member,) = self.found_with_shards([servers], "async", busy_timeout="1s", **self.SETTINGS)
         former = self.primary_of(member, servers)
         stale = self.direct(former)
         former.freeze()
@@ -338,14 +442,26 @@ class Strangers(TlsTest):
     def found_with_strangers(self, pool, their_tls=None):
         """Returns three members. Only the first one's file has the pool "p", and it does not lead at first."""
         listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        members = [self.member(name, {**pool, **Copies.SETTINGS}, listen=address,
-                               bootstrap=[f"{one}={at}" for one, at in listen.items()])
-                   for name, address in listen.items()]
+        members = [
+            self.member(
+                name,
+                {**pool, **Copies.SETTINGS},
+                listen=address,
+                bootstrap=[f"{one}={at}" for one, at in listen.items()],
+            )
+            for name, address in listen.items()
+        ]
         other = self.secured() if their_tls else self.redis()
         first, own_pools = members[0], members[0].pools
         for member in members:
-            member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [other.address],
-                                  **({"backend_tls": their_tls} if their_tls else {})}}
+            member.pools = {
+                "q": {
+                    "protocol": "redis",
+                    "listen": f"{HOST}:{free_port()}",
+                    "backends": [other.address],
+                    **({"backend_tls": their_tls} if their_tls else {}),
+                }
+            }
             member.write_config()
             member.start()
         for member in members:
@@ -390,6 +506,7 @@ class Strangers(TlsTest):
             if all(isinstance(one, int) for one in client.ask_all([("INCR", key) for key in keys])):
                 routes = client.ask_all([("QUORATE", "ROUTE", key) for key in keys])
                 return {route[route.index(b"owner") + 1] for route in routes}
+
         wait_until(lambda: owners() == {b"a"}, "the first voter to own all slots", 40)
         for pool, expected in (({**first.pools["p"], "listen": f"{HOST}:{free_port()}"}, {b"a", b"b"}), (None, {b"a"})):
             second.pools = {"q": second.pools["q"], **({"p": pool} if pool else {})}
@@ -410,7 +527,9 @@ class Strangers(TlsTest):
         self.primary_of(members[0], servers).kill()
         wait_until(lambda: client.ask("SET", "k", 2) == b"OK", "the failover", 40)
         members[0].kill()
-        wait_until(lambda: "no replica is promoted" in self.incident(members[1], self.leader(members).name), "the warning")
+        wait_until(
+            lambda: "no replica is promoted" in self.incident(members[1], self.leader(members).name), "the warning"
+        )
         self.assert_no_stranger_came(servers)
 
     @slow
@@ -418,8 +537,9 @@ class Strangers(TlsTest):
         # memcached's ssl_handshake_errors would also count the prober's TCP checks, which send no byte.
         tap = Wiretap(self)
         fronts = [tap.front(name, self.memcached(tls=self.server_certificate).address) for name in "12"]
-        members = self.found_with_strangers({"protocol": "memcached", "consistency": "async", "backends": [fronts],
-                                             **LONG_TIMEOUTS})
+        members = self.found_with_strangers(
+            {"protocol": "memcached", "consistency": "async", "backends": [fronts], **LONG_TIMEOUTS}
+        )
         wait_until(lambda: self.counting(members[0], "p") == set(fronts), "every replica to be in sync", 40)
         self.assertEqual({bytes(sent[:2]) for sent in tap.sent if sent}, {TLS_HANDSHAKE})
 
@@ -443,7 +563,9 @@ class Commands(TlsTest, DrillCommandTest):
 
     def test_options_for_tls_do_not_go_with_a_plain_endpoint(self):
         self.write("d.toml", '[[step]]\nrun = "true"\n')
-        self.assertIn("rediss://", self.drill("run", "d.toml", "--endpoint", "redis://h", "--tls", "--yes", code=2).stderr)
+        self.assertIn(
+            "rediss://", self.drill("run", "d.toml", "--endpoint", "redis://h", "--tls", "--yes", code=2).stderr
+        )
 
     def test_options_for_tls_do_not_go_with_a_plain_listener_elsewhere(self):
         proxy = self.proxy(self.pool(self.secured()))
@@ -454,10 +576,19 @@ class Commands(TlsTest, DrillCommandTest):
         class Forger(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
         forger = self.enterContext(http.server.HTTPServer((HOST, 0), Forger))
         threading.Thread(target=forger.handle_request, daemon=True).start()
-        done = run(QUORATE, "backup", self.path("saved"), "--admin", f"{HOST}:{forger.server_port}",
-                   "--cacert", self.ca.ca, env=self.env)
+        done = run(
+            QUORATE,
+            "backup",
+            self.path("saved"),
+            "--admin",
+            f"{HOST}:{forger.server_port}",
+            "--cacert",
+            self.ca.ca,
+            env=self.env,
+        )
         self.assertIn("192.0.2.1:6379 has no TLS", done.stderr)
 
     @slow

@@ -9,8 +9,10 @@ from kombu.exceptions import OperationalError
 
 part, _, *addresses = sys.argv[1:]
 app = Celery(broker=";".join(f"sentinel://:{os.environ['PASSWORD']}@{one}" for one in addresses))
-app.conf.broker_transport_options = {"master_name": "mymaster",
-                                     "sentinel_kwargs": {"password": os.environ.get("SENTINEL_PASSWORD")}}
+app.conf.broker_transport_options = {
+    "master_name": "mymaster",
+    "sentinel_kwargs": {"password": os.environ.get("SENTINEL_PASSWORD")},
+}
 
 
 @app.task(name="count")

@@ -15,9 +15,14 @@ from django.conf import settings  # noqa: E402
 BACKEND, LOCATION = {
     "django-RedisCache": ("django.core.cache.backends.redis.RedisCache", f"redis://{HOST}:{PORT}/0"),
     "django-redis": ("django_redis.cache.RedisCache", f"redis://{HOST}:{PORT}/0"),
-    "django-PyMemcacheCache": ("django.core.cache.backends.memcached.PyMemcacheCache", f"{HOST}:{PORT}")}[NAME]
-settings.configure(SECRET_KEY="trial", ALLOWED_HOSTS=["*"], USE_I18N=False,
-                   CACHES={"default": {"BACKEND": BACKEND, "LOCATION": LOCATION}})
+    "django-PyMemcacheCache": ("django.core.cache.backends.memcached.PyMemcacheCache", f"{HOST}:{PORT}"),
+}[NAME]
+settings.configure(
+    SECRET_KEY="trial",
+    ALLOWED_HOSTS=["*"],
+    USE_I18N=False,
+    CACHES={"default": {"BACKEND": BACKEND, "LOCATION": LOCATION}},
+)
 django.setup()
 
 from django.contrib.sessions.backends.cache import SessionStore  # noqa: E402
@@ -26,8 +31,13 @@ from django.http import HttpResponse  # noqa: E402
 from django.test import RequestFactory  # noqa: E402
 from django.views.decorators.cache import cache_page  # noqa: E402
 
-VALUES = {"small": TEXT, "number": 17, "empty": b"", "rows": [f"{TEXT} {number}" for number in range(200)],
-          "large": TEXT * 20_000}
+VALUES = {
+    "small": TEXT,
+    "number": 17,
+    "empty": b"",
+    "rows": [f"{TEXT} {number}" for number in range(200)],
+    "large": TEXT * 20_000,
+}
 
 
 def clear():
@@ -56,7 +66,12 @@ def set_many_and_get_many():
 
 
 def touch_and_has_key():
-    return cache.touch("rows", 600) and cache.touch("rows", None) and cache.has_key("rows") and cache.get("rows") == VALUES["rows"]
+    return (
+        cache.touch("rows", 600)
+        and cache.touch("rows", None)
+        and cache.has_key("rows")
+        and cache.get("rows") == VALUES["rows"]
+    )
 
 
 def delete_and_delete_many():
@@ -113,9 +128,22 @@ def lock():
 
 
 print("version:", importlib.metadata.version(NAME if NAME == "django-redis" else "django"))
-for operation in (clear, set_and_get, add, get_or_set, set_many_and_get_many, touch_and_has_key, delete_and_delete_many,
-                  incr, decr, concurrent_incr, incr_version, sessions, pages,
-                  *((keys_and_delete_pattern, lock) if NAME == "django-redis" else ())):
+for operation in (
+    clear,
+    set_and_get,
+    add,
+    get_or_set,
+    set_many_and_get_many,
+    touch_and_has_key,
+    delete_and_delete_many,
+    incr,
+    decr,
+    concurrent_incr,
+    incr_version,
+    sessions,
+    pages,
+    *((keys_and_delete_pattern, lock) if NAME == "django-redis" else ()),
+):
     try:
         print(f"works: {operation.__name__}" if operation() else f"fails: {operation.__name__}: a wrong result")
     except Exception as error:  # pylint: disable=broad-except

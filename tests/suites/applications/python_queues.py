@@ -36,6 +36,7 @@ def note_what_pops_return(number_of):
             if reply:
                 note(number_of(reply[1]), FILE + ".received")
         return reply
+
     redis.Connection.send_command = send_and_note
     redis.Redis.parse_response = parse_and_note
 
@@ -56,16 +57,17 @@ def run_celery():
 
     app = celery.Celery("queues", broker=URL)
     # The times are short, so that a job that a worker has fetched and dropped comes back soon.
-    app.conf.broker_transport_options = {"global_keyprefix": PREFIX, "visibility_timeout": 2,
-                                         "unacked_mutex_expire": 2}
+    app.conf.broker_transport_options = {"global_keyprefix": PREFIX, "visibility_timeout": 2, "unacked_mutex_expire": 2}
     app.conf.task_acks_late = True
     task = app.task(name="note")(note)
     if ROLE == "add":
-        add_for_ever(lambda number: task.apply_async([number], task_id=str(number)),
-                     (redis.RedisError, kombu.exceptions.OperationalError), 0.01)
+        add_for_ever(
+            lambda number: task.apply_async([number], task_id=str(number)),
+            (redis.RedisError, kombu.exceptions.OperationalError),
+            0.01,
+        )
     note_what_pops_return(lambda message: json.loads(message)["headers"]["id"])
-    app.worker_main(["worker", "--pool=solo", "--loglevel=warning", "--without-mingle",
-                     "--without-gossip"])
+    app.worker_main(["worker", "--pool=solo", "--loglevel=warning", "--without-mingle", "--without-gossip"])
 
 
 def run_rq():
@@ -73,8 +75,9 @@ def run_rq():
 
     queue = rq.Queue(connection=redis.Redis.from_url(URL))
     if ROLE == "add":  # a worker forks for each job, so it is slower than the others
-        add_for_ever(lambda number: queue.enqueue("python_queues.note", number, job_id=str(number)),
-                     redis.RedisError, 0.05)
+        add_for_ever(
+            lambda number: queue.enqueue("python_queues.note", number, job_id=str(number)), redis.RedisError, 0.05
+        )
     note_what_pops_return(int)
     rq.Worker([queue], connection=queue.connection).work(logging_level="WARNING")
 

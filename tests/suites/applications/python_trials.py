@@ -40,9 +40,12 @@ def try_celery():
         return sum(numbers)
 
     with start_worker(app, perform_ping_check=False, loglevel="error", queues=["celery", "other"]):
-        results = [double.apply_async([number], countdown=0.2 if number == 2 else None,
-                                      queue="other" if number % 2 else "celery")
-                   for number in NUMBERS]
+        results = [
+            double.apply_async(
+                [number], countdown=0.2 if number == 2 else None, queue="other" if number % 2 else "celery"
+            )
+            for number in NUMBERS
+        ]
         expect([result.get(timeout=20) for result in results], DOUBLED)
         expect(len(app.control.ping(timeout=20, limit=1)), 1)
         if SETTINGS.get("chords"):
@@ -64,8 +67,10 @@ def try_rq():
 
 def try_django_redis():
     from django.conf import settings
-    settings.configure(SECRET_KEY="trial", CACHES={
-        "default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": URL}})
+
+    settings.configure(
+        SECRET_KEY="trial", CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": URL}}
+    )
     from django.contrib.sessions.backends.cache import SessionStore
     from django.core.cache import cache
 
@@ -94,8 +99,7 @@ def try_flask_caching():
     import flask
     import flask_caching
 
-    cache = flask_caching.Cache(flask.Flask("trial"),
-                                config={"CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": URL})
+    cache = flask_caching.Cache(flask.Flask("trial"), config={"CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": URL})
     calls = []
 
     @cache.memoize()
@@ -117,8 +121,10 @@ def try_limits():
     import limits
 
     storage = limits.storage.storage_from_string(URL)
-    for strategy, rate in ((limits.strategies.FixedWindowRateLimiter, "2/hour"),
-                           (limits.strategies.MovingWindowRateLimiter, "2/day")):
+    for strategy, rate in (
+        (limits.strategies.FixedWindowRateLimiter, "2/hour"),
+        (limits.strategies.MovingWindowRateLimiter, "2/day"),
+    ):
         limiter, limit = strategy(storage), limits.parse(rate)
         for number in NUMBERS:
             expect([limiter.hit(limit, str(number)) for _ in range(3)], [True, True, False])
