@@ -80,6 +80,7 @@ class Separation(UsersTest):
 
     def test_one_user_has_one_connection(self):
         proxy, server = self.serve("none", users=users("app"))
+        wait_until(lambda: proxy.metric("quorate_backend_connections") == 1, "the worker's connection")
         with Resp(server.address) as direct:
             before = direct.ask("CLIENT", "ID")
             self.assertIsNone(self.login(proxy, "app").ask("GET", "app:k"))
