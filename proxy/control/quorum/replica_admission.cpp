@@ -195,7 +195,8 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
     if ((has_evicted || follows) && backend.incarnation && !is_other) {
       output =
           propose(input, backend, cluster::DismissBackend{backend.serial, backend.incarnation});
-    } else if (twin.empty() && is_other) {
+    } else if (is_other && duplicate_of(map, backend, result, false).empty()) {
+      // The run_id is noted although the data is in doubt: it keeps the twin from emptying it.
       output = propose(input, backend,
                        cluster::NoteIdentity{backend.serial, backend.run_id, who.process});
     } else if (twin.empty() && refusal.empty() && !waits) {

@@ -6,11 +6,13 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "backends/redis/placement_guard.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
+#include "proxy/control/quorum/replica_admission.h"
 #include "proxy/control/release/release_plan.h"
 #include "proxy/control/shards/cache_command.h"
 #include "proxy/control/shards/forgery.h"
@@ -56,6 +58,32 @@ TEST_CASE("a repair deletes a foreign mark only if that is certainly forged") {
     const bool is_forged = was_unmarked && shows_claim && !is_claimed && !has_newer_generation;
     CHECK(repair_of(map, backend, seen).count() == (is_forged ? 1 : 0));
   });
+}
+
+TEST_CASE("unmarked data at two backends' addresses is admitted for neither, whichever is first") {
+  cluster::ClusterMap map = cache_map();
+  map.pools.begin()->second.spec.consistency = cluster::Consistency::kQuorum;
+  cluster::Backend& lower = map.backends.begin()->second;
+  cluster::Backend& higher = map.backends.rbegin()->second;
+  const auto check = [&](const cluster::Backend& backend) {
+    ReplicaAdmission admission([] { return cluster::Nonce{1, 1}; });
+    return admission.on_result(
+        {map, true, [](cluster::BackendSerial) { return true; }},
+        {.backend = backend.serial,
+         .who = {.run_id = "new", .process = "new", .keys = 9, .all_keys = 9},
+         .marker = "of a former incarnation"});
+  };
+  lower.run_id = "old";
+  higher.run_id = "new";
+  const auto noted = check(lower).proposal;
+  CHECK((noted && std::holds_alternative<cluster::NoteIdentity>(*noted)));
+
+  lower.run_id = "new";
+  for (const cluster::Backend* backend : {&lower, &higher}) {
+    const ReplicaAdmission::Output output = check(*backend);
+    CHECK((!output.task && !output.proposal));
+    CHECK(output.new_refusal.starts_with("is the same server as"));
+  }
 }
 
 TEST_CASE(
