@@ -44,11 +44,12 @@ std::string share_text(double share) {
 }
 
 std::string slots_text(uint32_t slots) {
-  return slots == cluster::kSlots ? kAllKeys : share_text(double{1} * slots / cluster::kSlots);
+  return slots == cluster::kSlots ? kAllKeysText : share_text(double{1} * slots / cluster::kSlots);
 }
 
 std::string refusal_text(const std::string& keys) {
-  return keys == kAllKeys ? "refuses all writes and reads" : "refuses writes and reads of " + keys;
+  return keys == kAllKeysText ? "refuses all writes and reads"
+                              : "refuses writes and reads of " + keys;
 }
 
 }  // namespace quorate::control

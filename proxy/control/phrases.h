@@ -23,10 +23,10 @@ std::string latency_text(double microseconds);
 /// Returns "a, b and c", or "a, b, c and 5 more".
 std::string listed(const std::vector<std::string>& names);
 
-inline constexpr const char* kAllKeys = "all keys";
+inline constexpr const char* kAllKeysText = "all keys";
 /// Returns "about 34 % of the keys" for a share from 0 to 1.
 std::string share_text(double share);
-/// Returns the share of a quorum pool's keys that so many slots have, or kAllKeys.
+/// Returns the share of a quorum pool's keys that so many slots have, or kAllKeysText.
 std::string slots_text(uint32_t slots);
 /// Returns "refuses writes and reads of …", given one of the texts above.
 std::string refusal_text(const std::string& keys);

@@ -55,7 +55,7 @@ void assess_keys(const Situation& situation, const relay::PoolPlan& pool,
       {{.kind = IncidentKind::kEncryptionKeyMissing,
         .severity = Severity::kDown,
         .pool = pool.name,
-        .what = prefixes.front() == "''" ? refusal_text(kAllKeys)
+        .what = prefixes.front() == "''" ? refusal_text(kAllKeysText)
                                          : "refuses keys that begin with " + listed(prefixes),
         .why =
             fmt::format("encrypt_keys lacks the key{} {}", ids.size() == 1 ? "" : "s", listed(ids)),
@@ -78,7 +78,7 @@ void assess_minimum_stages(const Situation& situation, const relay::PoolPlan& po
   if (!refuses) std::ranges::for_each(pool.kept_prefixes, add);
   if (prefixes.empty()) return;
   const std::string keys =
-      prefixes.front() == "''" ? kAllKeys : "keys that begin with " + listed(prefixes);
+      prefixes.front() == "''" ? kAllKeysText : "keys that begin with " + listed(prefixes);
   const bool can_convert = !pool.distrusts_backends();
   findings.push_back(
       {{.kind = IncidentKind::kEncryptionNotApplied,

@@ -72,7 +72,8 @@ bool PoolAssessment::is_served() {
     const bool serves = !backends_.empty();
     Incident& incident =
         add(IncidentKind::kDiscovery, serves ? Severity::kDegraded : Severity::kDown,
-            serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeys), Ids())
+            serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeysText),
+            Ids())
             .incident;
     incident.why = dns->second;
     incident.advice = "repair the DNS records; to test them";
@@ -85,7 +86,7 @@ bool PoolAssessment::is_served() {
   Finding& finding =
       add(pool_.follows_servers ? IncidentKind::kDiscovery : IncidentKind::kNotServed,
           has_servers ? Severity::kDegraded : Severity::kDown,
-          has_servers ? "would not notice a failover" : refusal_text(kAllKeys), Ids());
+          has_servers ? "would not notice a failover" : refusal_text(kAllKeysText), Ids());
   Incident& incident = finding.incident;
   incident.why = problem->second;
   if (pool_.follows_servers) {
@@ -163,7 +164,7 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t node) const {
 std::string PoolAssessment::keys_text(const std::set<size_t>& nodes) {
   Ids servers;
   for (const size_t node : nodes) servers.insert(pool_.nodes[node]);
-  if (std::ranges::includes(servers, pool_.holders)) return kAllKeys;
+  if (std::ranges::includes(servers, pool_.holders)) return kAllKeysText;
   const std::vector<double>& shares = shares_.of(pool_);
   double share = 0;
   for (const size_t node : nodes) share += shares[node];

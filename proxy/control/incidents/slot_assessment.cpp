@@ -286,7 +286,8 @@ bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
 }
 
 void PoolAssessment::refuse_for_mac_key() {
-  Finding& finding = add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeys), Ids());
+  Finding& finding =
+      add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeysText), Ids());
   finding.certainty = Certainty::kAgreed;
   Incident& incident = finding.incident;
   incident.why = "the proxy's file lacks the pool's mac_key, whose id is " +

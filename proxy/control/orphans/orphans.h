@@ -46,8 +46,7 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
 
 /// Returns why nothing may be deleted on `server`, or nullopt: it is also one of `others`, or that
 /// cannot be ruled out. `identify` returns a text that is the same for all addresses of a server,
-/// or
-/// "" if the server gives none.
+/// or "" if the server gives none.
 std::optional<std::string> refusal_by_alias(
     const relay::BackendPlan& server, const std::vector<ServerInUse>& others,
     cluster::Protocol protocol,
