@@ -39,6 +39,8 @@ PYTHON := /usr/bin/python3 -B
 RELEASE := conf/cmake/build release
 SIMULATIONS := $(sort $(patsubst tests/simulation/%/main.cpp,%,$(wildcard tests/simulation/*/main.cpp)))
 BENCHMARKS := $(sort $(patsubst bench/%/__main__.py,%,$(wildcard bench/*/__main__.py)))
+# Only the command line sets NAME. Some shells export one.
+NAME :=
 # $(call name,DEFAULT,CHOICES) is NAME or the default. Another name stops make.
 name = $(or $(filter $(or $(NAME),$1),$2),$(error NAME takes one of: $2))
 MEASURE := --build build --mode $(or $(BENCH),full)

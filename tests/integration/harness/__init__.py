@@ -687,4 +687,7 @@ def main(module=None):
                 yield one
 
     runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=_Sentences)
-    sys.exit(not runner.run(unittest.TestSuite(chosen(suite))).wasSuccessful())
+    cases = list(chosen(suite))
+    if words and not cases:
+        sys.exit(f"no case has one of these words in its name: {', '.join(words)}")
+    sys.exit(not runner.run(unittest.TestSuite(cases)).wasSuccessful())
