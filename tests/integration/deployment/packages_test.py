@@ -185,7 +185,7 @@ class Packages(PackageTest):
         root = self.must(*buildah, "mount", self.must(*buildah, "from", "--pull-never", name).strip()).strip()
         self.assertEqual(os.stat(f"{root}/var/lib/quorate").st_uid, USER)
         if is_optimized():
-            self.assertLessEqual(size_of(root), 22 << 20)  # the libraries vary with Debian's updates
+            self.assertLessEqual(size_of(root), 24 << 20)  # the libraries vary with Debian's updates
 
         server = self.redis()
         text, address = on_loopback(read(root, "etc/quorate/quorate.toml"), server)

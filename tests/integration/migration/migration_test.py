@@ -191,7 +191,6 @@ class Changes(MigrationTest):
             self.assertEqual(self.missing(a, 2000), [])
         self.assertEqual(self.wait_for_end(a)["attempts"], 1)
 
-    @slow
     def test_keys_and_fields_keep_their_time_to_live_at_a_target_with_another_clock(self):
         first = self.shard_server(program=newer_redis("7.4"))
         (a,) = self.found_with_nodes([[first]])

@@ -63,7 +63,7 @@ KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
     : site_(site),
       nodes_(nodes),
       retry_policy_(retry_policy),
-      reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::string(); }}),
+      reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::nullopt; }}),
       counts_(counts) {
   for (auto& [index, node] : nodes_) {
     facts_[index] = {
