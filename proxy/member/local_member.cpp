@@ -173,7 +173,7 @@ void LocalMember::demote() {
 }
 
 void LocalMember::refuse_peers() {
-  const std::string reason = refusal_of_stopped(stopped_.value_or(base::Error()).kind);
+  std::optional<std::string> reason = refusal_of_stopped(stopped_.value_or(base::Error()).kind);
   peer::Local local;
   local.hello.cluster = settings_.name;
   local.hello.name = settings_.member;
