@@ -10,7 +10,7 @@ if(CCACHE AND NOT QUORATE_PCH)
        ${CCACHE})
 endif()
 
-# gcc collects its garbage from 1 GiB on. A unit needs that much memory in any case.
+# gcc collects its garbage from 1 GiB on. A large unit needs that much memory in any case.
 if(QUORATE_UNITS)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 endif()
