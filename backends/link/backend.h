@@ -29,7 +29,7 @@
 #include "backends/link/injected_fault.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
-#include "backends/link/renewal.h"
+#include "backends/link/reconnect_limit.h"
 #include "consensus/base/random.h"
 
 namespace quorate::link {
@@ -267,7 +267,7 @@ class Backend {
   void forget_closed(base::Instant now);
 
   BackendCounters counters;
-  Renewal renewal;
+  ReconnectLimit reconnects;
   Waiters waiters;
   KnownDatabases databases;
   std::string server_version;     ///< from a handshake; empty until known
@@ -282,8 +282,8 @@ class Backend {
   bool has_requests_in_doubt = false;
   bool is_busy_late =
       false;  ///< redis: busy-reply-threshold is above its default; from a handshake
-  bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
-  base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
+  bool refuses_echo = false;              ///< redis: sync markers take the form that needs no ECHO
+  base::Instant may_refuse_echo_until{};  ///< redis: a sync marker got -BUSY or -LOADING lately
   /// redis: the latest refusal that no script can have written (relay/backends/script_errors.h)
   ErrorCode refusal = ErrorCode::kOther;
   base::Instant refused_at{};

@@ -37,7 +37,7 @@ void Link::close(base::ChunkPool& pool) {
   pendings_.clear();
   trim();
   popped_ = 0;
-  fences = {};
+  sync = {};
   carry.release();
   answered_ = 0;
   framer.on_closed();

@@ -21,11 +21,11 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/counters.h"
-#include "backends/link/fence_state.h"
 #include "backends/link/pending.h"
 #include "backends/link/reply_framer.h"
 #include "backends/link/request_queue.h"
 #include "backends/link/selection.h"
+#include "backends/link/sync_state.h"
 #include "consensus/base/ring_buffer.h"
 
 namespace quorate::link {
@@ -201,10 +201,10 @@ class Link : public Channel {
     ++popped_;
     partly_delivered_ = false;
   }
-  /// Removes the first fence in flight after its reply is complete.
-  void pop_fence() {
-    answered_ = fences.in_flight.front().end;
-    fences.in_flight.pop_front();
+  /// Removes the first sync marker in flight after its reply is complete.
+  void pop_sync_marker() {
+    answered_ = sync.in_flight.front().end;
+    sync.in_flight.pop_front();
   }
   /// Returns the number of Pendings that this connection has had. The number wraps, as popped()
   /// does.
@@ -244,9 +244,9 @@ class Link : public Channel {
   [[gnu::always_inline]] ReadResult next_piece(ReplyPiece& piece) {
     if (framer.next_plain_reply(piece)) [[likely]]
       return ReadResult::kPiece;
-    // The replies to the handshake and to fences are RESP even on a link for MONITOR.
+    // The replies to the handshake and to sync markers are RESP even on a link for MONITOR.
     const bool as_lines =
-        framer.expects_lines() && state_ == LinkState::kReady && fences.in_flight.empty();
+        framer.expects_lines() && state_ == LinkState::kReady && sync.in_flight.empty();
     return framer.scan_piece(piece, as_lines);
   }
   /// Carries the unread bytes over to the next read, and frees the answered requests.
@@ -292,7 +292,7 @@ class Link : public Channel {
   ReplyFramer framer;
   LinkTimes times;
   RedisLinkState redis;
-  FenceState fences;
+  SyncState sync;
   base::RingBuffer<base::SlabId> waiters;  ///< a shared link: the sessions that wait for room
 
  private:

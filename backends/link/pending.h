@@ -34,7 +34,7 @@ struct Pending {
   /// The request may block on the server until `arrival` (kNever: without a limit). The timeout
   /// starts only then, and the request's latency is not recorded.
   bool is_blocking : 1 = false;
-  bool needs_fences : 1 = false;   ///< the form is unknown, so a retry needs fences too
+  bool needs_sync : 1 = false;     ///< the form is unknown, so a retry needs sync markers too
   bool needs_no_acks : 1 = false;  ///< the keys are "async", in a pool that also has "all"
   /// A client's script may have written the errors in the reply (relay/backends/script_errors.h).
   bool runs_script : 1 = false;

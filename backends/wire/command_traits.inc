@@ -21,7 +21,7 @@
 //                 kText    a status or a string      kOkOrOld    a status; a string with options
 //   quorum      The QuorumClass in a quorum pool. kUnsupported is always safe.
 //   forms       The calls that are known to get exactly one reply (known_forms.h). Other calls work
-//               too, but are sent between fences. kNeverKnown is always safe.
+//               too, but are sent between sync markers. kNeverKnown is always safe.
 //                 kNoOptions       only the call with the fewest arguments
 //                 kOnlyData        any number of keys, members or names
 //                 options(N, "…")  the listed options, from argument N on (the name is argument 0)

@@ -1,5 +1,5 @@
 // The forms of Redis commands that are known to get exactly one reply, and the types of that
-// reply. Only these forms share a backend connection without fences
+// reply. Only these forms share a backend connection without sync markers
 // (proxy/relay/backends/reply_guard.h).
 //
 // The forms come from command_traits.inc. A form is unknown if the name or any option is not listed

@@ -160,7 +160,7 @@ def write(folder, kept):
         {
             "commands": ("Commands", lambda _, it: table(it.commands)),
             "fills": (
-                "Reads that each start a fill of the near cache, which has fences",
+                "Reads that each start a fill of the near cache, which has sync markers",
                 lambda _, it: table(it.fills),
             ),
         },

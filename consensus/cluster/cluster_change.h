@@ -383,7 +383,8 @@ struct AdvanceRollout {
 
 // ---- Byzantine pools.
 
-/// Sets Pool::gc_watermarks of slots that their owner has renewed, and raises their configuration.
+/// Sets Pool::gc_watermarks of slots that their owner has rewritten, and raises their
+/// configuration.
 struct RaiseGcWatermarks {
   struct Slot {
     uint16_t slot = 0;

@@ -97,37 +97,37 @@ Reconfiguration::Fate Reconfiguration::fate_of(const ClusterMap& map, const Pool
 RebalanceStatus Reconfiguration::rebalance_status_of(const ClusterMap& map, const Pool& pool) {
   const auto& places = places_of(map, pool);
   const auto answers = [](BackendSerial) { return true; };
-  RebalanceStatus motion;
+  RebalanceStatus rebalance;
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool == pool.serial) motion.backends[serial];
+    if (backend.pool == pool.serial) rebalance.backends[serial];
   }
   for (const SlotRun& run : pool.slots) {
     const SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
     for (const SlotReplicas::Place& place : replica_set.all()) {
-      if (place.backend != BackendSerial{}) motion.backends[place.backend].held += run.count;
+      if (place.backend != BackendSerial{}) rebalance.backends[place.backend].held += run.count;
     }
     if (run.phase == SlotPhase::kJoint) {
       for (const SlotReplicas::Place& place : pool.replica_sets[run.next].all()) {
         if (place.backend == BackendSerial{} || replica_set.contains(place.backend)) continue;
-        motion.backends[place.backend].arriving += run.count;
+        rebalance.backends[place.backend].arriving += run.count;
       }
     }
     const bool is_served =
         run.owner != SessionId{} && is_able(map, replica_set) &&
         (run.phase == SlotPhase::kStable || is_able(map, pool.replica_sets[run.next]));
-    if (!is_served) motion.unserved += run.count;
+    if (!is_served) rebalance.unserved += run.count;
     for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
-      for (const BackendSerial serial : places[slot]) ++motion.backends[serial].wanted;
+      for (const BackendSerial serial : places[slot]) ++rebalance.backends[serial].wanted;
       switch (fate_of(map, pool, run, places[slot], answers)) {
-        case Fate::kInPlace: ++motion.slots.in_place; break;
-        case Fate::kMoving: ++motion.slots.moving; break;
-        case Fate::kWaiting: ++motion.slots.waiting; break;
-        case Fate::kHeld: ++motion.slots.held; break;
-        case Fate::kFrozen: ++motion.slots.frozen; break;
+        case Fate::kInPlace: ++rebalance.slots.in_place; break;
+        case Fate::kMoving: ++rebalance.slots.moving; break;
+        case Fate::kWaiting: ++rebalance.slots.waiting; break;
+        case Fate::kHeld: ++rebalance.slots.held; break;
+        case Fate::kFrozen: ++rebalance.slots.frozen; break;
       }
     }
   }
-  return motion;
+  return rebalance;
 }
 
 std::vector<Change> Reconfiguration::next(const ClusterMap& map, const Pool& pool,

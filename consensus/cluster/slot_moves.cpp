@@ -388,7 +388,7 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   for (SlotRun& slot : slots) {
     if (!is_frozen(pool, slot)) continue;
     ++slot.configuration;
-    // The replicas that are left may have missed a renewal. Their values must not count as deleted.
+    // The replicas that are left may have missed a rewrite. Their values must not count as deleted.
     if (!pool.gc_watermarks.empty()) pool.gc_watermarks[slot.first] = {};
     SlotReplicas replica_set =
         left_of(pool.replica_sets[slot.replica_set], change.returned, slot.configuration);

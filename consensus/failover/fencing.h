@@ -11,9 +11,9 @@
 // worker that can use the server knows the change.
 //
 // The primary is fenced while Shard::is_fencing. A former primary is fenced while
-// ManagedServer::fence, and refuses writes meanwhile (upkeep.h). It loses *all* connections with an
-// older view, and is not in sync before that. The network may still hold a write for such a
-// connection, which its worker has sent again to the new primary.
+// ManagedServer::fence, and refuses writes meanwhile (managed_servers.h). It loses *all*
+// connections with an older view, and is not in sync before that. The network may still hold a
+// write for such a connection, which its worker has sent again to the new primary.
 #pragma once
 
 #include <map>

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "consensus/cluster/failover_mutation.h"
-#include "consensus/failover/upkeep.h"
+#include "consensus/failover/managed_servers.h"
 
 namespace quorate::failover {
 namespace {

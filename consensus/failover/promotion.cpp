@@ -10,8 +10,8 @@
 #include "consensus/failover/admission.h"
 #include "consensus/failover/data_order.h"
 #include "consensus/failover/in_sync_replicas.h"
+#include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
-#include "consensus/failover/upkeep.h"
 
 namespace quorate::failover {
 namespace {

@@ -6,7 +6,7 @@
 #include "consensus/base/error.h"
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
-#include "consensus/failover/upkeep.h"
+#include "consensus/failover/managed_servers.h"
 
 namespace quorate::failover {
 namespace {

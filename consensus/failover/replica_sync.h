@@ -1,8 +1,8 @@
 // ReplicaSync: makes the idle servers of a shard its replicas, one at a time.
 //
 //   admitted ─► SetShard: joining ─► SetReplicaPassword at the primary ─► ReplicaOf ─► link up
-//            ─► ForgetPassword (upkeep.h) ─► five quick acks ─► SetShard: awaited, in a new view
-//            ─► in sync (in_sync_replicas.h)
+//            ─► ForgetPassword (managed_servers.h) ─► five quick acks ─► SetShard: awaited,
+//               in a new view ─► in sync (in_sync_replicas.h)
 //
 // A join overwrites the server. So a server with the shard's data must refuse writes first, and
 // writes that it has taken outside the shard are recorded and read back.

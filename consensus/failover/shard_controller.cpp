@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
-#include "consensus/failover/upkeep.h"
 
 namespace quorate::failover {
 namespace {

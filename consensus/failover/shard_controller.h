@@ -1,7 +1,7 @@
 // ShardController: the failover of one shard. It asks its parts in the order of urgency: who is the
 // primary (Switchover, Promotion), who is waited for (InSyncReplicas), the mark
-// (MarkKeeper), the servers' state (upkeep.h), who joins (ReplicaSync), and which proxies must be
-// kept out (Fencing). All parts begin anew with each primary term.
+// (MarkKeeper), the servers' state (managed_servers.h), who joins (ReplicaSync), and which proxies
+// must be kept out (Fencing). All parts begin anew with each primary term.
 #pragma once
 
 #include <functional>

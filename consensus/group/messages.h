@@ -138,13 +138,13 @@ struct Propose {
 };
 
 /// Reports consecutive failures of the observer's client traffic at a backend.
-struct Traffic {
+struct FailureReport {
   BackendSerial backend{};
   uint32_t failures = 0;
 };
 
 /// An observer sends its HealthSummary whenever that changes, if the voter knows cluster version 3.
-using ObserverMessage = std::variant<Subscribe, Confirm, Propose, Traffic, HealthSummary>;
+using ObserverMessage = std::variant<Subscribe, Confirm, Propose, FailureReport, HealthSummary>;
 
 // ---- From a voter to its observer.
 

@@ -66,7 +66,8 @@ void ObserverCore::State::send(const ObserverMessage& message) {
 void ObserverCore::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row,
                                      Instant now) {
   now_ = now;
-  if (link_ == Link::kOpen && failures_in_a_row > 0) send(Traffic{backend, failures_in_a_row});
+  if (link_ == Link::kOpen && failures_in_a_row > 0)
+    send(FailureReport{backend, failures_in_a_row});
 }
 
 void ObserverCore::State::request(RequestId id, Request what, Instant now) {

@@ -167,7 +167,7 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
     } else if (auto* health = std::get_if<HealthSummary>(&*message)) {
       feed_.on_health(connection, rights_.filter(connection, std::move(*health), map_));
     } else {
-      detector_.on_traffic(std::get<Traffic>(*message).backend, now);
+      detector_.on_traffic(std::get<FailureReport>(*message).backend, now);
     }
   }
   if (!fine) note(EventKind::kProtocol, "an observer sent an invalid message");

@@ -195,7 +195,7 @@ DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, c
     case relay::Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
-  const relay::Fenced fenced(relay_.fences, *link, has_odd_topic(request_));
+  const relay::SyncScope checked(relay_.sync_markers, *link, has_odd_topic(request_));
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());
   if (replicas_.wants(request_.loud == BinaryOpcode::kGet || request_.loud == BinaryOpcode::kGetK))
       [[unlikely]]

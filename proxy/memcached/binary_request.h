@@ -27,7 +27,7 @@ inline bool names_item(const wire::BinaryRequest& request) {
          request.loud != kSaslStep;
 }
 
-/// Returns true for a STAT whose topic is not known to give a plain reply. It needs fences.
+/// Returns true for a STAT whose topic is not known to give a plain reply. It needs sync markers.
 inline bool has_odd_topic(const wire::BinaryRequest& request) {
   return request.loud == wire::BinaryOpcode::kStat && !wire::is_plain_stats_topic(request.key);
 }

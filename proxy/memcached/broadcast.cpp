@@ -33,12 +33,11 @@ relay::Join& Broadcast::open(Session& session, relay::JoinKind kind, bool is_wri
   return join;
 }
 
-void Broadcast::send(Session& session, relay::Join& join, std::string_view bytes,
-                     bool needs_fences) {
+void Broadcast::send(Session& session, relay::Join& join, std::string_view bytes, bool needs_sync) {
   for (uint32_t i = 0; i < recipients_.size(); ++i) {
     link::Link* link = recipients_[i].link;
     if (link == nullptr) continue;
-    const relay::Fenced fenced(relay_.fences, *link, needs_fences);
+    const relay::SyncScope checked(relay_.sync_markers, *link, needs_sync);
     relay_.requests.append(*link, bytes);
     relay_.joins.forward_fragment(session, *link, join, i, join.is_write);
   }

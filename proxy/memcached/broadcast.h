@@ -27,7 +27,7 @@ class Broadcast {
 
   /// Returns a new join for the replies. REQUIRES: pick() returned kLink.
   relay::Join& open(Session& session, relay::JoinKind kind, bool is_write, bool is_silent);
-  void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_fences);
+  void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_sync);
   /// Tells the replicas of every recipient, if the request is a write. REQUIRES: send() has run.
   void notify_replicas(CacheReplicas& replicas, const auto& request) const {
     for (const Recipient& one : recipients_) {

@@ -12,9 +12,10 @@
 // later refusal, or a lost backend, ends the list with a SERVER_ERROR. There is no timeout, because
 // the server is silent while it skips expired items or sleeps.
 //
-// Each connection serves only one list, for two reasons. First, a reused link gets a fence, and
-// memcached refuses metadump and mgdump if they arrive together with an earlier command. Second,
-// cachedump and mgdump print raw keys, so a line that looks like the end may be part of a key.
+// Each connection serves only one list, for two reasons. First, a reused link gets a sync marker,
+// and memcached refuses metadump and mgdump if they arrive together with an earlier command.
+// Second, cachedump and mgdump print raw keys, so a line that looks like the end may be part of a
+// key.
 #pragma once
 
 #include <string>

@@ -41,7 +41,7 @@ DispatchResult MetaCommands::send(Session& session, const wire::TextRequest& req
     case relay::Pick::kUnavailable: return replies_.refuse(session, backend, false);
     case relay::Pick::kLink: break;
   }
-  if (request.has_foreign_flag) link->fences.ran_unknown = true;
+  if (request.has_foreign_flag) link->sync.ran_unknown = true;
   relay::RequestTraits checked = traits_of(request);
   const char flag = flag_to_add(request);
   std::string_view bytes;

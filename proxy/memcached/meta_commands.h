@@ -2,7 +2,8 @@
 //
 // A meta reply has a key or an opaque only if the request asks for it. So this class adds such a
 // flag to the commands that return data, and the ReplyGuard checks and removes the flag. A command
-// with an unknown flag uses a lent connection, because its value could look like a fence's reply.
+// with an unknown flag uses a lent connection, because its value could look like a sync marker's
+// reply.
 #pragma once
 
 #include <string>

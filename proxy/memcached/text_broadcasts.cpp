@@ -64,7 +64,7 @@ bool render_text_stats(std::string_view topic, const std::vector<std::string_vie
 
 }  // namespace
 
-bool TextBroadcasts::needs_fences(const wire::TextRequest& request) {
+bool TextBroadcasts::needs_sync(const wire::TextRequest& request) {
   if (request.verb != TextVerb::kStats) return request.verb == TextVerb::kAdmin;
   std::string topic;
   for (const std::string_view word : request.words)
@@ -75,9 +75,9 @@ bool TextBroadcasts::needs_fences(const wire::TextRequest& request) {
 DispatchResult TextBroadcasts::send(Session& session, const wire::TextRequest& request,
                                     const char* frame) {
   const auto& nodes = relay_.pools[session.pool].plan->nodes;
-  const bool is_fenced = needs_fences(request);
-  // A lent connection would not hold the reply until the fence.
-  if (is_fenced && session.side != nullptr) return session::Wait::kAnswered;
+  const bool is_checked = needs_sync(request);
+  // A lent connection would not hold the reply until the sync marker.
+  if (is_checked && session.side != nullptr) return session::Wait::kAnswered;
   const bool is_reset = !request.words.empty() && request.words[0] == "reset";
   const bool adds_up = request.verb == TextVerb::kStats && !is_reset && nodes.size() != 1;
   const relay::JoinKind kind = adds_up ? relay::JoinKind::kTextStats : relay::JoinKind::kTextFirst;
@@ -91,7 +91,7 @@ DispatchResult TextBroadcasts::send(Session& session, const wire::TextRequest& r
   }
   relay::Join& join = broadcast.open(session, kind, may_write(request), request.noreply);
   if (!request.words.empty()) join.memory.keys = request.words[0];
-  broadcast.send(session, join, forwarded_form(request, frame, text_), is_fenced);
+  broadcast.send(session, join, forwarded_form(request, frame, text_), is_checked);
   broadcast.notify_replicas(replicas_, request);
   return kDone;
 }

@@ -18,7 +18,7 @@ class TextBroadcasts {
 
   /// Returns true if the command has words that are passed on unchecked, or if its reply shows raw
   /// keys. Such a command must use send() even in a pool with one backend.
-  static bool needs_fences(const wire::TextRequest& request);
+  static bool needs_sync(const wire::TextRequest& request);
   DispatchResult send(Session& session, const wire::TextRequest& request, const char* frame);
   /// Returns false if the backends' replies do not fit together. Writes the client's reply to
   /// `out`.

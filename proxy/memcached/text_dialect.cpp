@@ -341,7 +341,7 @@ DispatchResult TextDialect::to_any(Session& session, const char* frame) {
 DispatchResult TextDialect::to_all(Session& session, const char* frame) {
   if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
   const bool has_one_backend = relay_.pools[session.pool].plan->nodes.size() == 1;
-  if (has_one_backend && !TextBroadcasts::needs_fences(request_)) return to_any(session, frame);
+  if (has_one_backend && !TextBroadcasts::needs_sync(request_)) return to_any(session, frame);
   return relay_.tracer.trace(session, {frame, request_.size},
                              [&] { return broadcasts_.send(session, request_, frame); });
 }

@@ -30,7 +30,7 @@
 #include "proxy/quorum/answer_dispatcher.h"
 #include "proxy/quorum/byzantine/byzantine_validator.h"
 #include "proxy/quorum/byzantine/evidence.h"
-#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/slot_rewriter.h"
 #include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/executor.h"
@@ -186,7 +186,7 @@ class Coordinator final : private Operations::Listener,
   UnconfirmedTerms terms_;
   Evidence evidence_;
   ByzantineValidator byzantine_validator_;
-  Renewal renewal_;
+  SlotRewriter rewriter_;
 
   // The steps of an operation. They pass the operation to each other (executor.h).
   DirectReader direct_reader_;

@@ -43,7 +43,7 @@ class Executor {
   void make_plan(Operation& operation, std::string_view read_reply = {});
 
   void on_chosen(Operation& operation);
-  /// Tells the verdict on a write that was in doubt (ownership/settlement.h).
+  /// Tells the verdict on a write that was in doubt (ownership/in_doubt_writes.h).
   void end_query(Operation& query);
   /// Starts again without the cached state. REQUIRES: no replica can have accepted the proposal.
   void restart(Operation& operation);

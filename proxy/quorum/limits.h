@@ -201,11 +201,11 @@ inline constexpr uint8_t kLargestOutbidShift = 6;
 inline constexpr uint64_t kLargestOutbidStep = 16;
 /// The last server of a sweep gets at least this long to end its list.
 inline constexpr base::Duration kLastListTime = std::chrono::seconds(1);
-/// A slot is renewed if it has a tombstone for about so many values.
+/// A slot is rewritten if it has a tombstone for about so many values.
 inline constexpr uint32_t kValuesPerTombstone = 4;
-/// The shortest time between two renewals of a slot, as a multiple of Options::sweep_pause.
-inline constexpr int kRenewalPause = 6;
-/// The most slots that end their renewal at a time. Each of them needs a new term.
-inline constexpr uint32_t kRenewalsAtOnce = 256;
+/// The shortest time between two rewrites of a slot, as a multiple of Options::sweep_pause.
+inline constexpr int kRewritePause = 6;
+/// The most slots that end their rewrite at a time. Each of them needs a new term.
+inline constexpr uint32_t kRewritesAtOnce = 256;
 
 }  // namespace quorate::quorum::limits

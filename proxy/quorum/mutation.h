@@ -73,7 +73,7 @@ enum class Mutation : uint8_t {
   // Transactions.
   kCommitUnderAnyTerm,
   kRecoverWithoutWriting,
-  kRecoverWithoutRenewal,
+  kRecoverWithoutRewrite,
   kOutcomeBeforeRecovery,
   kOutcomeByFormerCoordinator,
   kEndAnyLock,
@@ -113,7 +113,7 @@ enum class Mutation : uint8_t {
   kNamesFromTwo,
   kMoveEndsThoughKeyFailed,
   kDropTombstonesEarly,
-  kSkipRenewal,
+  kSkipRewrite,
   // The acceptor (in the simulator's model).
   kNoFenceCheck,        // M2
   kNoBaseCheck,         // M3

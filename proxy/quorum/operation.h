@@ -73,7 +73,7 @@ struct Operation {
     bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
     Damage damage{};
     LateReads late_reads{};
-    End verdict = End::kUnknown;  ///< of a query, once the proposed state is chosen (settlement.h)
+    End verdict = End::kUnknown;  ///< of a query, once the proposed state is chosen
   };
   /// The progress of a sweep's check.
   struct Check {
@@ -119,7 +119,7 @@ struct Operation {
   std::string read_reply;
   std::string refusal;  ///< a server's error, without the leading '-'
   std::string reply;
-  std::string record;            ///< the write's tag and recorded reply, or empty (settlement.h)
+  std::string record;  ///< the write's tag and recorded reply, or empty (in_doubt_writes.h)
   std::string reply_if_applied;  ///< of a write in doubt; empty if it is not known
 
   void begin(Origin origin, uint64_t id, const redis::QuorumCommand& new_command) {

@@ -36,7 +36,7 @@ enum class End : uint8_t {
   // Only forwards have these outcomes. Both mean certainly not applied.
   kNotOwner,      ///< the receiver does not own the slot; the reply is the fence's "T:S"
   kNotDelivered,  ///< the connection is missing (empty reply) or full (any other reply)
-  // The outcomes of forwards that settlement.h adds.
+  // The outcomes of forwards that in_doubt_writes.h adds.
   kNotApplied,  ///< the write is not applied and never will be, so the sender may start it again
   kApplied,     ///< the answer to a query; the reply is the tag and the recorded reply, or kNoReply
   kInDoubt,     ///< the owner's term has ended; the reply is valid if the write is applied, or
@@ -44,7 +44,7 @@ enum class End : uint8_t {
 };
 inline constexpr std::string_view kNoReply = "?";
 
-/// How a write can be recognized in its key's meta (ownership/settlement.h).
+/// How a write can be recognized in its key's meta (ownership/in_doubt_writes.h).
 struct WriteIdentity {
   uint64_t request_id = 0;  ///< 0 if the write has no tag
   base::Version after{};    ///< the write has a higher version of the same term, or none
@@ -105,7 +105,7 @@ struct Output {
       kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
       kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
       kEndMove,             ///< the slot's new replicas have all its keys: EndMove
-      kRaiseWatermark,      ///< the slot is renewed (byzantine/renewal.h): RaiseGcWatermarks
+      kRaiseWatermark,  ///< the slot is rewritten (byzantine/slot_rewriter.h): RaiseGcWatermarks
     };
     Kind kind{};
     uint16_t slot = 0;

@@ -23,7 +23,7 @@ struct Proposal {
   enum class Kind : uint8_t {
     kCommand,  ///< the planned command, which runs on `base`
     kState,    ///< a whole state
-    kRenewal,  ///< only a new version for the state of `base`
+    kRewrite,  ///< only a new version for the state of `base`
   };
   /// Plan::kState: the progress of the runner's effects, which are in Operation::effects.
   enum class Effects : uint8_t { kNone, kKnown, kSent };

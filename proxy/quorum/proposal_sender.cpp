@@ -45,7 +45,7 @@ void ProposalSender::send(Operation& operation, uint8_t replica) {
   delta.version = proposal.version;
   delta.base = proposal.base;
   delta.base_type = proposal.base_type;
-  if (proposal.kind == Proposal::Kind::kRenewal) {
+  if (proposal.kind == Proposal::Kind::kRewrite) {
     delta.expires_at_ms = operation.state.expires_at_ms;
     delta.body = acceptor::Body::kNothing;
     if (redis::looks_like_mark(operation.state.recorded)) delta.mark = operation.state.recorded;

@@ -120,10 +120,10 @@ void Proposer::propose_full(Operation& operation, Purpose purpose) {
   judge(operation);
 }
 
-void Proposer::propose_renewal(Operation& operation, const base::Version& base, ReplicaMask behind,
+void Proposer::propose_rewrite(Operation& operation, const base::Version& base, ReplicaMask behind,
                                Purpose purpose) {
   Proposal& proposal = operation.proposal;
-  proposal.kind = Proposal::Kind::kRenewal;
+  proposal.kind = Proposal::Kind::kRewrite;
   proposal.is_state_known = false;
   proposal.base = base;
   proposal.base_type = operation.state.type;
@@ -165,7 +165,7 @@ void Proposer::propose_state(Operation& operation, Purpose purpose) {
   if (operation.state.form != acceptor::Form::kParts) return propose_full(operation, purpose);
   const ReplicaMask behind = operation.behind();
   const ReplicaMask staged = proposal.staged;
-  propose_renewal(operation, proposal.version, behind, purpose);
+  propose_rewrite(operation, proposal.version, behind, purpose);
   proposal.staged = staged;  // the state is unchanged, so the staged parts stay valid
 }
 

@@ -44,7 +44,7 @@ class Proposer {
   /// Proposes `operation.state`.
   void propose_full(Operation& operation, Purpose purpose);
   /// Proposes the state of `base` under a new version. `behind`: replicas known to lack that state.
-  void propose_renewal(Operation& operation, const base::Version& base, ReplicaMask behind,
+  void propose_rewrite(Operation& operation, const base::Version& base, ReplicaMask behind,
                        Purpose purpose);
   /// Proposes to run the planned command on the key's cached version.
   void propose_delta(Operation& operation);

@@ -59,7 +59,7 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   }
   Session* session = relay_.joins.session_of(pending);
   if (session == nullptr) return false;
-  relay::Fences::note_answered(link, session->id);
+  relay::SyncMarkers::note_answered(link, session->id);
   relay::HeldRequest request =
       relay_.held.copy_front(link, names_server ? kMovedAway : error.view());
   link::Backend* target = named_backend(relay_, link, to);

@@ -72,7 +72,7 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
   }
   // A refused WATCH leaves its link open, so the EXEC behind it could not answer nil.
   if (is_bound && (!pending.is_write || !relay_.held.substitute_reply(pending))) return false;
-  relay::Fences::note_answered(link, session->id);
+  relay::SyncMarkers::note_answered(link, session->id);
   link.redis.follows_redirects = true;  // the session's later replies may overtake this request
   if (!is_bound) {
     relay::HeldRequest request = relay_.held.copy_front(link, error);
@@ -89,8 +89,8 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
 
 bool ShardRetries::on_executed(Session& session, link::Link& link, std::string_view reply) {
   const link::Pending& pending = link.pendings().front();
-  // Among the requests of shape kRepeat, only a transaction has needs_fences on a pinned link.
-  if (link.kind() != link::LinkKind::kPinned || !pending.needs_fences || pending.opcode != 0) {
+  // Among the requests of shape kRepeat, only a transaction has needs_sync on a pinned link.
+  if (link.kind() != link::LinkKind::kPinned || !pending.needs_sync || pending.opcode != 0) {
     return false;
   }
   // A server that has refused the probe, and no queued command, has run nothing that writes.

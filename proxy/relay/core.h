@@ -24,7 +24,7 @@ struct Core {
         facts(process_facts),
         random(seed),
         meter(seed + 2, dialects, turn, pools),
-        fences(chunks, turn, backends, ~seed) {}
+        sync_markers(chunks, turn, backends, ~seed) {}
 
   /// Returns the time that the proxies agree on. Outside a cluster, that is the wall clock.
   base::WallTime cluster_time() const {
@@ -57,23 +57,23 @@ struct Core {
   Values values{facts, pools, memory};
 
   // The start of a request.
-  Fences fences;
-  Requests requests{chunks, turn, pools, backends, clients, fences, receivers};
+  SyncMarkers sync_markers;
+  Requests requests{chunks, turn, pools, backends, clients, sync_markers, receivers};
   Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
-  UserLinks users{turn, pools, backends, clients, fences};
+  UserLinks users{turn, pools, backends, clients, sync_markers};
   Links links{chunks,  dialects, receivers, turn,  backends,
               clients, memory,   requests,  users, primaries};
-  HeldRequests held{chunks, dialects, turn,     pools, backends, clients,  memory,
-                    output, fences,   requests, joins, links,    primaries};
+  HeldRequests held{chunks, dialects,     turn,     pools, backends, clients,  memory,
+                    output, sync_markers, requests, joins, links,    primaries};
 
   // The end of a request.
-  Losses losses{facts,   chunks, random, dialects, receivers, turn,  pools, backends,
-                clients, output, fences, requests, joins,     links, held,  primaries};
-  LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
+  LinkCloser closer{facts,   chunks, random,       dialects, receivers, turn,  pools, backends,
+                    clients, output, sync_markers, requests, joins,     links, held,  primaries};
+  LentLinks lent{turn, pools, backends, clients, output, sync_markers, links, closer};
   Delivery delivery{dialects, receivers, turn,   pools, meter,     backends, clients, output,
-                    requests, links,     losses, lent,  primaries, held,     joins};
-  Uploads uploads{chunks, dialects, turn,  pools,  backends, clients,   memory, output,
-                  fences, requests, links, losses, lent,     primaries, held};
+                    requests, links,     closer, lent,  primaries, held,     joins};
+  Uploads uploads{chunks,       dialects, turn,  pools,  backends, clients,   memory, output,
+                  sync_markers, requests, links, closer, lent,     primaries, held};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 

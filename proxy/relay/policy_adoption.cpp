@@ -67,7 +67,7 @@ void PolicyAdoption::end_old_commands(cluster::PoolId pool) {
   core_.backends.for_each([&](link::Backend& backend) {
     if (backend.pool() != pool) return;
     backend.end_backoff(core_.turn.now());
-    core_.losses.refuse_waiters(backend);
+    core_.closer.refuse_waiters(backend);
     backend.for_each_link([&links](link::Link& link) {
       if (link.kind() == link::LinkKind::kMain || link.is_lent()) links.push_back(&link);
     });
@@ -75,7 +75,7 @@ void PolicyAdoption::end_old_commands(cluster::PoolId pool) {
   for (link::Link* link : links) {
     // The requests of a retiring link do not move to its next connection.
     if (link->state() == link::LinkState::kReady) link->retire();
-    core_.losses.give_up(*link);
+    core_.closer.give_up(*link);
   }
   core_.held.refuse_all(pool,
                         "-TRYAGAIN the key policies have changed: send the command again\r\n");

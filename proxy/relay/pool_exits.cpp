@@ -42,10 +42,10 @@ void PoolExits::forget(cluster::PoolId pool) {
   core_.backends.for_each([&](link::Backend& backend) {
     if (backend.pool() != pool) return;
     core_.primaries.forget(backend);
-    core_.losses.refuse_waiters(backend);
+    core_.closer.refuse_waiters(backend);
     backend.for_each_link([&links](link::Link& link) { links.push_back(&link); });
   });
-  for (link::Link* link : links) core_.losses.drop(*link, LinkLoss::kUnwanted);
+  for (link::Link* link : links) core_.closer.drop(*link, LinkLoss::kUnwanted);
   core_.pauses.end(pool);
   core_.pools.forget(pool);
   core_.facts.slow_log.forget(pool);

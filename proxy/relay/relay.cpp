@@ -36,24 +36,24 @@ bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan&
 Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : core_(worker, seed, facts),
       disconnects_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
-                   core_.pauses, core_.joins, core_.losses, core_.uploads),
+                   core_.pauses, core_.joins, core_.closer, core_.uploads),
       client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
                      core_.tracer, core_.clients, core_.memory, core_.pauses, core_.output,
                      core_.delivery, core_.uploads, core_.unfinished, disconnects_),
-      recovery_(core_.turn, core_.backends, core_.clients, core_.losses, core_.primaries,
+      recovery_(core_.turn, core_.backends, core_.clients, core_.closer, core_.primaries,
                 core_.dialects, core_.receivers),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
-                core_.links, core_.losses, core_.lent, core_.primaries),
+                core_.links, core_.closer, core_.lent, core_.primaries),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                  core_.clients, core_.links, core_.losses, core_.primaries, core_.requests,
+                  core_.clients, core_.links, core_.closer, core_.primaries, core_.requests,
                   core_.uploads, base::Random(seed + 2).next()),
-      guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
-             core_.joins, core_.links, core_.losses, core_.delivery),
+      guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory,
+             core_.sync_markers, core_.joins, core_.links, core_.closer, core_.delivery),
       acks_(core_, base::Random(seed + 1).next()),
-      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.fences,
+      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.sync_markers,
                      core_.requests, core_.links, core_.primaries),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                   core_.clients, core_.held, core_.losses, core_.delivery, recovery_, handshakes_,
+                   core_.clients, core_.held, core_.closer, core_.delivery, recovery_, handshakes_,
                    guard_, acks_, core_.primaries, script_errors_) {}
 
 // --- the plan ---
@@ -203,7 +203,7 @@ void Relay::on_client_bytes(Session& session, const char* begin, const char* end
 
 void Relay::on_client_sent(Session& session, size_t count, base::Instant now) {
   core_.turn.set_now(now);
-  session.traffic.on_sent(count);
+  session.byte_counts.on_sent(count);
   core_.output.on_sent(session, count);
   run_ready_work_if_any();
 }
@@ -242,7 +242,7 @@ void Relay::on_link_bytes(link::Link& link, const char* begin, const char* end, 
 void Relay::on_link_sent(link::Link& link, size_t count, base::Instant now) {
   core_.turn.set_now(now);
   link.on_sent(core_.chunks, count);
-  core_.fences.on_sent(link);
+  core_.sync_markers.on_sent(link);
   link::Backend& backend = core_.backends.of(link);
   if (!backend.waiters.for_queue.empty() &&
       link.requests().unsent() <= limits::kOutputHighWater / 2) [[unlikely]] {
@@ -253,7 +253,7 @@ void Relay::on_link_sent(link::Link& link, size_t count, base::Instant now) {
 }
 
 void Relay::on_link_closed(link::Link& link, LinkLoss loss, base::Instant now) {
-  handle(now, [&] { core_.losses.drop(link, loss); });
+  handle(now, [&] { core_.closer.drop(link, loss); });
 }
 
 void Relay::on_backend_news(cluster::BackendId id, BackendNews news, base::Instant now) {
@@ -266,7 +266,7 @@ void Relay::on_time(base::Instant now) {
   core_.turn.set_now(now);
   core_.turn.clear_deadline();
   core_.backends.for_each([this](link::Backend& backend) { timeouts_.check(backend); });
-  if (core_.fences.on_time()) guard_.free_released();
+  if (core_.sync_markers.on_time()) guard_.free_released();
   core_.clients.on_time();
   core_.memory.on_time();
   core_.unfinished.on_time();
@@ -277,7 +277,7 @@ void Relay::on_time(base::Instant now) {
   migration_pause_.on_time();
   adoption_.on_time();
   fence_lease_.on_time();
-  core_.users.on_time([this](link::Link& link) { core_.losses.give_up(link); });
+  core_.users.on_time([this](link::Link& link) { core_.closer.give_up(link); });
   core_.held.retry(false);
   core_.primaries.on_time();
   exits_.on_time();

@@ -190,12 +190,12 @@ void Tracer::recover_front(Session& session, link::Link& link) {
 }
 
 void Tracer::recover_all(link::Link& link, const std::function<Session*(base::SlabId)>& find) {
-  const auto& fences = link.fences.in_flight;
+  const auto& markers = link.sync.in_flight;
   uint64_t offset = link.front_begin();
-  for (uint32_t i = 0, fence = 0; i < link.pendings().size(); ++i) {
+  for (uint32_t i = 0, marker = 0; i < link.pendings().size(); ++i) {
     const link::Pending& pending = link.pendings()[i];
-    for (; fence < fences.size() && fences[fence].begin <= offset; ++fence)
-      offset = std::max(offset, fences[fence].end);
+    for (; marker < markers.size() && markers[marker].begin <= offset; ++marker)
+      offset = std::max(offset, markers[marker].end);
     Session* session = pending.kind == link::PendingKind::kClient ? find(pending.owner) : nullptr;
     if (session != nullptr) recover_at(*session, link, pending, offset);
     offset = pending.end;

@@ -29,6 +29,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
 #include "proxy/session/blocked_command.h"
+#include "proxy/session/byte_counts.h"
 #include "proxy/session/client_filter.h"
 #include "proxy/session/client_routing.h"
 #include "proxy/session/command_traces.h"
@@ -40,7 +41,6 @@
 #include "proxy/session/subscriber.h"
 #include "proxy/session/timing.h"
 #include "proxy/session/tracking.h"
-#include "proxy/session/traffic.h"
 #include "proxy/session/watched_keys.h"
 
 namespace quorate::session {
@@ -212,7 +212,7 @@ struct Session : link::Channel, SlowPathFlags {
         listener_pool(pool_id),
         pool(pool_id),
         flavor(first_flavor),
-        traffic(counters) {}
+        byte_counts(counters) {}
 
   const base::SlabId id;
   const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
@@ -247,7 +247,7 @@ struct Session : link::Channel, SlowPathFlags {
   ReplySlots slots;
   base::ByteChain output;
   Pacing pacing;
-  Traffic traffic;
+  ByteCounts byte_counts;
   Timing timing;
   CommandTraces traces;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection

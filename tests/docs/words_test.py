@@ -51,6 +51,9 @@ RETIRED = {
     "conductor": "runner",
     "lookout|onlooker": "poller",
     "signs? of life": "heartbeat",
+    "fence (?:form|purpose|state)|needs fences": "sync marker",
+    "motions?": "rebalance",
+    "upkeep": "managed servers",
     "whole (?:within|again)|until whole": "healthy",
 }
 
@@ -101,6 +104,12 @@ class Words(unittest.TestCase):
         ]
         found = [line for name in names for line in retired_words(name)]
         self.assertFalse(len(found), "\n" + "\n".join(found))
+
+    def test_a_type_whose_name_was_ambiguous_is_defined_once(self):
+        product = [name for name in tracked() if re.match(r"(proxy|backends|consensus)/.*\.(h|cpp)$", name)]
+        definition = re.compile(r"\b(?:class|struct) (Fence|Losses|Renewal|Settlement|Traffic|TrafficKey) [{:]")
+        types = [found for name in product for found in definition.findall(read(name))]
+        self.assertCountEqual(types, set(types))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 // The tag of a forwarded write: "R" and the sender's request id, in 8 characters. The key's meta
 // has it before the recorded reply, so that the sender can recognize its write after the owner's
-// death (proxy/quorum/ownership/settlement.h).
+// death (proxy/quorum/ownership/in_doubt_writes.h).
 #pragma once
 
 #include <algorithm>

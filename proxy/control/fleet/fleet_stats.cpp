@@ -10,7 +10,7 @@ std::vector<SlowPool> slow_pools(const Traffic& traffic) {
   for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
     SlowPool slow{.pool = pool->first.pool, .p99_us = pool->second.stats().p99_us.value_or(0)};
     for (const auto* backend : traffic.all(Traffic::Kind::kBackend, slow.pool)) {
-      const TrafficKey& key = backend->first;
+      const TrafficLabel& key = backend->first;
       const uint64_t p99_us = traffic.of_backend(key.pool, key.name, key.detail).p99_us.value_or(0);
       if (p99_us <= slow.backend_p99_us) continue;
       slow.backend = key.detail;

@@ -19,14 +19,15 @@ bool is_one_word(std::string_view name) {
 }
 
 struct StatsFormat {
-  static void fields(auto& io, base::Is<TrafficKey> auto& m) {
-    io.choice(m.kind, TrafficKey::Kind::kLargeKey);
+  static void fields(auto& io, base::Is<TrafficLabel> auto& m) {
+    io.choice(m.kind, TrafficLabel::Kind::kLargeKey);
     io(m.pool, m.name, m.detail, m.number);
     io.require(!m.pool.empty() && is_one_word(m.pool));
     io.require(std::max(m.name.size(), m.detail.size()) <= kMaxTrafficNameBytes);
-    io.require(m.kind != TrafficKey::Kind::kCommand || m.number < link::kCommandClassNames.size());
+    io.require(m.kind != TrafficLabel::Kind::kCommand ||
+               m.number < link::kCommandClassNames.size());
     const bool is_of_whole_pool =
-        m.kind == TrafficKey::Kind::kPool || m.kind == TrafficKey::Kind::kAllKeys;
+        m.kind == TrafficLabel::Kind::kPool || m.kind == TrafficLabel::Kind::kAllKeys;
     io.require(!is_of_whole_pool || (m.name.empty() && m.detail.empty() && m.number == 0));
   }
   static void fields(auto& io, base::Is<TrafficCounts::Bucket> auto& m) {
@@ -46,7 +47,7 @@ struct StatsFormat {
   template <class Format>
   static void fields(base::FieldReader<Format>& io, Traffic& m) {
     for (uint32_t left = io.count(1); left > 0 && !io.bad(); --left) {
-      TrafficKey key;
+      TrafficLabel key;
       TrafficCounts counts;
       io(key, counts);
       m.entries.emplace_hint(m.entries.end(), std::move(key), std::move(counts));
@@ -112,7 +113,7 @@ bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map) {
     auto traffic = decode_traffic(bytes);
     if (!traffic) return false;
     const auto is_unknown = [&map](const Traffic::Entry& entry) {
-      const TrafficKey& key = entry.first;
+      const TrafficLabel& key = entry.first;
       const bool has_more = !key.name.empty() || !key.detail.empty() || key.number != 0;
       return map.find_pool(key.pool) == nullptr || (key.kind == Traffic::Kind::kPool && has_more);
     };

@@ -18,7 +18,7 @@ std::optional<StatsReport> StatsReporter::report(uint64_t link, const ProxyStats
   link_ = link;
   reported_ = now;
 
-  const TrafficKey first_detail{Traffic::Kind::kBackend};
+  const TrafficLabel first_detail{Traffic::Kind::kBackend};
   Traffic pools;
   pools.entries.insert(traffic.entries.begin(), traffic.entries.lower_bound(first_detail));
   StatsReport result{.proxy = proxy, .pools = encode_traffic(pools)};

@@ -130,7 +130,7 @@ struct PoolSum {
   uint32_t unowned_slots = 0;
   uint32_t slots_in_sync = 0;
   base::Duration gc_lag{};
-  const cluster::RebalanceStatus* motion = nullptr;  ///< only for a quorum pool
+  const cluster::RebalanceStatus* rebalance = nullptr;  ///< only for a quorum pool
 };
 struct BackendSum {
   std::string labels;
@@ -230,24 +230,25 @@ void render_group(Page& page, const GroupReport& group) {
         group.outdated ? 1 : 0);
 }
 
-using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
+using Rebalances = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
 /// Returns nullptr unless the pool is a quorum pool.
-const cluster::RebalanceStatus* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
+const cluster::RebalanceStatus* find_rebalance(const Rebalances& rebalances,
+                                               const relay::PoolPlan& pool) {
   if (pool.replica_table == nullptr) return nullptr;
-  const auto found = motions.find(pool.replica_table->pool());
-  return found != motions.end() ? &found->second : nullptr;
+  const auto found = rebalances.find(pool.replica_table->pool());
+  return found != rebalances.end() ? &found->second : nullptr;
 }
 
 std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
                                const std::vector<relay::WorkerReport>& reports,
-                               const Motions& motions) {
+                               const Rebalances& rebalances) {
   std::vector<PoolSum> pools(plan.pools.size());
   for (size_t id = 0; id < pools.size(); ++id) {
     if (plan.pools[id] == nullptr) continue;
     pools[id].labels = fmt::format("pool=\"{}\"", escaped(plan.pools[id]->name));
     pools[id].epoch = plan.pools[id]->epoch;
-    pools[id].motion = find_motion(motions, *plan.pools[id]);
+    pools[id].rebalance = find_rebalance(rebalances, *plan.pools[id]);
   }
   for (const relay::WorkerReport& report : reports) {
     for (const auto& pool : report.pools) {
@@ -274,7 +275,7 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
 
 std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
                                      const std::vector<relay::WorkerReport>& reports,
-                                     const Motions& motions) {
+                                     const Rebalances& rebalances) {
   std::vector<BackendSum> backends(plan.backends.size());
   for (size_t id = 0; id < backends.size(); ++id) {
     const auto& backend = plan.backends[id];
@@ -285,13 +286,13 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
     backends[id].ejected = backend->state == cluster::BackendState::kEjected;
     backends[id].draining = backend->state == cluster::BackendState::kDraining;
     backends[id].down = !reports.empty();
-    const cluster::RebalanceStatus* motion = find_motion(motions, pool);
-    if (motion == nullptr) continue;
+    const cluster::RebalanceStatus* rebalance = find_rebalance(rebalances, pool);
+    if (rebalance == nullptr) continue;
     const cluster::ReplicaBackend* replica = pool.replica_table->find_backend(backend->serial);
     backends[id].damaged = relay::find_damage(reports, backend->serial) != nullptr ||
                            (replica != nullptr && replica->is_faulty);
-    const auto slots = motion->backends.find(backend->serial);
-    if (slots != motion->backends.end()) backends[id].slots = &slots->second;
+    const auto slots = rebalance->backends.find(backend->serial);
+    if (slots != rebalance->backends.end()) backends[id].slots = &slots->second;
   }
   for (const relay::WorkerReport& report : reports) {
     for (const auto& backend : report.backends) {
@@ -406,7 +407,7 @@ void render_backends(Page& page, const std::vector<PoolSum>& pools,
 /// Writes nothing if there is no quorum pool.
 void render_replication(Page& page, const std::vector<PoolSum>& pools,
                         const std::vector<BackendSum>& backends) {
-  const auto is_quorum_pool = [](const PoolSum& pool) { return pool.motion != nullptr; };
+  const auto is_quorum_pool = [](const PoolSum& pool) { return pool.rebalance != nullptr; };
   if (std::ranges::none_of(pools, is_quorum_pool)) return;
   const auto each = [&](std::string_view name, std::string_view type, std::string_view help,
                         auto sample) {
@@ -417,7 +418,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   };
   each("quorate_replication_slots", "gauge",
        "Slots of the pool, by their state in the cluster map.", [&](const PoolSum& pool) {
-         const cluster::SlotCounts& slots = pool.motion->slots;
+         const cluster::SlotCounts& slots = pool.rebalance->slots;
          page.sample(pool.labels + ",state=\"in_place\"", slots.in_place);
          page.sample(pool.labels + ",state=\"moving\"", slots.moving);
          page.sample(pool.labels + ",state=\"waiting\"", slots.waiting);
@@ -426,7 +427,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
        });
   each("quorate_replication_unserved_slots", "gauge",
        "Slots without an owner, or without a majority of live replicas.",
-       [&](const PoolSum& pool) { page.sample(pool.labels, pool.motion->unserved); });
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.rebalance->unserved); });
   each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
   each("quorate_replication_unowned_slots", "gauge",
@@ -492,13 +493,13 @@ bool needs_compact_metrics(const relay::ServingPlan& plan) {
   return backends + kBackendsForPool * pools > kMaxBackendsInFull;
 }
 
-std::string render_metrics(const relay::ServingPlan& plan,
-                           const std::vector<relay::WorkerReport>& reports,
-                           const GroupReport& group,
-                           const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& motions,
-                           const ProcessUsage& usage, std::string_view version, bool is_compact) {
-  const std::vector<PoolSum> pools = sum_pools(plan, reports, motions);
-  const std::vector<BackendSum> backends = sum_backends(plan, reports, motions);
+std::string render_metrics(
+    const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
+    const GroupReport& group,
+    const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& rebalances,
+    const ProcessUsage& usage, std::string_view version, bool is_compact) {
+  const std::vector<PoolSum> pools = sum_pools(plan, reports, rebalances);
+  const std::vector<BackendSum> backends = sum_backends(plan, reports, rebalances);
   Page page(is_compact);
   render_process(page, usage, version);
   render_group(page, group);

@@ -100,10 +100,10 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
 bool needs_compact_metrics(const relay::ServingPlan& plan);
 
 /// Returns all other metrics. A backend is up unless it is ejected, or down on every worker.
-std::string render_metrics(const relay::ServingPlan& plan,
-                           const std::vector<relay::WorkerReport>& reports,
-                           const GroupReport& group,
-                           const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& motions,
-                           const ProcessUsage& usage, std::string_view version, bool is_compact);
+std::string render_metrics(
+    const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
+    const GroupReport& group,
+    const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& rebalances,
+    const ProcessUsage& usage, std::string_view version, bool is_compact);
 
 }  // namespace quorate::control

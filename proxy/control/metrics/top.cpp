@@ -138,8 +138,8 @@ void Top::add_commands(cluster::PoolId pool, const std::string& name, Traffic& t
     }
   }
   for (const auto& [command, sum] : sums) {
-    const TrafficKey key{Traffic::Kind::kCommand, name, std::string(command), "",
-                         static_cast<uint64_t>(sum.command_class)};
+    const TrafficLabel key{Traffic::Kind::kCommand, name, std::string(command), "",
+                           static_cast<uint64_t>(sum.command_class)};
     traffic.entries[key] = TrafficCounts::within(seconds_from(first), sum.latency.count(),
                                                  sum.errors, sum.client_errors, sum.latency);
   }
@@ -148,7 +148,7 @@ void Top::add_commands(cluster::PoolId pool, const std::string& name, Traffic& t
 void Top::add_keys(cluster::PoolId pool, const std::string& name, Traffic& traffic) const {
   const auto all_uses = static_cast<double>(key_uses_of(pool));
   if (all_uses == 0) return;
-  const auto put = [&traffic](const TrafficKey& key, double rate) {
+  const auto put = [&traffic](const TrafficLabel& key, double rate) {
     traffic.entries[key].commands = static_cast<uint64_t>(rate * TrafficCounts::kSeconds);
   };
   put({Traffic::Kind::kAllKeys, name}, all_uses / seconds_from(0));

@@ -28,7 +28,7 @@ admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::st
                              .backend = backend});
   }
   for (const auto* large : traffic.top_keys(Traffic::Kind::kLargeKey, pool, Top::kShownKeys)) {
-    const TrafficKey& key = large->first;
+    const TrafficLabel& key = large->first;
     keys.large_keys.push_back({.key = key.name, .bytes = key.number, .command = key.detail});
   }
   return keys;
@@ -36,7 +36,7 @@ admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::st
 
 std::vector<admin::TopPoolReply::Command> top_commands(const std::string& pool,
                                                        const Traffic& traffic) {
-  std::vector<std::pair<TrafficKey, TrafficCounts>> commands;
+  std::vector<std::pair<TrafficLabel, TrafficCounts>> commands;
   for (const auto* command : traffic.all(Traffic::Kind::kCommand, pool)) {
     // A command such as XREAD may block at one proxy and not at another.
     if (!commands.empty() && commands.back().first.name == command->first.name) {

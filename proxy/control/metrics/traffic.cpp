@@ -96,7 +96,7 @@ std::vector<const Traffic::Entry*> Traffic::top_keys(Kind kind, const std::strin
   return highest;
 }
 
-TrafficCounts Traffic::of(const TrafficKey& key) const {
+TrafficCounts Traffic::of(const TrafficLabel& key) const {
   const auto found = entries.find(key);
   return found != entries.end() ? found->second : TrafficCounts();
 }

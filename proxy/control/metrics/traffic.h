@@ -16,7 +16,7 @@
 namespace quorate::control {
 
 /// What is counted.
-struct TrafficKey {
+struct TrafficLabel {
   enum class Kind : uint8_t {
     kPool,      ///< in the last five seconds
     kBackend,   ///< `detail` is its address
@@ -32,7 +32,7 @@ struct TrafficKey {
   std::string detail{};
   uint64_t number = 0;
 
-  bool operator<(const TrafficKey& other) const {
+  bool operator<(const TrafficLabel& other) const {
     if (kind != other.kind) return kind < other.kind;
     if (const int order = pool.compare(other.pool)) return order < 0;
     return std::tie(name, detail, number) < std::tie(other.name, other.detail, other.number);
@@ -81,10 +81,10 @@ struct TrafficCounts {
 };
 
 struct Traffic {
-  using Kind = TrafficKey::Kind;
-  using Entry = std::pair<const TrafficKey, TrafficCounts>;
+  using Kind = TrafficLabel::Kind;
+  using Entry = std::pair<const TrafficLabel, TrafficCounts>;
 
-  std::map<TrafficKey, TrafficCounts> entries;  ///< an idle backend has none
+  std::map<TrafficLabel, TrafficCounts> entries;  ///< an idle backend has none
 
   /// `sign` is 1, or -1 to take out what was added.
   void add(const Traffic& more, int sign = 1);
@@ -96,7 +96,7 @@ struct Traffic {
   /// Returns at most `count` different keys of kHotKey or kLargeKey, the highest first.
   std::vector<const Entry*> top_keys(Kind kind, const std::string& pool, size_t count) const;
   /// These three return zeros for what has no entry.
-  TrafficCounts of(const TrafficKey& key) const;
+  TrafficCounts of(const TrafficLabel& key) const;
   Stats of_pool(const std::string& pool) const { return of({Kind::kPool, pool}).stats(); }
   Stats of_backend(const std::string& pool, const std::string& name,
                    const std::string& address) const;

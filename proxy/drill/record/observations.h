@@ -68,11 +68,11 @@ struct Observations {
   static constexpr size_t kMaxSamples = 3072;
 
   uint64_t drill = 0;
-  std::map<std::string, int64_t> reporters{};  ///< the proxies, and since when each has watched
-  std::set<std::string> silent{};              ///< the proxies that sent no observations
-  std::map<std::string, Traffic> pools{};      ///< only pools that had commands
-  std::vector<ObservedEvent> events{};         ///< ascending by first_ms()
-  bool lacks_events = false;                   ///< true if events were left out at a bound
+  std::map<std::string, int64_t> reporters{};    ///< the proxies, and since when each has watched
+  std::set<std::string> silent{};                ///< the proxies that sent no observations
+  std::map<std::string, TrafficRecord> pools{};  ///< only pools that had commands
+  std::vector<ObservedEvent> events{};           ///< ascending by first_ms()
+  bool lacks_events = false;                     ///< true if events were left out at a bound
 
   void add(Observations other);
   /// Joins `event` with another proxy's occurrence of the same event, if there is one.

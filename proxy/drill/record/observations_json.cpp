@@ -44,7 +44,7 @@ struct TrafficMessage {
   std::vector<std::vector<uint64_t>> samples{};
 
   JSON_FIELDS(flatten(totals), at_most_bytes(kNameBytes / 4, errors_by_kind),
-              omit_empty(at_most_items(Traffic::kMaxClients, worst)), omit_empty(samples))
+              omit_empty(at_most_items(TrafficRecord::kMaxClients, worst)), omit_empty(samples))
 };
 
 struct ReporterMessage {
@@ -69,7 +69,7 @@ struct ObservationsMessage {
               at_most_items(Observations::kMaxEvents, events), lacks_events)
 };
 
-TrafficMessage message_of(const Traffic& traffic) {
+TrafficMessage message_of(const TrafficRecord& traffic) {
   TrafficMessage message{{traffic.total()}, traffic.errors_by_kind, traffic.worst};
   for (const auto& [begin_ms, end_ms, counts] : traffic.samples) {
     message.samples.push_back({static_cast<uint64_t>(begin_ms),
@@ -82,8 +82,8 @@ TrafficMessage message_of(const Traffic& traffic) {
   return message;
 }
 
-Traffic traffic_of(const TrafficMessage& message) {
-  Traffic traffic;
+TrafficRecord traffic_of(const TrafficMessage& message) {
+  TrafficRecord traffic;
   for (const std::vector<uint64_t>& fields : message.samples) {
     if (fields.size() < kSampleFields) continue;
     if (traffic.samples.size() == Observations::kMaxPoolSamples) break;

@@ -53,13 +53,13 @@ uint64_t CommandCounts::percentile_us(double share) const {
   return 0;
 }
 
-void Traffic::add(Traffic other) {
+void TrafficRecord::add(TrafficRecord other) {
   for (TrafficSample& sample : other.samples) add_sample(std::move(sample));
   for (const auto& [kind, count] : other.errors_by_kind) add_errors(kind, count);
   for (AffectedClient& client : other.worst) add_client(std::move(client));
 }
 
-void Traffic::add_sample(TrafficSample sample) {
+void TrafficRecord::add_sample(TrafficSample sample) {
   const auto first = std::ranges::upper_bound(samples, sample.begin_ms, {}, &TrafficSample::end_ms);
   if (first == samples.end() || first->begin_ms >= sample.end_ms) {
     samples.insert(first, std::move(sample));
@@ -71,14 +71,14 @@ void Traffic::add_sample(TrafficSample sample) {
   samples.erase(std::next(first), last);
 }
 
-void Traffic::add_errors(const std::string& kind, uint64_t count) {
+void TrafficRecord::add_errors(const std::string& kind, uint64_t count) {
   if (count == 0) return;
   const bool fits = errors_by_kind.size() < kMaxKinds || errors_by_kind.contains(kind);
   uint64_t& sum = errors_by_kind[fits ? kind : "other"];
   sum = bounded_sum(sum, count);
 }
 
-void Traffic::add_client(AffectedClient client) {
+void TrafficRecord::add_client(AffectedClient client) {
   const auto harm = [](const AffectedClient& one) {
     return std::tuple(one.errors + one.unknown, one.longest_us);
   };
@@ -90,7 +90,7 @@ void Traffic::add_client(AffectedClient client) {
 
 // Samples are joined within cells that begin at multiples of their length. The joined samples of
 // two proxies therefore never overlap in a chain.
-void Traffic::shorten(size_t max) {
+void TrafficRecord::shorten(size_t max) {
   if (samples.size() <= max) return;
   const size_t head = max / 8;
   const size_t tail = samples.size() - max / 4;
@@ -115,7 +115,7 @@ void Traffic::shorten(size_t max) {
   samples = std::move(shorter);
 }
 
-CommandCounts Traffic::total() const {
+CommandCounts TrafficRecord::total() const {
   CommandCounts sum;
   for (const TrafficSample& sample : samples) sum.add(sample.counts);
   return sum;

@@ -1,4 +1,4 @@
-// Traffic: what the real clients of one pool have seen in a drill, over time.
+// TrafficRecord: what the real clients of one pool have seen in a drill, over time.
 //
 // The traffic of several workers or proxies adds up without a loss of counts. A long drill loses
 // only resolution: the samples in its middle are joined, and its first and last samples stay fine.
@@ -66,7 +66,7 @@ struct AffectedClient {
               at_most_bytes(kNameBytes, proxy), waited, errors, unknown, longest_us)
 };
 
-struct Traffic {
+struct TrafficRecord {
   static constexpr size_t kMaxKinds = 16;  ///< further kinds of errors count as "other"
   static constexpr size_t kMaxClients = 3;
 
@@ -76,7 +76,7 @@ struct Traffic {
   std::map<std::string, uint64_t> errors_by_kind;
   std::vector<AffectedClient> worst;  ///< the client hit worst comes first
 
-  void add(Traffic other);
+  void add(TrafficRecord other);
   void add_sample(TrafficSample sample);
   void add_errors(const std::string& kind, uint64_t count);
   void add_client(AffectedClient client);
@@ -84,7 +84,7 @@ struct Traffic {
   void shorten(size_t max);
   CommandCounts total() const;
 
-  bool operator==(const Traffic&) const = default;
+  bool operator==(const TrafficRecord&) const = default;
 };
 
 /// Returns a + b, or 2^53 if that is less. A hostile count must not wrap a sum around.

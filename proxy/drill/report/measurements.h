@@ -21,7 +21,7 @@ struct ReportLine {
 
 struct PoolMeasurements {
   const PoolRecord& pool;
-  const Traffic* traffic = nullptr;  ///< nullptr if no real client was seen
+  const TrafficRecord* traffic = nullptr;  ///< nullptr if no real client was seen
   CommandCounts clients{};
   /// A sample that touches the time from the first fault's start to the last one's end is "during".
   CommandCounts before{};

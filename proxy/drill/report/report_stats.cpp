@@ -31,7 +31,7 @@ ReportedCounts reported_counts(const CommandCounts& counts) {
           counts.percentile_us(0.99)};
 }
 
-std::vector<SeriesPoint> client_series(Traffic traffic, size_t points) {
+std::vector<SeriesPoint> client_series(TrafficRecord traffic, size_t points) {
   std::vector<SeriesPoint> series;
   if (points == 0) return series;
   traffic.shorten(points);

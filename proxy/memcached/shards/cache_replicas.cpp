@@ -34,7 +34,7 @@ void CacheReplicas::on_plan() {
     if (shard == nullptr || shard->primary().id == id || !relay_.backends[id].ejected()) continue;
     relay_.backends[id].for_each_link([&links](link::Link& link) { links.push_back(&link); });
   }
-  for (link::Link* link : links) relay_.losses.give_up(*link);
+  for (link::Link* link : links) relay_.closer.give_up(*link);
 }
 
 void CacheReplicas::adopt_shards() {

@@ -66,16 +66,16 @@ admin::Readiness AdminPages::check_readiness(bool is_starting) {
     result.ready = result.ready && known;
     result.lines.push_back(cluster_line(member_status(), known));
   }
-  const auto all_motions = motions();
+  const auto all_rebalances = rebalances();
   for (const auto& pool : from_.topology.plan().pools) {
-    if (pool != nullptr && !check_pool(*pool, all_motions, is_starting, result.lines))
+    if (pool != nullptr && !check_pool(*pool, all_rebalances, is_starting, result.lines))
       result.ready = false;
   }
   return result;
 }
 
 /// Returns true if the pool is ready. Appends the pool's lines of /readyz?verbose.
-bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
+bool AdminPages::check_pool(const relay::PoolPlan& pool, const Rebalances& all_rebalances,
                             bool is_starting, std::vector<std::string>& lines) const {
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
@@ -101,27 +101,28 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
                                 *agreed, common::unix_seconds())) {
     lines.push_back(std::move(line));
   }
-  const auto motion = all_motions.find(agreed->serial);
-  if (motion == all_motions.end()) return ready;
+  const auto rebalance = all_rebalances.find(agreed->serial);
+  if (rebalance == all_rebalances.end()) return ready;
   for (const std::string& warning : from_.copy_alarms.warnings(from_.topology.map(), *agreed)) {
     lines.push_back("[!]" + warning);
   }
   // A new proxy waits until the first backends are admitted. A loss of slots leaves it ready,
   // because no other proxy could serve these slots either.
   const bool has_lost_servers =
-      motion->second.slots.frozen > 0 ||
+      rebalance->second.slots.frozen > 0 ||
       std::ranges::any_of(from_.topology.map().backends, [&](const auto& one) {
         return one.second.pool == agreed->serial &&
                one.second.state == cluster::BackendState::kEjected;
       });
-  const bool waits = is_starting && !has_lost_servers && motion->second.unserved == cluster::kSlots;
-  lines.push_back(slots_line(pool.name, motion->second, waits));
+  const bool waits =
+      is_starting && !has_lost_servers && rebalance->second.unserved == cluster::kSlots;
+  lines.push_back(slots_line(pool.name, rebalance->second, waits));
   return ready && !waits;
 }
 
 /// Returns the state of the slots of each quorum pool.
-AdminPages::Motions AdminPages::motions() {
-  Motions all;
+AdminPages::Rebalances AdminPages::rebalances() {
+  Rebalances all;
   for (const auto& [serial, pool] : from_.topology.map().pools) {
     if (!pool.spec.is_quorum()) continue;
     all[serial] = reconfiguration_.rebalance_status_of(from_.topology.map(), pool);
@@ -160,7 +161,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                                          .outdated = !now.outdated.empty()};
         const bool is_compact = !is_full && control::needs_compact_metrics(from_.topology.plan());
         const std::string page = control::render_metrics(from_.topology.plan(), reports, group,
-                                                         motions(), usage, kVersion, is_compact);
+                                                         rebalances(), usage, kVersion, is_compact);
         answer(page + from_.drills.metrics() +
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),
@@ -202,7 +203,7 @@ void AdminPages::gather_status(bool shows_client_data, std::function<void(std::s
         .reports = reports,
         .recent = from_.stats.recent(),
         .fleet = from_.fleet.fleet(),
-        .motions = motions(),
+        .rebalances = rebalances(),
         .refusals = {},
         .listen = listen_addresses_,
         .differences = {},

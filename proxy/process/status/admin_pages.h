@@ -92,13 +92,13 @@ class AdminPages final : public admin::Pages, public control::Component {
   std::string limits() override;
 
  private:
-  using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
+  using Rebalances = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
   void gather_status(bool shows_client_data, std::function<void(std::string)> answer);
-  bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
+  bool check_pool(const relay::PoolPlan& pool, const Rebalances& all_rebalances, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;
-  Motions motions();
+  Rebalances rebalances();
   std::string incident_metrics();
   member::MemberStatus member_status() const { return from_.topology.member_status(*membership_); }
 

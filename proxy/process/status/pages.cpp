@@ -106,11 +106,11 @@ admin::ClusterReply cluster_reply(const StatusPage& page) {
 /// Sets what only a server of a quorum pool has.
 void describe_replica(const StatusPage& page, const cluster::Backend& backend,
                       admin::BackendReply& reply) {
-  const auto motion = page.motions.find(backend.pool);
-  if (motion == page.motions.end()) return;
+  const auto rebalance = page.rebalances.find(backend.pool);
+  if (rebalance == page.rebalances.end()) return;
   reply.admitted = static_cast<bool>(backend.incarnation);
-  if (const auto slots = motion->second.backends.find(backend.serial);
-      slots != motion->second.backends.end()) {
+  if (const auto slots = rebalance->second.backends.find(backend.serial);
+      slots != rebalance->second.backends.end()) {
     reply.slots = {.held = slots->second.held,
                    .wanted = slots->second.wanted,
                    .arriving = slots->second.arriving};
@@ -179,17 +179,17 @@ admin::BackendReply backend_reply(const StatusPage& page, const relay::BackendPl
 
 admin::ReplicationReply replication_reply(const StatusPage& page, const cluster::Pool& pool,
                                           cluster::PoolId id) {
-  const cluster::RebalanceStatus& motion = page.motions.at(pool.serial);
+  const cluster::RebalanceStatus& rebalance = page.rebalances.at(pool.serial);
   admin::ReplicationReply reply{.consistency = pool.spec.consistency,
                                 .replicas = pool.spec.replicas,
                                 .warnings = page.copies.warnings(page.map, pool),
                                 .slots = {.total = cluster::kSlots,
-                                          .in_place = motion.slots.in_place,
-                                          .moving = motion.slots.moving,
-                                          .waiting = motion.slots.waiting,
-                                          .held = motion.slots.held,
-                                          .frozen = motion.slots.frozen,
-                                          .unserved = motion.unserved}};
+                                          .in_place = rebalance.slots.in_place,
+                                          .moving = rebalance.slots.moving,
+                                          .waiting = rebalance.slots.waiting,
+                                          .held = rebalance.slots.held,
+                                          .frozen = rebalance.slots.frozen,
+                                          .unserved = rebalance.unserved}};
   quorum::Counters sum;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {
@@ -252,8 +252,9 @@ admin::PoolSettingsReply settings_reply(cluster::PoolSpec spec, const config::Se
 
 bool are_slots_in_place(const StatusPage& page, const relay::PoolPlan& pool) {
   const cluster::Pool* agreed = page.map.find_pool(pool.name);
-  const auto motion = agreed != nullptr ? page.motions.find(agreed->serial) : page.motions.end();
-  return motion == page.motions.end() || motion->second.slots.left() == 0;
+  const auto rebalance =
+      agreed != nullptr ? page.rebalances.find(agreed->serial) : page.rebalances.end();
+  return rebalance == page.rebalances.end() || rebalance->second.slots.left() == 0;
 }
 
 admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool) {
@@ -282,7 +283,7 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
     reply.policies = policies_reply(pool);
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     reply.settings = settings_reply(agreed->spec, page.settings);
-    if (page.motions.contains(agreed->serial)) {
+    if (page.rebalances.contains(agreed->serial)) {
       reply.replication = replication_reply(page, *agreed, pool.id);
     }
     // The number of copies is not a rule of a pool with shards.
@@ -441,9 +442,9 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
                      member_status.member, leader, at);
 }
 
-std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& motion,
+std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& rebalance,
                        bool is_unready) {
-  const cluster::SlotCounts& slots = motion.slots;
+  const cluster::SlotCounts& slots = rebalance.slots;
   std::string line =
       fmt::format("pool {}: {} of {} slots in place", pool, slots.in_place, cluster::kSlots);
   const auto add = [&line](uint32_t count, std::string_view what) {
@@ -453,8 +454,8 @@ std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& 
   add(slots.waiting, "wait to move");
   add(slots.held, "wait for a backend");
   add(slots.frozen, "have lost their majority");
-  add(motion.unserved, "cannot be written now");
-  return (is_unready ? "[-]" : motion.unserved > 0 || slots.left() > 0 ? "[!]" : "[+]") + line;
+  add(rebalance.unserved, "cannot be written now");
+  return (is_unready ? "[-]" : rebalance.unserved > 0 || slots.left() > 0 ? "[!]" : "[+]") + line;
 }
 
 }  // namespace quorate::process

@@ -41,8 +41,8 @@ struct StatusPage {
   const std::vector<relay::WorkerReport>& reports;
   const control::RecentStats& recent;
   const control::FleetStats& fleet;
-  std::map<cluster::PoolSerial, cluster::RebalanceStatus> motions;  ///< quorum pools only
-  std::map<cluster::BackendSerial, std::string> refusals;           ///< reasons against admission
+  std::map<cluster::PoolSerial, cluster::RebalanceStatus> rebalances;  ///< quorum pools only
+  std::map<cluster::BackendSerial, std::string> refusals;  ///< reasons against admission
   std::map<cluster::PoolId, ListenTexts> listen;
   std::vector<std::string> differences;  ///< differences between the file and the map
   std::string config_file;
@@ -57,7 +57,7 @@ std::string ring_json(const cluster::ClusterMap& map);
 /// Returns the cluster's line of /readyz?verbose. `known` is true if this proxy has an agreed map.
 std::string cluster_line(const member::MemberStatus& member_status, bool known);
 /// Returns a quorum pool's line of /readyz?verbose.
-std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& motion,
+std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& rebalance,
                        bool is_unready);
 
 }  // namespace quorate::process

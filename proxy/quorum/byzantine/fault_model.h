@@ -27,7 +27,7 @@ class FaultModel {
   bool trusts_values() const { return !mac_; }
   /// Returns true if a server that has refused a write certainly does not have it.
   bool trusts_refusals() const { return !mac_ || mutated(Mutation::kBelieveRefusals); }
-  /// Returns true if servers keep the GC watermarks. Otherwise the group does (renewal.h).
+  /// Returns true if servers keep the GC watermarks. Otherwise the group does (slot_rewriter.h).
   bool trusts_watermarks() const { return !mac_ || mutated(Mutation::kDropTombstonesEarly); }
   /// Returns true if a list of names ends in time, has about the length that was asked for, and
   /// names only keys that a client can have made.

@@ -4,8 +4,8 @@
 //
 // A forward hops once: the receiver executes it or replies "not the owner", which means certainly
 // not applied. A forwarded write whose reply is lost is sent again only if its settlement
-// (settlement.h) shows that it was not applied. A read may be sent again. A step on a transaction's
-// record is never forwarded.
+// (in_doubt_writes.h) shows that it was not applied. A read may be sent again. A step on a
+// transaction's record is never forwarded.
 #pragma once
 
 #include <cstdint>

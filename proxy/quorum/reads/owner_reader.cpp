@@ -10,7 +10,7 @@
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/settlement.h"
+#include "proxy/quorum/ownership/in_doubt_writes.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/slot_rewriter.h"
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/key_table.h"
@@ -29,7 +29,7 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
                        OwnerRouter& router, const SweepState& sweep_state, CheckQueue& checks,
                        Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
                        Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors,
-                       Expirer& expirer, AcceptorRequests& requests, Renewal& renewal)
+                       Expirer& expirer, AcceptorRequests& requests, SlotRewriter& rewriter)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -47,7 +47,7 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       copy_errors_(copy_errors),
       expirer_(expirer),
       requests_(requests),
-      renewal_(renewal) {}
+      rewriter_(rewriter) {}
 
 void KeyChecker::start(Operation& operation) {
   if (!sweep_state_.in_pass(operation.key->slot)) return operations_.finish(operation);
@@ -95,7 +95,7 @@ void KeyChecker::judge(Operation& operation) {
       operation.check.rounds != 0 && !context_.faults().waits_for_every_replica();
   const bool is_usable = operation.set.is_write_quorum(in_sync) &&
                          !operation.attempt.damage.is_suspected &&
-                         !renewal_.must_rewrite(operation.key->slot, vote);
+                         !rewriter_.must_rewrite(operation.key->slot, vote);
   const bool all_agree = is_usable && ((read & ~in_sync) == 0 || ignores_minority);
   if (all_agree && !has_expired) return conclude(operation, replica, in_sync);
   if (++operation.check.rounds > limits::kSweepRounds ||
@@ -112,7 +112,7 @@ void KeyChecker::judge(Operation& operation) {
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
   if (may_be_large && copier_.is_copying()) return checks_.postpone(operation);
-  if ((read & ~in_sync) != 0 || !renewal_.must_rewrite(operation.key->slot, vote)) {
+  if ((read & ~in_sync) != 0 || !rewriter_.must_rewrite(operation.key->slot, vote)) {
     ++counters_.keys_repaired;
   }
   reconciler_.reconcile(operation);
@@ -139,7 +139,7 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_s
   const Key& key = *operation.key;
   const redis::TransactionId* holder = operation.holder_at(newest);
   const bool is_present = vote.type != acceptor::Type::kNone;
-  renewal_.on_checked(operation, newest);
+  rewriter_.on_checked(operation, newest);
   expirer_.note_state(key, is_present, vote.expires_at_ms, holder != nullptr);
   if (holder != nullptr && (is_present || !mutated(Mutation::kForgetLock))) {
     lock_waits_.ask_about(key.name, *holder);

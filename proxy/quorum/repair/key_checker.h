@@ -28,7 +28,7 @@ class Timers;
 class Tombstones;
 class Expirer;
 class AcceptorRequests;
-class Renewal;
+class SlotRewriter;
 
 class KeyChecker {
  public:
@@ -37,7 +37,7 @@ class KeyChecker {
              const SweepState& sweep_state, CheckQueue& checks, Tombstones& tombstones,
              const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
              LockWaits& lock_waits, CopyErrorTracker& copy_errors, Expirer& expirer,
-             AcceptorRequests& requests, Renewal& renewal);
+             AcceptorRequests& requests, SlotRewriter& rewriter);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
@@ -65,7 +65,7 @@ class KeyChecker {
   CopyErrorTracker& copy_errors_;
   Expirer& expirer_;
   AcceptorRequests& requests_;
-  Renewal& renewal_;
+  SlotRewriter& rewriter_;
 };
 
 }  // namespace quorate::quorum

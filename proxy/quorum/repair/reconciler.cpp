@@ -9,7 +9,7 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/settlement.h"
+#include "proxy/quorum/ownership/in_doubt_writes.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
 #include "proxy/quorum/reads/newest.h"
@@ -76,7 +76,7 @@ void Reconciler::reconcile(Operation& operation) {
     if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
   }
   operation.state.recorded = mark;
-  proposer_.propose_renewal(operation, vote.version, static_cast<ReplicaMask>(behind),
+  proposer_.propose_rewrite(operation, vote.version, static_cast<ReplicaMask>(behind),
                             Purpose::kReconcile);
 }
 

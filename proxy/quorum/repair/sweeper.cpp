@@ -1,6 +1,6 @@
 #include "proxy/quorum/repair/sweeper.h"
 
-#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/slot_rewriter.h"
 #include "proxy/quorum/byzantine/unconfirmed_terms.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
@@ -19,7 +19,7 @@ Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
                  const WriteTracker& writes, SlotOwnership& slots, SweepSchedule& schedule,
                  SweepState& sweep_state, CopyErrorTracker& copy_errors, SweepScanner& scanner,
                  BulkChecker& bulk, AcceptorRequests& requests, const LargeValueCopier& copier,
-                 Renewal& renewal, UnconfirmedTerms& terms)
+                 SlotRewriter& rewriter, UnconfirmedTerms& terms)
     : context_(context),
       output_(output),
       counters_(counters),
@@ -32,7 +32,7 @@ Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
       bulk_(bulk),
       requests_(requests),
       copier_(copier),
-      renewal_(renewal),
+      rewriter_(rewriter),
       terms_(terms) {}
 
 void Sweeper::on_time() {
@@ -92,7 +92,7 @@ void Sweeper::begin_pass() {
   }
   if (!sweep_state_.begin_pass(is_full, writes_)) return schedule_.skip_pass();
   schedule_.begin_pass();
-  renewal_.begin_pass();
+  rewriter_.begin_pass();
   scanner_.begin_pass();
   stage_ = Stage::kScanning;
   scan();
@@ -104,7 +104,7 @@ void Sweeper::scan() {
   for (const uint16_t slot : sweep_state_.pass_slots()) {
     if (!sweep_state_.in_pass(slot)) continue;
     const SlotSweep& record = sweep_state_[slot];
-    if (record.was_swept) renewal_.on_swept(slot);
+    if (record.was_swept) rewriter_.on_swept(slot);
     if (record.lacking != 0) terms_.outbid(slot, !record.was_swept);
   }
   stage_ = Stage::kWatermarks;
@@ -144,7 +144,7 @@ void Sweeper::raise_watermark(uint16_t slot) {
 }
 
 void Sweeper::report_to_group() {
-  renewal_.request_watermarks();
+  rewriter_.request_watermarks();
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     const Slot& state = slots_[slot];
     if (state.stage != Slot::Stage::kOwned) continue;

@@ -24,7 +24,7 @@ class SlotOwnership;
 class SweepState;
 class SweepSchedule;
 class BulkChecker;
-class Renewal;
+class SlotRewriter;
 class UnconfirmedTerms;
 
 class Sweeper {
@@ -32,7 +32,7 @@ class Sweeper {
   Sweeper(const Context& context, Output& output, Counters& counters, const WriteTracker& writes,
           SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
           CopyErrorTracker& copy_errors, SweepScanner& scanner, BulkChecker& bulk,
-          AcceptorRequests& requests, const LargeValueCopier& copier, Renewal& renewal,
+          AcceptorRequests& requests, const LargeValueCopier& copier, SlotRewriter& rewriter,
           UnconfirmedTerms& terms);
 
   void on_time();
@@ -50,7 +50,7 @@ class Sweeper {
   void raise_watermarks();
   void raise_watermark(uint16_t slot);
   /// Asks the group to end the move of each slot whose new replicas have all keys, and to
-  /// raise the watermarks of the renewed slots.
+  /// raise the watermarks of the rewritten slots.
   void report_to_group();
 
   const Context& context_;
@@ -65,7 +65,7 @@ class Sweeper {
   BulkChecker& bulk_;
   AcceptorRequests& requests_;
   const LargeValueCopier& copier_;
-  Renewal& renewal_;
+  SlotRewriter& rewriter_;
   UnconfirmedTerms& terms_;
 
   Stage stage_ = Stage::kResting;

@@ -77,7 +77,7 @@ void plan_recover(const redis::QuorumCommand& command, const BaseState& base,
     wire::append_bulk(out.arguments, command.key());
     out.argument_count = 2;
   } else {
-    if (!mutated(Mutation::kRecoverWithoutRenewal)) plan_mark(base, {}, out);
+    if (!mutated(Mutation::kRecoverWithoutRewrite)) plan_mark(base, {}, out);
     out.reply = read_reply;
   }
 }

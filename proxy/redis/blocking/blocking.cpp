@@ -109,7 +109,7 @@ DispatchResult Blocking::block_on_one(const Command& command, link::Backend& bac
   if (is_wait) marks_.send(session);
   const base::Instant until = deadline_of(command.raw);
   const bool is_write = !spec.flags.has(wire::CommandFlag::kReadonly) && !is_wait;
-  if (!command.form().is_known) session.pin->fences.ran_unknown = true;
+  if (!command.form().is_known) session.pin->sync.ran_unknown = true;
   relay_.requests.forward_blocking(session, changed.empty() ? command.raw : changed,
                                    {.is_write = is_write, .detail = session.database}, until);
   if (session.has_left) unblocker_.stop_waiting(session);

@@ -90,7 +90,7 @@ bool KeyChecks::send_to_backend(const Check& check) {
   text_.clear();
   wire::append_command(text_, words);
   relay_.requests.select_database(*link, database);
-  const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, *link);
+  const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
   relay_.requests.send(
       *link, text_, *this,
       {.owner = check.id,

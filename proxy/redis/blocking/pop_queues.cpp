@@ -154,7 +154,7 @@ PopQueues::Check* PopQueues::check(Queue& queue) {
   Check& sent = checks_.emplace();
   sent.queue = &queue;
   ++queue.open_checks;
-  const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, *link);
+  const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
   relay_.requests.send(*link, text_, *this,
                        {.owner = sent.id, .detail = name.database, .arrival = relay_.turn.now()});
   return &sent;

@@ -159,7 +159,7 @@ bool ShardPops::send_try(Session& session, size_t key) {
     wire::append_error(text_, kCrossSlot);
     relay_.output.answer(session, blocked.slot, text_);
   } else if (link == nullptr) {
-    relay_.losses.end_request(*backend, pending, RequestEnd::kNotExecuted);
+    relay_.closer.end_request(*backend, pending, RequestEnd::kNotExecuted);
   } else {
     wire::append_command(text_, words);
     relay_.requests.select_database(*link, session.database);

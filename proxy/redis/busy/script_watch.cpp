@@ -140,7 +140,7 @@ void ScriptWatch::advance_all() {
     }
     link::Link* link = entry->second.link;
     entry = watches_.erase(entry);
-    if (link != nullptr && link->kind() == link::LinkKind::kLingering) relay_.losses.give_up(*link);
+    if (link != nullptr && link->kind() == link::LinkKind::kLingering) relay_.closer.give_up(*link);
   }
 }
 

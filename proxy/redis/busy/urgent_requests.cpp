@@ -81,7 +81,7 @@ void UrgentRequests::on_time() {
       relay_.turn.wake_at(entry++->second);
       continue;
     }
-    relay_.losses.give_up(relay_.backends[entry->first].urgent_link());
+    relay_.closer.give_up(relay_.backends[entry->first].urgent_link());
     entry = close_at_.erase(entry);
   }
 }

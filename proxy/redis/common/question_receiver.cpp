@@ -34,7 +34,7 @@ void QuestionReceiver::on_reply(link::Link& link, link::Pending& question,
   const std::string_view answer =
       piece.whole() ? piece.view() : "-ERR the backend's answer about this command is too long\r\n";
   Session* session = core_.clients.find_live(question.owner);
-  if (session != nullptr) relay::Fences::note_answered(link, session->id);
+  if (session != nullptr) relay::SyncMarkers::note_answered(link, session->id);
   on_answer(session, link, question, answer);
   if (session != nullptr && session->wait == Wait::kQuestion) core_.clients.resume(*session);
 }

@@ -33,7 +33,7 @@ class QuestionReceiver : public Receiver {
                          std::string_view answer) = 0;
   /// The question was lost or has timed out.
   virtual void on_no_answer(Session&, link::Backend&, const link::Pending& /*question*/) {}
-  /// The server has answered a question between fences, but not with exactly one reply.
+  /// The server has answered a question between sync markers, but not with exactly one reply.
   virtual void on_broken_answer(Session& session, link::Backend& backend,
                                 const link::Pending& question) {
     on_no_answer(session, backend, question);

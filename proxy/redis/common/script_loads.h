@@ -1,5 +1,5 @@
 // The proxy's own SCRIPT LOAD of a client's script. A server may copy the script's first line into
-// its error, with line ends. So the request needs fences, as the client's own does.
+// its error, with line ends. So the request needs sync markers, as the client's own does.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@ inline void load_script_quietly(Core& relay, Session& session, link::Link& link,
                                 std::string_view body) {
   std::string request;
   wire::append_command(request, {"SCRIPT", "LOAD", body});
-  const relay::Fenced fenced(relay.fences, link, true);
+  const relay::SyncScope checked(relay.sync_markers, link, true);
   relay.requests.forward_quietly(session, link, request, link.redis.database);
 }
 

@@ -74,8 +74,8 @@ void add_newer_fields(InfoLine& line, const Session& session, ServerRelease rele
   }
   if (release.redis >= 800) line.add_zeros({"io-thread"});
   if (release.redis >= 802 || release.is_valkey()) {
-    line.add("tot-net-in", session.traffic.received());
-    line.add("tot-net-out", session.traffic.sent());
+    line.add("tot-net-in", session.byte_counts.received());
+    line.add("tot-net-out", session.byte_counts.sent());
     line.add("tot-cmds", session.slots.head());
   }
   if (release.redis >= 808) {

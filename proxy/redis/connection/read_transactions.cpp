@@ -101,7 +101,7 @@ void ReadTransactions::on_no_reply(link::Backend& backend, const link::Pending& 
                                    RequestEnd end) {
   const Sent* sent = sent_.find(pending.owner);
   if (sent == nullptr) return;
-  relay_.losses.end_request(backend, sent->exec, end);
+  relay_.closer.end_request(backend, sent->exec, end);
   sent_.erase(sent->id);
 }
 

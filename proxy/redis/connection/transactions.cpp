@@ -385,7 +385,7 @@ Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
     relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
                             {.opcode = kQueued, .detail = session.database});
   }
-  if (!command.form().is_known) session.pin->fences.ran_unknown = true;
+  if (!command.form().is_known) session.pin->sync.ran_unknown = true;
   scripts_.count_queued(command);
   ++transaction.queue_length;
   return std::nullopt;
@@ -411,7 +411,7 @@ Stop Transactions::begin_on(Session& session, link::Backend& backend) {
   for (const std::string& command : transaction.queued) {
     relay_.requests.forward_quietly(session, *session.pin, command, session.database);
   }
-  if (!transaction.queued.empty()) session.pin->fences.ran_unknown = true;  // mostly scripts
+  if (!transaction.queued.empty()) session.pin->sync.ran_unknown = true;  // mostly scripts
   for (const std::string& command : std::exchange(transaction.queued, {})) {
     transaction.held_bytes -= kBytesOfQueued + command.size();
   }

@@ -46,7 +46,7 @@ DispatchResult Transactions::exec_whole(const Command& command) {
   expect_before_exec(relay_, pin, session.database, 1 + transaction.queued.size());
   relay_.requests.append(pin, transaction.multi);
   for (const std::string& queued : transaction.queued) relay_.requests.append(pin, queued);
-  pin.fences.ran_unknown = true;
+  pin.sync.ran_unknown = true;
   gate_.note_next(pin, transaction.script_calls);
   const bool has_own = !transaction.own.empty();
   if (has_own) {
@@ -58,7 +58,7 @@ DispatchResult Transactions::exec_whole(const Command& command) {
   }
   link::Pending& request = pin.pendings().back();
   request.opcode = transaction.watching ? kWatchedExec : 0;
-  request.needs_fences = true;  // a retry uses a shared link, and nobody has checked the forms
+  request.needs_sync = true;  // a retry uses a shared link, and nobody has checked the forms
   request.runs_script = transaction.runs_script;
   request.needs_no_acks = !transaction.needs_acks;
   end(session);

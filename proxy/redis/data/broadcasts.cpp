@@ -36,7 +36,7 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   }
   const wire::CommandForm form = command.form();
   if (parts_.size() == 1) {
-    const relay::Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
+    const relay::SyncScope checked(relay_.sync_markers, *parts_[0].link, !form.is_known);
     relay_.requests.forward(
         session, *parts_[0].link, command.raw.data(), command.raw.size(),
         {.is_write = may_write(spec), .detail = session.database, .wrong_types = form.wrong_types});
@@ -50,7 +50,7 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
     join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    const relay::Fenced fenced(relay_.fences, *parts_[i].link, !form.is_known);
+    const relay::SyncScope checked(relay_.sync_markers, *parts_[i].link, !form.is_known);
     relay_.requests.append(*parts_[i].link, command.raw);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
                                   form.wrong_types);

@@ -52,7 +52,7 @@ DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend
   }
   const wire::CommandForm form = command.form();
   before_command(relay_, *link, command);
-  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
+  const relay::SyncScope checked(relay_.sync_markers, *link, !form.is_known);
   if (is_script && !follows_caching(session))
     probe_before_script(relay_, *link, spec, command.arguments);
   if (call) gate_.note_next(*link, {&*call, 1});

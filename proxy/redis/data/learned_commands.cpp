@@ -118,7 +118,7 @@ DispatchResult LearnedCommands::ask_or_refuse(Session& session, const CommandLoo
     inquiry.asked.push_back(backend.number());
     text_.clear();
     wire::append_command(text_, {"COMMAND", "INFO", name});
-    const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, *link);
+    const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
     ask(session, *link, text_, link->redis.database);
     return true;
   };

@@ -125,7 +125,7 @@ DispatchResult Scans::send_part(const Command& command, link::Backend& backend, 
   join.opaque = tag;
   join.plan = relay_.pools.shared_plan();
   const wire::CommandForm form = command.form();
-  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
+  const relay::SyncScope checked(relay_.sync_markers, *link, !form.is_known);
   relay_.requests.append(*link, text_);
   trim_scratch(text_);
   relay_.joins.forward_fragment(session, *link, join, 0, false, form.wrong_types);

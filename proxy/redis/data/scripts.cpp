@@ -27,8 +27,8 @@ constexpr uint16_t kAsksExistence = 1;
 // the backend may have restarted. An odd note means "not in the script cache", and expires when the
 // cache gets another script.
 uint64_t loaded_note(const link::Backend& backend) {
-  const uint64_t losses = backend.counters.connections_lost + backend.counters.connect_failures;
-  return 2 + 2 * ((uint64_t{backend.reuses()} << 40) + losses);
+  const uint64_t closer = backend.counters.connections_lost + backend.counters.connect_failures;
+  return 2 + 2 * ((uint64_t{backend.reuses()} << 40) + closer);
 }
 
 uint64_t unknown_note(const relay::ScriptCache& scripts) { return 1 + 2 * scripts.puts(); }
@@ -73,7 +73,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
   loading_[session] = std::move(name);
-  const relay::Fenced fenced(relay_.fences, *link, true);
+  const relay::SyncScope checked(relay_.sync_markers, *link, true);
   ask(session, *link, question, link->redis.database);
   return Wait::kQuestion;
 }
@@ -140,7 +140,7 @@ void Scripts::pass_to_replicas(const Command& command) {
     for (const cluster::BackendId replica : shard.replicas) {
       link::Link* link = relay_.links.for_question(command.session, relay_.backends[replica]);
       if (link == nullptr || !link->takes_commands()) continue;
-      const relay::Fenced fenced(relay_.fences, *link, !command.form().is_known);
+      const relay::SyncScope checked(relay_.sync_markers, *link, !command.form().is_known);
       ask_in_background(*link, command.raw);
     }
   }

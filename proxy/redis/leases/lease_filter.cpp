@@ -157,7 +157,7 @@ DispatchResult LeaseFilter::forward(const Command& command, LeaseClass kind,
   if (kind == LeaseClass::kGet || kind == LeaseClass::kScript)
     traits.wrong_types = form.wrong_types;
   before_command(relay_, *link, command);
-  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
+  const relay::SyncScope checked(relay_.sync_markers, *link, !form.is_known);
   relay_.requests.forward(session, *link, request.data(), request.size(), traits);
   return kDone;
 }

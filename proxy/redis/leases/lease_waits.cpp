@@ -131,7 +131,7 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
                          : nullptr;
   if (link != nullptr && !relay_.users.admits(*session, *link)) return false;
   if (link == nullptr || !relay_.backends.ensure_open(*link)) {
-    relay_.losses.end_request(backend, pending, RequestEnd::kNotExecuted);
+    relay_.closer.end_request(backend, pending, RequestEnd::kNotExecuted);
     return true;
   }
   if (!link->has_room() || (!is_due && link->requests().size() > kBusyLeaseLinkBytes)) return false;

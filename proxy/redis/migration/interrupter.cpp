@@ -47,7 +47,7 @@ bool Interrupter::ask(const link::Link& pin, const std::vector<std::string_view>
   if (word != 0) relay_.requests.select_database(*link, link::database_of(pin.redis.database));
   std::string bytes;
   wire::append_command(bytes, words);
-  const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, *link);
+  const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
   relay_.requests.send(*link, bytes, *this,
                        {.slot = number_of_link(pin),
                         .detail = link->redis.database,

@@ -119,7 +119,7 @@ std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime
                                                    Arguments arguments) {
   using enum wire::RouteClass;
   // A client's own call of the script is not split.
-  const auto leased = pending.needs_fences ? std::nullopt : command_in_lease_call(arguments);
+  const auto leased = pending.needs_sync ? std::nullopt : command_in_lease_call(arguments);
   if (leased) arguments = *leased;
   const RedisCommand id = id_of_command(arguments);
   if (id == RedisCommand::kUnknown) return {};

@@ -57,7 +57,8 @@ bool TrackingLinks::prepare(link::Backend& backend) {
 
 void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
   entry.renew_if_busy = entry.renew_if_used = base::kNever;
-  const auto fenced = relay::Fenced::if_shared_by_users(relay_.fences, backend.tracking_link());
+  const auto checked =
+      relay::SyncScope::if_shared_by_users(relay_.sync_markers, backend.tracking_link());
   request_.clear();
   wire::append_command(request_, {"PTTL", entry.key});
   send(backend, Request::kTtl, wire::kIntegerReply, entry.id);
@@ -120,7 +121,7 @@ void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
     state.confirmed_writes = pending.slot;
   } else if (request == Request::kTracking || request == Request::kPing) {
     if (!is_transient_error(reply)) count_refusal(backend);
-    return relay_.losses.give_up(link);
+    return relay_.closer.give_up(link);
   }
 
   if (request == Request::kTtl && reply.starts_with("-NOPERM")) count_refusal(backend);
@@ -208,7 +209,7 @@ void TrackingLinks::on_backend_ready(link::Backend& backend, const link::Link& l
   link::Link& tracking = backend.tracking_link();
   const bool is_same_process = link.user != link::kNoUser && !link.redis.run_id.empty() &&
                                link.redis.run_id == tracking.redis.run_id;
-  if (link.opening() > tracking.opening() && !is_same_process) relay_.losses.give_up(tracking);
+  if (link.opening() > tracking.opening() && !is_same_process) relay_.closer.give_up(tracking);
 }
 
 void TrackingLinks::on_plan() {
@@ -216,7 +217,7 @@ void TrackingLinks::on_plan() {
   relay_.backends.for_each([this](link::Backend& backend) {
     if (backend.pool() >= caches_.size() || caches_[backend.pool()] == nullptr) return;
     if (caches_[backend.pool()]->is_on() || cache_of(backend.tracking_link()) == nullptr) return;
-    relay_.losses.give_up(backend.tracking_link());
+    relay_.closer.give_up(backend.tracking_link());
     states_[backend.number()] = {};
   });
 }

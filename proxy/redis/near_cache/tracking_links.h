@@ -3,7 +3,7 @@
 //
 //   CLIENT TRACKING ON     first, once
 //   PTTL key, GET key      a fill; an invalidation before the second reply ends the entry. With
-//                          several users it has fences, so that no key can forge another fill
+//                          several users it has sync markers, so that no key can forge another fill
 //   PING                   only while there are reads, and no fill does the same
 //
 // A server sends an invalidation before its replies to later requests. So each reply *confirms* the

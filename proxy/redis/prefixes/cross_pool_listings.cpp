@@ -216,7 +216,7 @@ DispatchResult CrossPoolListings::ask(const Command& command, Arguments words,
       quorum_driver_.listings().begin_part(session, source.pool, wanted, join.id, i);
       continue;
     }
-    const relay::Fenced fenced(relay_.fences, *source.link, !form.is_known);
+    const relay::SyncScope checked(relay_.sync_markers, *source.link, !form.is_known);
     relay_.requests.append(*source.link, bytes);
     relay_.joins.forward_fragment(session, *source.link, join, i, false, form.wrong_types);
   }

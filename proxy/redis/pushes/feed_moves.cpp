@@ -34,7 +34,7 @@ void FeedMoves::begin(link::Backend& former, bool is_planned) {
   if (!has_open_feed(former)) return;
   if (is_planned) subscriptions_.revive(new_primary);
   if (!is_planned || !has_open_feed(new_primary)) {
-    relay_.losses.give_up(former.feed());
+    relay_.closer.give_up(former.feed());
     return subscriptions_.close_affected_subscribers(former);
   }
   Move move{.former = &former,
@@ -108,7 +108,7 @@ void FeedMoves::on_time() {
 }
 
 void FeedMoves::end(const Move& move) {
-  relay_.losses.give_up(move.former->feed());
+  relay_.closer.give_up(move.former->feed());
   if (!move.is_complete()) subscriptions_.close_affected_subscribers(*move.former);
   if (!has_open_feed(*move.new_primary)) return;
   subscriptions_.send_own(*move.new_primary, "UNSUBSCRIBE", move.channel);

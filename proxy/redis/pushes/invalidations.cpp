@@ -109,7 +109,7 @@ void Invalidations::turn_off(Session& session) {
 void Invalidations::give_up(Session& session, const Connection& connection) {
   Link* link = connection.link;
   if (link == nullptr) return;
-  if (link != session.pin || !session.holds_pin) return relay_.losses.give_up(*link);
+  if (link != session.pin || !session.holds_pin) return relay_.closer.give_up(*link);
   bytes_.clear();
   wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
   relay_.requests.forward_quietly(session, *link, bytes_, session.database);
@@ -365,7 +365,7 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
     source->resp3_id = 0;
     source->held.clear();
     // The invalidations for the RESP2 connection arrived on the lost link, so close both.
-    if (source->resp2.link != nullptr) relay_.losses.give_up(*source->resp2.link);
+    if (source->resp2.link != nullptr) relay_.closer.give_up(*source->resp2.link);
   }
   if (lost.confirmed == 0 || !session.tracking->is_on) return;
   const auto behind = std::exchange(source->last_slot, std::nullopt);

@@ -15,9 +15,9 @@ using session::Monitor;
 namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), checks (PopQueues, KeyChecks),
-/// and the polls and sweeps of the control thread (shard_poll.h).
+/// the switches of modes, command lookups, health checks (kProbe), sync markers (link::SyncMarker),
+/// marks (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), checks (PopQueues,
+/// KeyChecks), and the polls and sweeps of the control thread (shard_poll.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -133,7 +133,7 @@ void Monitors::end(Session& session) {
   session.note_lent();
   std::erase(sessions_, session.id);
   --relay_.facts.pool_monitors[session.listener_pool];
-  for (const Feed& feed : monitor->feeds) relay_.losses.give_up(*feed.link);
+  for (const Feed& feed : monitor->feeds) relay_.closer.give_up(*feed.link);
 }
 
 void Monitors::on_answer(Session* session, link::Link& link, const link::Pending&,

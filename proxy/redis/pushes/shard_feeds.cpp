@@ -46,7 +46,7 @@ void ShardFeeds::on_plan() {
     servers_[id] = {};
     link::Backend& backend = relay_.backends[id];
     if (backend.removed() || relay_.primaries.has_other_primary(backend))
-      relay_.losses.give_up(backend.feed());
+      relay_.closer.give_up(backend.feed());
   }
   run();
 }
@@ -138,7 +138,7 @@ void ShardFeeds::on_own_message(const link::Backend& backend, std::string_view c
 void ShardFeeds::on_time() {
   for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
     if (servers_[id].has_refused)
-      relay_.losses.drop(relay_.backends[id].feed(), relay::LinkLoss::kGreeting);
+      relay_.closer.drop(relay_.backends[id].feed(), relay::LinkLoss::kGreeting);
   }
   run();
 }

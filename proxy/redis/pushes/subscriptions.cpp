@@ -547,7 +547,7 @@ void Subscriptions::check_timeouts(Backend& backend) {
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
   if (feed.oldest + timeout <= relay_.turn.now())
-    return relay_.losses.drop(link, relay::LinkLoss::kStuck);
+    return relay_.closer.drop(link, relay::LinkLoss::kStuck);
   relay_.turn.wake_at(feed.oldest + timeout);
   relay_.turn.wake_at((is_silent(backend) ? relay_.turn.now() : feed.oldest) + kSilentFeed);
   if (!is_skipped(backend)) return;

@@ -82,7 +82,7 @@ void PublishCommands::on_copy_ended(Call& call, std::string_view refusal) {
   } else if (!done.may_be_published && !refusal.empty()) {
     text_ = refusal;
   } else {
-    return relay_.losses.end_request(
+    return relay_.closer.end_request(
         relay_.backends[done.failed],
         {.owner = done.session,
          .slot = done.slot,

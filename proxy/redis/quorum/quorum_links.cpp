@@ -55,7 +55,7 @@ void renew_quorum_link(Core& relay, cluster::BackendId backend, uint64_t opening
   relay.backends[backend].for_each_link([&](link::Link& link) {
     if (link.opening() == opening) broken = &link;
   });
-  if (broken != nullptr) relay.losses.drop(*broken, relay::LinkLoss::kProtocol);
+  if (broken != nullptr) relay.closer.drop(*broken, relay::LinkLoss::kProtocol);
 }
 
 }  // namespace quorate::redis

@@ -15,8 +15,8 @@ namespace quorate::redis {
 
 namespace {
 
-/// Replies are held until the next fence. This limit keeps that delay short on a slow server.
-constexpr size_t kRequestsPerFence = 64;
+/// Replies are held until the next sync marker. This limit keeps that delay short on a slow server.
+constexpr size_t kRequestsPerSync = 64;
 /// A value is copied to its operation, to the reply, to its RESP2 form and to the client's output.
 constexpr size_t kCopiesOfReply = 4;
 
@@ -321,9 +321,9 @@ bool ReplicaRequests::waits_for_generation(QuorumPool& pool, Batch& batch, link:
     acceptor::encode_raise_generation(pool.table->pool(), batch.fence.begin_raise(), command_);
     const base::SlabId id = open_.emplace(pool.id, batch.backend, Kind::kRaiseGeneration).id;
     const bool holds_replies = !distrusts(pool.id);
-    if (holds_replies) relay_.fences.add(link, link::FencePurpose::kCheck);
+    if (holds_replies) relay_.sync_markers.add(link, link::SyncPurpose::kCheck);
     send_on_quorum_link(relay_, *this, link, command_, id, 1);
-    if (holds_replies) relay_.fences.add(link, link::FencePurpose::kBatch);
+    if (holds_replies) relay_.sync_markers.add(link, link::SyncPurpose::kBatch);
   }
   return batch.bytes.size() <= limits::kRequestHighWater;
 }
@@ -334,13 +334,13 @@ void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* 
     return;
   }
   const bool holds_replies = !distrusts(pool.id);
-  if (holds_replies) relay_.fences.add(*link, link::FencePurpose::kCheck);
+  if (holds_replies) relay_.sync_markers.add(*link, link::SyncPurpose::kCheck);
   link::Backend& backend = relay_.backends.of(*link);
   const bool may_write = batch.fence.may_write(link->opening());
-  size_t since_fence = 0;
-  const auto add_fence = [&] {
-    since_fence = 0;
-    if (holds_replies) relay_.fences.add(*link, link::FencePurpose::kBatch);
+  size_t since_sync = 0;
+  const auto add_sync_marker = [&] {
+    since_sync = 0;
+    if (holds_replies) relay_.sync_markers.add(*link, link::SyncPurpose::kBatch);
   };
   std::string_view rest = batch.bytes;
   for (const BatchedRequest& request : batch.requests) {
@@ -354,13 +354,13 @@ void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* 
       unsent_.push_back(request.id);
     } else if (!request.script || admits_script(pool, *link, request)) {
       if (request.is_write) batch.fence.note_sent(open_.find(request.id)->writes, link->opening());
-      if (request.is_alone) add_fence();
+      if (request.is_alone) add_sync_marker();
       send_on_quorum_link(relay_, *this, *link, bytes, request.id, request.replies);
-      since_fence += request.values;
-      if (request.is_alone || since_fence >= kRequestsPerFence) add_fence();
+      since_sync += request.values;
+      if (request.is_alone || since_sync >= kRequestsPerSync) add_sync_marker();
     }
   }
-  add_fence();
+  add_sync_marker();
 }
 
 void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,

@@ -95,7 +95,7 @@ class ReplicaRequests final : public Receiver {
     size_t size = 0;    ///< its share of Batch::bytes
     size_t values = 1;  ///< the values that its replies may hold
     bool is_write = false;
-    bool is_alone = false;  ///< gets its own fences, so a wrong reply fails no other request
+    bool is_alone = false;  ///< gets its own sync markers, so a wrong reply fails no other request
     std::optional<ScriptCall> script{};
   };
   /// The unsent requests for one replica, and what is known about its fence.

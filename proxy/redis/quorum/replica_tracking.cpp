@@ -186,7 +186,7 @@ bool ReplicaTracking::keep_links(cluster::PoolId pool) {
   for (const auto& [serial, id] : pools_[pool].backends) {
     link::Link& link = relay_.backends[id].tracking_link();
     if (!is_used) {
-      relay_.losses.give_up(link);
+      relay_.closer.give_up(link);
     } else if (link.state() == link::LinkState::kReady && link.pendings().empty()) {
       ask_to_track(link);
     }

@@ -2,7 +2,7 @@
 // links.
 //
 // A backend that the plan has removed stays in the table, because requests may still name it.
-// Links (links.h) chooses the link for a request, and Losses (losses.h) closes links.
+// Links (links.h) chooses the link for a request, and LinkCloser (link_closer.h) closes links.
 #pragma once
 
 #include <cstdint>

@@ -24,7 +24,7 @@ void Delivery::deliver(Link& link, const ReplyPiece& piece) {
 
 bool Delivery::diverts(Link& link, const Pending& pending, Session& session,
                        const ReplyPiece& piece) {
-  Fences::note_answered(link, pending.owner);
+  SyncMarkers::note_answered(link, pending.owner);
   if (!piece.whole()) return false;
   if (session.bulky > 0 && postpone_whole(link, pending, session, piece.size)) return true;
   return may_repeat(pending.shape) &&
@@ -58,7 +58,7 @@ void Delivery::retry_postponed(Session& session) {
     if (links_.waits_for_user(session, from, read.flavor)) return reads.add(std::move(read));
     Link* link = from.available() ? links_.open_main(session, from, read.flavor) : nullptr;
     if (link == nullptr) {
-      losses_.end_request(from, read.pending, RequestEnd::kNotExecuted);
+      closer_.end_request(from, read.pending, RequestEnd::kNotExecuted);
       continue;
     }
     if (link->speaks_resp()) {

@@ -10,8 +10,8 @@
 
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/lent_links.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/links.h"
-#include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/output.h"
@@ -28,7 +28,8 @@ class Delivery {
  public:
   Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Meter& meter,
            Backends& backends, Clients& clients, Output& output, Requests& requests, Links& links,
-           Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held, Joins& joins)
+           LinkCloser& closer, LentLinks& lent, Primaries& primaries, HeldRequests& held,
+           Joins& joins)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
@@ -39,7 +40,7 @@ class Delivery {
         output_(output),
         requests_(requests),
         links_(links),
-        losses_(losses),
+        closer_(closer),
         lent_(lent),
         primaries_(primaries),
         held_(held),
@@ -91,7 +92,7 @@ class Delivery {
   Output& output_;
   Requests& requests_;
   Links& links_;
-  Losses& losses_;
+  LinkCloser& closer_;
   LentLinks& lent_;
   Primaries& primaries_;
   HeldRequests& held_;
@@ -105,7 +106,7 @@ class Delivery {
     pending.kind = link::PendingKind::kDiscard;
     return;
   }
-  Fences::note_answered(link, pending.owner);
+  SyncMarkers::note_answered(link, pending.owner);
   if (!piece.whole()) [[unlikely]]
     return deliver_large(link, pending, *session, piece);
   if (session->bulky > 0 && postpone_whole(link, pending, *session, piece.size)) [[unlikely]]
@@ -140,7 +141,7 @@ class Delivery {
     link.pop();
   }
   if (link.state() == link::LinkState::kRetiring && link.pendings().empty()) [[unlikely]] {
-    losses_.drop(link, LinkLoss::kUnwanted);
+    closer_.drop(link, LinkLoss::kUnwanted);
     return;
   }
   if (!backend.waiters.for_queue.empty() && link.pendings().size() <= limits::kPendingPerLink / 2)

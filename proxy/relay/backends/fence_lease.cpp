@@ -37,7 +37,7 @@ void FenceLease::replace(link::Backend& backend, link::Link& link, bool is_late)
   const bool is_ready = link.state() == link::LinkState::kReady;
   core_.turn.copy_borrowed(link, core_.chunks);
   if ((is_ready && link.pendings().empty()) || (is_late && link.requests().unsent() != 0)) {
-    core_.losses.give_up(link);  // the unsent requests of a main link move to its next connection
+    core_.closer.give_up(link);  // the unsent requests of a main link move to its next connection
   } else if (is_ready) {
     backend.retire(link);
     // The next command must not follow its client's earlier ones on a lent link.

@@ -137,16 +137,16 @@ bool Handshakes::passes_fence(Backend& backend, Link& link, uint64_t fence) {
     backend.last_refusal = kFencedOut;
     if (!was_behind)
       backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kGreeting);
-    losses_.refuse_waiters(backend);
+    closer_.refuse_waiters(backend);
   }
   uploads_.take_back(link);
-  losses_.give_up(link);
+  closer_.give_up(link);
   return false;
 }
 
 void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
   Backend& backend = backends_.of(link);
-  if (!piece.whole()) return losses_.drop(link, LinkLoss::kProtocol);
+  if (!piece.whole()) return closer_.drop(link, LinkLoss::kProtocol);
   const std::string_view reply = piece.view();
   link::GreetingVerdict verdict;
   if (link.awaits_mark()) {
@@ -164,7 +164,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
   if (!verdict.refusal.empty()) {
     if (!is_for_near_cache(link, *backends_.pool_of(link).plan))
       backend.last_refusal = verdict.refusal;
-    return losses_.drop(link, LinkLoss::kGreeting);
+    return closer_.drop(link, LinkLoss::kGreeting);
   }
   backend.learn(verdict, turn_.now());
   if (verdict.client_id != 0) link.redis.client_id = verdict.client_id;

@@ -7,8 +7,8 @@
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/links.h"
-#include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/uploads.h"
@@ -22,7 +22,7 @@ namespace quorate::relay {
 class Handshakes {
  public:
   Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, Links& links, Losses& losses,
+             Backends& backends, Clients& clients, Links& links, LinkCloser& closer,
              Primaries& primaries, Requests& requests, Uploads& uploads, uint64_t worker_id)
       : chunks_(chunks),
         dialects_(dialects),
@@ -31,7 +31,7 @@ class Handshakes {
         backends_(backends),
         clients_(clients),
         links_(links),
-        losses_(losses),
+        closer_(closer),
         primaries_(primaries),
         requests_(requests),
         uploads_(uploads),
@@ -66,7 +66,7 @@ class Handshakes {
   Backends& backends_;
   Clients& clients_;
   Links& links_;
-  Losses& losses_;
+  LinkCloser& closer_;
   Primaries& primaries_;
   Requests& requests_;
   Uploads& uploads_;

@@ -178,7 +178,7 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   pending.is_retry = true;
   requests_.select_database(*link, pending.detail);
   requests_.before_command(*link, pending.is_write && !pending.is_blocking);
-  const Fenced fenced(fences_, *link, pending.needs_fences);
+  const SyncScope checked(sync_markers_, *link, pending.needs_sync);
   std::string text(bytes.size(), '\0');
   bytes.copy_out(0, text.size(), text.data());
   dialects_.of(session).prepare_retry(session, *link, pending, text, asking);

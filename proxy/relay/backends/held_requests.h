@@ -19,9 +19,9 @@
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/fences.h"
 #include "proxy/relay/backends/links.h"
 #include "proxy/relay/backends/requests.h"
+#include "proxy/relay/backends/sync_markers.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/joins.h"
 #include "proxy/relay/clients/output.h"
@@ -50,8 +50,9 @@ struct HeldRequest {
 class HeldRequests {
  public:
   HeldRequests(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
-               Backends& backends, Clients& clients, Memory& memory, Output& output, Fences& fences,
-               Requests& requests, Joins& joins, Links& links, Primaries& primaries)
+               Backends& backends, Clients& clients, Memory& memory, Output& output,
+               SyncMarkers& sync_markers, Requests& requests, Joins& joins, Links& links,
+               Primaries& primaries)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -60,7 +61,7 @@ class HeldRequests {
         clients_(clients),
         memory_(memory),
         output_(output),
-        fences_(fences),
+        sync_markers_(sync_markers),
         requests_(requests),
         joins_(joins),
         links_(links),
@@ -153,7 +154,7 @@ class HeldRequests {
   Clients& clients_;
   Memory& memory_;
   Output& output_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Requests& requests_;
   Joins& joins_;
   Links& links_;

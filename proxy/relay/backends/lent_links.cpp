@@ -33,10 +33,10 @@ void LentLinks::unpin(Session& session) {
 
 void LentLinks::drop_pin(Session& session) {
   session.holds_pin = false;
-  losses_.drop(*session.pin, LinkLoss::kUnwanted);
+  closer_.drop(*session.pin, LinkLoss::kUnwanted);
 }
 
-void LentLinks::lose_pin(Session& session) { losses_.drop(*session.pin, LinkLoss::kUnwanted); }
+void LentLinks::lose_pin(Session& session) { closer_.drop(*session.pin, LinkLoss::kUnwanted); }
 
 void LentLinks::finish_request(Link& lent) {
   const Pending pending = lent.pendings().front();
@@ -62,15 +62,15 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   if (&lent == session.pin && session.holds_pin) return;
   Backend& backend = backends_.of(lent);
   if (backend.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
-    return losses_.drop(lent, LinkLoss::kUnwanted);
+    return closer_.drop(lent, LinkLoss::kUnwanted);
   }
   if (session.tracking != nullptr && session.tracking->find(lent) != nullptr) {
     if (&lent == session.pin) session.set_pin(nullptr);
     return;
   }
   if (session.monitor != nullptr && lent.framer.expects_lines()) return;
-  if (backend.renewal.is_stale(lent.opening()) || lent.user != user_of(session, backend))
-    return losses_.drop(lent, LinkLoss::kUnwanted);
+  if (backend.reconnects.is_stale(lent.opening()) || lent.user != user_of(session, backend))
+    return closer_.drop(lent, LinkLoss::kUnwanted);
   if (&lent == session.pin) {
     session.set_pin(nullptr);
   } else {
@@ -82,7 +82,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
     if (!lent.carry.empty()) backends_.resume_later(lent);
   }
   lent.trim();
-  fences_.on_given_back(lent);
+  sync_markers_.on_given_back(lent);
   backend.give_back(lent);
   links_.serve_side_waiters(backend);
   if (!backend.waiters.for_pin.empty()) [[unlikely]]
@@ -98,7 +98,7 @@ void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& link
     const bool uploads = holder->large != nullptr && holder->large->link == lent;
     const bool is_unread = !lent->wants_reading && !lent->pendings().empty();
     if (holder->dead) {  // a dead session needs no more replies
-      losses_.drop(*lent, LinkLoss::kUnwanted);
+      closer_.drop(*lent, LinkLoss::kUnwanted);
     } else if ((uploads || is_unread) && !lent->is_gated) {
       clients_.check_stalls_soon();
       const bool is_side = lent->kind() == link::LinkKind::kSide;
@@ -133,7 +133,7 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
                                            : link::ClientLimit::kPinnedConnections,
       is_unread ? "the client did not read its reply, and lost its backend connection"
                 : "the client did not send the rest of a value, and lost its backend connection");
-  losses_.drop(lent, LinkLoss::kUnwanted);
+  closer_.drop(lent, LinkLoss::kUnwanted);
   return true;
 }
 

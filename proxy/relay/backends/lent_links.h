@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/fences.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/links.h"
-#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/sync_markers.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/output.h"
 #include "proxy/relay/pools.h"
@@ -22,15 +22,15 @@ namespace quorate::relay {
 class LentLinks {
  public:
   LentLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
-            Fences& fences, Links& links, Losses& losses)
+            SyncMarkers& sync_markers, Links& links, LinkCloser& closer)
       : turn_(turn),
         pools_(pools),
         backends_(backends),
         clients_(clients),
         output_(output),
-        fences_(fences),
+        sync_markers_(sync_markers),
         links_(links),
-        losses_(losses) {}
+        closer_(closer) {}
 
   /// Releases the session's pinned link as soon as its requests are answered.
   void unpin(Session& session);
@@ -54,9 +54,9 @@ class LentLinks {
   Backends& backends_;
   Clients& clients_;
   Output& output_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Links& links_;
-  Losses& losses_;
+  LinkCloser& closer_;
 };
 
 }  // namespace quorate::relay

@@ -31,7 +31,7 @@ void LinkReader::read(Link& link, const char* begin, const char* end) {
 
 bool LinkReader::may_be_broken_by_client(const Link& link) {
   if (!link.is_lent()) return false;
-  if (link.fences.may_get_anything()) return true;
+  if (link.sync.may_get_anything()) return true;
   const Session* session = clients_.find_live(link.owner);
   return session != nullptr && session->dump != nullptr && session->dump->is_raw;
 }
@@ -49,7 +49,7 @@ void LinkReader::resume(Link& link) {
     if (*piece.bytes == '-' && intercept_error(link, piece)) return;
     if (piece.whole() && wire::may_replace_earlier_replies(piece.view()) &&
         link.pendings().size() > 1) {
-      return losses_.give_up(link);  // nobody knows which requests the error stands for
+      return closer_.give_up(link);  // nobody knows which requests the error stands for
     }
   }
   if (link.redis.follows_redirects || link.redis.awaits_acks) [[unlikely]] {
@@ -70,11 +70,11 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
   ReplyPiece piece;
   while (link.wants_reading) {
     const auto result =
-        link.fences.in_flight.empty() ? link.next_piece(piece) : guard_.next_piece(link, piece);
+        link.sync.in_flight.empty() ? link.next_piece(piece) : guard_.next_piece(link, piece);
     if (result == link::ReadResult::kMore) break;
     if (result == link::ReadResult::kBroken) {
       if (link.opening() != opening) return;  // the guard has closed the link, and it is reopened
-      return losses_.drop(
+      return closer_.drop(
           link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
@@ -150,7 +150,7 @@ void LinkReader::look_for_kill(const Link& link, const ReplyPiece& piece) {
 
 bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
   if (Requests::is_refused_select(link.pendings().front(), piece.view())) {
-    losses_.give_up(link);
+    closer_.give_up(link);
     return true;
   }
   const bool may_retry = link.redis.follows_redirects || link.redis.is_interrupted ||
@@ -190,7 +190,7 @@ void LinkReader::on_incomplete_reply(Link& link) {
   if (link.pendings().empty() || link.pendings().front().kind != PendingKind::kDiscard) return;
   // The reply may have no end.
   if (backends_.pool_of(link).plan->distrusts_backends())
-    return losses_.drop(link, LinkLoss::kProtocol);
+    return closer_.drop(link, LinkLoss::kProtocol);
   // New requests get a new link, so that they do not wait behind a large reply that is dropped.
   Backend& backend = backends_.of(link);
   if (!link.is_lent() && link.takes_requests() &&

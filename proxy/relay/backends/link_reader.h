@@ -8,8 +8,8 @@
 #include "proxy/relay/backends/delivery.h"
 #include "proxy/relay/backends/handshakes.h"
 #include "proxy/relay/backends/held_requests.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/link_recovery.h"
-#include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/reply_guard.h"
 #include "proxy/relay/backends/script_errors.h"
 #include "proxy/relay/clients/clients.h"
@@ -24,7 +24,7 @@ namespace quorate::relay {
 class LinkReader {
  public:
   LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
+             Backends& backends, Clients& clients, HeldRequests& held, LinkCloser& closer,
              Delivery& delivery, LinkRecovery& recovery, Handshakes& handshakes, ReplyGuard& guard,
              ReplicaAcks& acks, Primaries& primaries, ScriptErrors& script_errors)
       : chunks_(chunks),
@@ -34,7 +34,7 @@ class LinkReader {
         backends_(backends),
         clients_(clients),
         held_(held),
-        losses_(losses),
+        closer_(closer),
         delivery_(delivery),
         recovery_(recovery),
         handshakes_(handshakes),
@@ -75,7 +75,7 @@ class LinkReader {
   Backends& backends_;
   Clients& clients_;
   HeldRequests& held_;
-  Losses& losses_;
+  LinkCloser& closer_;
   Delivery& delivery_;
   LinkRecovery& recovery_;
   Handshakes& handshakes_;

@@ -44,7 +44,7 @@ void LinkRecovery::on_removed(Backend& backend) {
     if (link->is_feed() && primaries_.has_other_primary(backend))
       continue;  // the feed moves to the new primary
     if (link->pendings().empty()) {
-      losses_.drop(*link, LinkLoss::kUnwanted);
+      closer_.drop(*link, LinkLoss::kUnwanted);
     } else if (!link->is_lent() && link->state() == LinkState::kReady) {
       backend.retire(*link);
     } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
@@ -58,17 +58,17 @@ void LinkRecovery::on_removed(Backend& backend) {
 }
 
 void LinkRecovery::on_reused(Backend& backend, const BackendPlan& plan) {
-  losses_.refuse_waiters(backend);
+  closer_.refuse_waiters(backend);
   std::vector<Link*> links;
   backend.for_each_link([&links](Link& link) { links.push_back(&link); });
-  for (Link* link : links) losses_.drop(*link, LinkLoss::kUnwanted);
+  for (Link* link : links) closer_.drop(*link, LinkLoss::kUnwanted);
   backend.reuse(plan.label, plan.reuses, turn_.now());
 }
 
 void LinkRecovery::on_primaries_changed(const Primaries::Changes& changes) {
   for (const cluster::BackendId id : changes.dropped) {
-    losses_.refuse_waiters(backends_[id]);
-    for (Link* link : open_links_of(backends_[id])) losses_.give_up(*link);
+    closer_.refuse_waiters(backends_[id]);
+    for (Link* link : open_links_of(backends_[id])) closer_.give_up(*link);
   }
   if (changes.moves.empty()) return;
   // A former primary may still refuse a command, which must then run before its client's next one.
@@ -78,7 +78,7 @@ void LinkRecovery::on_primaries_changed(const Primaries::Changes& changes) {
   for (const Primaries::Changes::Move& move : changes.moves) {
     Backend& former = backends_[move.former];
     reconnect_now(primaries_.primary_of(former));
-    losses_.refuse_waiters(former);
+    closer_.refuse_waiters(former);
     for (Link* link : open_links_of(former)) {
       if (!link->is_feed()) leave_former_primary(former, *link);
     }
@@ -88,10 +88,10 @@ void LinkRecovery::on_primaries_changed(const Primaries::Changes& changes) {
 
 void LinkRecovery::leave_former_primary(Backend& former, Link& link) {
   const bool is_open = link.state() == LinkState::kReady || link.state() == LinkState::kRetiring;
-  if (!is_open || former.ejected() || link.pendings().empty()) return losses_.give_up(link);
+  if (!is_open || former.ejected() || link.pendings().empty()) return closer_.give_up(link);
   link::Pending& last = link.pendings().back();
   if (last.is_blocking) {
-    if (!last.is_write && !link.partly_delivered()) return losses_.give_up(link);
+    if (!last.is_write && !link.partly_delivered()) return closer_.give_up(link);
     // Only the server knows whether a pop has taken an element. It says so when it steps down.
     last.arrival = std::min(last.arrival, turn_.now());
     turn_.wake_at(turn_.now() + former.limits().wait_limit());
@@ -117,7 +117,7 @@ void LinkRecovery::close_waiting_links(Backend& backend, base::Instant unless_he
     }
   });
   for (Link* link : links) {
-    losses_.drop(*link, link->is_feed() ? LinkLoss::kStuck : LinkLoss::kUnwanted);
+    closer_.drop(*link, link->is_feed() ? LinkLoss::kStuck : LinkLoss::kUnwanted);
   }
 }
 
@@ -129,7 +129,7 @@ void LinkRecovery::look_for_readonly(Link& link, std::string_view replies) {
   if (!is_plain || !redis::has_replica_error(replies)) return;
   Backend& backend = backends_.of(link);
   const auto is_stale_lent = [&] {
-    return link.is_lent() && backend.renewal.is_stale(link.opening());
+    return link.is_lent() && backend.reconnects.is_stale(link.opening());
   };
   if (!is_stale_lent() && renew_links(backend)) {
     backends_.report(backend.number(), LinkEvent::Kind::kReadonly, LinkLoss::kUnwanted);
@@ -144,7 +144,7 @@ void LinkRecovery::reconnect_now(Backend& backend) {
   // An attempt from the time of the outage may never be answered.
   for (Link* link : open_links_of(backend)) {
     if (link->kind() == link::LinkKind::kMain && link->pendings().empty()) {
-      losses_.drop(*link, LinkLoss::kUnwanted);
+      closer_.drop(*link, LinkLoss::kUnwanted);
     }
   }
   turn_.wake_at(turn_.now());
@@ -158,7 +158,7 @@ void LinkRecovery::abandon_links(Backend& backend) {
     bool has_hung_link = false;
     for (Link* link : links) {
       if (link->silent_since() < heard - link::kLateReply && !clients_.stalls(*link)) {
-        losses_.drop(*link, LinkLoss::kUnwanted);
+        closer_.drop(*link, LinkLoss::kUnwanted);
         has_hung_link = true;
       }
     }
@@ -169,12 +169,12 @@ void LinkRecovery::abandon_links(Backend& backend) {
   close_waiting_links(backend);
   backend.set_down(turn_.now());
   backends_.report(backend.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);
-  for (Link* link : links) losses_.drop(*link, LinkLoss::kUnwanted);
+  for (Link* link : links) closer_.drop(*link, LinkLoss::kUnwanted);
   turn_.wake_at(turn_.now());
 }
 
 bool LinkRecovery::renew_links(Backend& backend) {
-  if (!backend.renewal.begin(backends_.last_opening(), turn_.now())) return false;
+  if (!backend.reconnects.begin(backends_.last_opening(), turn_.now())) return false;
   for (Link* link : open_links_of(backend)) {
     if (!link->is_feed()) replace_link(backend, *link);
   }
@@ -190,7 +190,7 @@ void LinkRecovery::on_new_users(Backend& backend) {
 void LinkRecovery::replace_link(Backend& backend, Link& link) {
   if (link.owner != base::SlabId{}) return;
   if (link.pendings().empty()) {
-    losses_.drop(link, LinkLoss::kUnwanted);
+    closer_.drop(link, LinkLoss::kUnwanted);
   } else if (link.state() == LinkState::kReady) {
     backend.retire(link);
   }
@@ -198,13 +198,13 @@ void LinkRecovery::replace_link(Backend& backend, Link& link) {
 
 void LinkRecovery::close_stale_links(Backend& backend) {
   for (Link* link : open_links_of(backend)) {
-    if (!backend.renewal.is_stale(link->opening())) continue;
+    if (!backend.reconnects.is_stale(link->opening())) continue;
     if (link->is_feed()) {
-      losses_.drop(*link, LinkLoss::kClosed);  // the subscribers are closed
+      closer_.drop(*link, LinkLoss::kClosed);  // the subscribers are closed
     } else if (link->kind() == link::LinkKind::kPinned) {
       const bool ends_soon = !link->pendings().empty() && !link->pendings().back().is_blocking;
       if (!ends_soon) {
-        losses_.drop(*link, LinkLoss::kUnwanted);
+        closer_.drop(*link, LinkLoss::kUnwanted);
       } else if (link->state() == LinkState::kReady) {
         link->retire();
       }

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/shared/backend_news.h"
@@ -23,12 +23,12 @@ namespace quorate::relay {
 
 class LinkRecovery {
  public:
-  LinkRecovery(Turn& turn, Backends& backends, Clients& clients, Losses& losses,
+  LinkRecovery(Turn& turn, Backends& backends, Clients& clients, LinkCloser& closer,
                Primaries& primaries, Dialects& dialects, Receivers& receivers)
       : turn_(turn),
         backends_(backends),
         clients_(clients),
-        losses_(losses),
+        closer_(closer),
         primaries_(primaries),
         dialects_(dialects),
         receivers_(receivers) {}
@@ -60,8 +60,8 @@ class LinkRecovery {
   /// may never be ejected. If one link still brings replies, only the overdue links are closed,
   /// and with them the silent ones that wait without a time limit.
   void abandon_links(link::Backend& backend);
-  /// Returns false if the last renewal was too recent. Commands in flight are answered on their old
-  /// links; a lent link is closed when it is given back.
+  /// Returns false if the last reconnect was too recent. Commands in flight are answered on their
+  /// old links; a lent link is closed when it is given back.
   bool renew_links(link::Backend& backend);
   /// Closes a link that no session has borrowed, after its last reply.
   void replace_link(link::Backend& backend, link::Link& link);
@@ -70,7 +70,7 @@ class LinkRecovery {
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
-  Losses& losses_;
+  LinkCloser& closer_;
   Primaries& primaries_;
   Dialects& dialects_;
   Receivers& receivers_;

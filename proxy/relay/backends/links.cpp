@@ -103,7 +103,7 @@ Link* Links::take(const Session& session, Backend& backend, link::LinkKind kind,
   Link* link = backend.take(kind, flavor, user, turn_.now());
   if (link == nullptr || link->user == user) return link;
   if (link->state() != LinkState::kClosed) {
-    // A free link has no request and no owner, so it needs no more of Losses::drop() than this.
+    // A free link has no request and no owner, so it needs no more of LinkCloser::drop() than this.
     receivers_.notify(&Receiver::take_requests, *link, LinkLoss::kUnwanted);
     receivers_.notify(&Receiver::on_link_closing, *link, LinkLoss::kUnwanted);
     backend.count_closed(*link);
@@ -251,7 +251,7 @@ void Links::serve_side_waiters(Backend& backend) {
       if (side->speaks_resp()) {
         requests_.select_database(*side, ask.pending.detail);
       }
-      if (ask.pending.needs_fences) side->fences.ran_unknown = true;
+      if (ask.pending.needs_sync) side->sync.ran_unknown = true;
       side->requests().append(chunks_, ask.bytes);
       ask.pending.arrival = turn_.now();
       requests_.expect(*side, ask.pending);

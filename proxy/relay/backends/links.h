@@ -61,7 +61,7 @@ class Links {
   /// backoff or its user is not admitted. Opens a closed link.
   link::Link* open_main(const Session& session, link::Backend& backend, link::Flavor flavor);
   /// Returns the proxy's own main link for a question about the server, or nullptr if no link takes
-  /// a request. A question with a client's bytes must be Fenced.
+  /// a request. A question with a client's bytes needs a SyncScope.
   link::Link* for_question(link::Backend& backend);
   /// Like the function above, but returns a RESP2 link of the session's user, if that is admitted.
   link::Link* for_question(const Session& session, link::Backend& backend);

@@ -70,7 +70,7 @@ void MigrationPause::on_new_fence(const PoolPlan& pool, bool has_new_name) {
   core_.clients.on_keys_moved(pool.id);
   core_.backends.for_each([&](Backend& backend) {
     if (backend.pool() != pool.id) return;
-    core_.losses.refuse_waiters(backend);
+    core_.closer.refuse_waiters(backend);
     backend.for_each_link([has_new_name](Link& link) {
       // The link has the name of another pool, or none.
       if (has_new_name && link.state() > LinkState::kConnecting) link.redis.fence = UINT64_MAX;
@@ -102,7 +102,7 @@ bool MigrationPause::leave_old_name(Link& link, uint64_t fence) {
   if (link.is_lent()) {
     Session* owner = core_.clients.find_live(link.owner);
     if (owner == nullptr) {
-      core_.losses.give_up(link);
+      core_.closer.give_up(link);
       return true;
     }
     const bool has_state = owner->pin == &link && (owner->holds_pin || owner->is_blocked());
@@ -131,11 +131,11 @@ bool MigrationPause::close_lent(Link& link, Session& owner) {
   const bool uploads = uploads_to(owner, link);
   if (link.state() != LinkState::kReady || pendings.empty()) {
     core_.uploads.take_back(link);
-    core_.losses.give_up(link);
+    core_.closer.give_up(link);
     return true;
   }
   const bool blocks = pendings.back().is_blocking;
-  if ((uploads || blocks) && (pendings.size() > 1 || !link.fences.in_flight.empty())) return false;
+  if ((uploads || blocks) && (pendings.size() > 1 || !link.sync.in_flight.empty())) return false;
   if (uploads) {
     core_.uploads.take_back(link);
     return true;

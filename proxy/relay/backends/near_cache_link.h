@@ -1,5 +1,6 @@
 // The tracking link of a near cache differs from that of a quorum pool in two ways. It carries
-// reads, so fences apply to it. And clients do not need it, so its failures are not the backend's.
+// reads, so sync markers apply to it. And clients do not need it, so its failures are not the
+// backend's.
 #pragma once
 
 #include "backends/link/link.h"

@@ -7,9 +7,9 @@
 
 namespace quorate::relay {
 
-using link::Fence;
-using link::FencePurpose;
 using link::Link;
+using link::SyncMarker;
+using link::SyncPurpose;
 
 namespace {
 
@@ -32,18 +32,18 @@ void ReplyGuard::free_released() { base::release(released_); }
 // --- checking replies ---
 
 link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
-  while (!link.fences.in_flight.empty() && link.state() != link::LinkState::kHandshake) {
-    const Fence& fence = link.fences.in_flight.front();
-    const uint32_t replies_before = fence.position - link.popped();
+  while (!link.sync.in_flight.empty() && link.state() != link::LinkState::kHandshake) {
+    const SyncMarker& marker = link.sync.in_flight.front();
+    const uint32_t replies_before = marker.position - link.popped();
     Outcome outcome = Outcome::kClosed;
-    if (fence.held != 0 && fence.held == replies_before && !link.framer.in_large_reply()) {
+    if (marker.held != 0 && marker.held == replies_before && !link.framer.in_large_reply()) {
       outcome = hold(link);
     } else {
       const link::ReadResult result = link.next_piece(piece);
       if (result != link::ReadResult::kPiece || link.framer.piece_is_push()) return result;
       if (replies_before == 0) {
-        outcome = on_fence_reply(link, piece);
-      } else if (link.speaks_resp() && piece.whole() && fence.is_answered_by(piece.view())) {
+        outcome = on_sync_reply(link, piece);
+      } else if (link.speaks_resp() && piece.whole() && marker.is_answered_by(piece.view())) {
         close_out_of_step(link, "a reply is missing");  // memcached: see accepts()
       } else {
         return result;
@@ -55,33 +55,32 @@ link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
   return link.next_piece(piece);
 }
 
-/// Checks `piece`, which has arrived in the place of the first fence's reply.
-ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiece& piece) {
-  Fence& fence = link.fences.in_flight.front();
-  if (piece.whole() && fence.is_answered_by(piece.view())) {
-    link.fences.answered.clear();
-    if (--fence.replies_left == 0) link.pop_fence();
+/// Checks `piece`, which has arrived in the place of the first sync marker's reply.
+ReplyGuard::Outcome ReplyGuard::on_sync_reply(Link& link, const link::ReplyPiece& piece) {
+  SyncMarker& marker = link.sync.in_flight.front();
+  if (piece.whole() && marker.is_answered_by(piece.view())) {
+    link.sync.answered.clear();
+    if (--marker.replies_left == 0) link.pop_sync_marker();
     return Outcome::kGoOn;
   }
   if (piece.whole() && wire::may_replace_earlier_replies(piece.view())) {
-    losses_.give_up(link);  // the replies so far were right, so no client is closed
+    closer_.give_up(link);  // the replies so far were right, so no client is closed
     return Outcome::kClosed;
   }
-  const auto refusal =
-      piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
-  if (refusal != link::FenceRefusal::kNone) {
-    if (refusal == link::FenceRefusal::kForGood) backends_.of(link).refuses_echo = true;
+  const auto refusal = piece.whole() ? link::sync_refusal(piece.view()) : link::SyncRefusal::kNone;
+  if (refusal != link::SyncRefusal::kNone) {
+    if (refusal == link::SyncRefusal::kForGood) backends_.of(link).refuses_echo = true;
     backends_.of(link).may_refuse_echo_until = turn_.now() + kRefusalMemory;
-    if (fence.follows_unknown) {  // the last client may have made this error itself
-      losses_.give_up(link);
+    if (marker.follows_unknown) {  // the last client may have made this error itself
+      closer_.give_up(link);
       return Outcome::kClosed;
     }
-    link.pop_fence();  // a refusal proves nothing, so the answered clients stay recorded
+    link.pop_sync_marker();  // a refusal proves nothing, so the answered clients stay recorded
     return Outcome::kGoOn;
   }
-  if (fence.purpose == FencePurpose::kReuse && !link.pendings().empty()) {
-    // The link has its next client already, whose replies come behind the fence's.
-    const base::SlabId client = std::exchange(fence.client, {});
+  if (marker.purpose == SyncPurpose::kReuse && !link.pendings().empty()) {
+    // The link has its next client already, whose replies come behind the sync marker's.
+    const base::SlabId client = std::exchange(marker.client, {});
     if (client != base::SlabId{})
       report(link, "a reply that nobody waits for", close_client(client));
     return Outcome::kGoOn;
@@ -115,17 +114,17 @@ bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
 
 void ReplyGuard::close_out_of_step(Link& link, std::string_view why) {
   uint32_t closed = 0;
-  link.fences.answered.for_each([&](base::SlabId client) { closed += close_client(client); });
+  link.sync.answered.for_each([&](base::SlabId client) { closed += close_client(client); });
   if (link.is_lent()) {
-    const auto& fences = link.fences.in_flight;
-    closed += close_client(fences.empty() ? link.owner : fences.front().client);
+    const auto& markers = link.sync.in_flight;
+    closed += close_client(markers.empty() ? link.owner : markers.front().client);
   }
   report(link, why, closed);
   // A client may have caused the mismatch, and must not be able to make the backend unavailable. A
   // server that has got no client's command is at fault, and gets a backoff.
   const bool is_at_fault =
       link.requests().end() == 0 || backends_.pool_of(link).plan->distrusts_backends();
-  losses_.drop(link, is_at_fault ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
+  closer_.drop(link, is_at_fault ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
 }
 
 /// Returns 1 if the client was closed, and 0 if it was already gone.

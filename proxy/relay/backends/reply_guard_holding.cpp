@@ -1,9 +1,10 @@
-// The part of ReplyGuard that holds replies until their fence matches.
+// The part of ReplyGuard that holds replies until their sync marker matches.
 //
-// The guard searches for the fence's reply as plain bytes. So the reply is found even after
+// The guard searches for the sync marker's reply as plain bytes. So the reply is found even after
 // garbage, and the link is in step again from there. A Redis that refuses ECHO sends an error
-// instead, but the fenced command could have forged that error. The guard therefore sends the
-// "probe", a second fence that cannot be refused, and uses the fence whose reply it finds first.
+// instead, but the held command could have forged that error. The guard therefore sends the
+// "probe", a second sync marker that cannot be refused, and uses the sync marker whose reply it
+// finds first.
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -12,23 +13,23 @@
 
 namespace quorate::relay {
 
-using link::Fence;
-using link::FencePurpose;
 using link::HeldReplies;
 using link::Link;
+using link::SyncMarker;
+using link::SyncPurpose;
 
 namespace {
 
-constexpr size_t kNoFenceReply = std::string_view::npos;
+constexpr size_t kNoSyncReply = std::string_view::npos;
 /// Above this size, or without room in max_memory, a batch's replies are passed on at once, and the
-/// fence is checked later.
+/// sync marker is checked later.
 constexpr size_t kHeldBatchBytes = 8 * limits::kMiB;
 /// The near cache keeps no reply of this size, so it is passed on at once, too.
 constexpr size_t kHeldFillBytes = 128 * limits::kKiB;
-/// The last bytes of a dropped reply are kept, because the fence's reply may begin in them.
+/// The last bytes of a dropped reply are kept, because the sync marker's reply may begin in them.
 constexpr size_t kKeptTailBytes = 8 * limits::kKiB;
-/// A server that has lost a fence and goes on answering is never silent, so no other time limit
-/// would end the wait.
+/// A server that has lost a sync marker and goes on answering is never silent, so no other time
+/// limit would end the wait.
 constexpr std::chrono::seconds kLongestDoubt{5};
 constexpr std::chrono::seconds kLongestReply{60};
 
@@ -57,8 +58,8 @@ bool are_replies(link::Flavor flavor, std::string_view bytes, uint32_t count) {
 }
 
 /// Returns true if the held bytes are more than `expected` replies, or hold an error that may be
-/// the fence's. Goes on where the last call stopped.
-bool may_lack_fence(HeldReplies& held, uint32_t expected) {
+/// the sync marker's. Goes on where the last call stopped.
+bool may_lack_sync_reply(HeldReplies& held, uint32_t expected) {
   const std::string_view bytes = held.bytes;
   while (held.scanned < bytes.size()) {
     const auto progress =
@@ -68,7 +69,7 @@ bool may_lack_fence(HeldReplies& held, uint32_t expected) {
     if (!progress.done) break;
     held.scanner.reset();
     const std::string_view reply = bytes.substr(std::exchange(held.reply_begin, held.scanned));
-    if (++held.replies > expected || link::fence_refusal(reply) != link::FenceRefusal::kNone) {
+    if (++held.replies > expected || link::sync_refusal(reply) != link::SyncRefusal::kNone) {
       return true;
     }
   }
@@ -77,44 +78,44 @@ bool may_lack_fence(HeldReplies& held, uint32_t expected) {
 
 }  // namespace
 
-/// Returns the offset of the fence's reply in `bytes`. The first `searched` bytes were searched
-/// before.
-size_t ReplyGuard::find_reply(const Link& link, const Fence& fence, std::string_view bytes,
+/// Returns the offset of the sync marker's reply in `bytes`. The first `searched` bytes were
+/// searched before.
+size_t ReplyGuard::find_reply(const Link& link, const SyncMarker& marker, std::string_view bytes,
                               size_t searched) {
   scratch_.clear();
-  fence.append_mark(backends_.of(link).server_version, scratch_);
+  marker.append_mark(backends_.of(link).server_version, scratch_);
   const size_t from = searched - std::min(searched, scratch_.size());
   const void* mark =
       memmem(bytes.data() + from, bytes.size() - from, scratch_.data(), scratch_.size());
-  if (mark == nullptr) return kNoFenceReply;
-  return fence.reply_begin(bytes,
-                           static_cast<size_t>(static_cast<const char*>(mark) - bytes.data()));
+  if (mark == nullptr) return kNoSyncReply;
+  return marker.reply_begin(bytes,
+                            static_cast<size_t>(static_cast<const char*>(mark) - bytes.data()));
 }
 
-/// The unread bytes of the link belong to replies that the first fence holds.
+/// The unread bytes of the link belong to replies that the first sync marker holds.
 ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
   const std::string_view unread = link.framer.unread();
   if (unread.empty()) return Outcome::kWait;
-  const Fence fence = link.fences.in_flight.front();
-  if (!link.fences.held) {  // most often the fence comes in the same read, and nothing is copied
-    const size_t size = find_reply(link, fence, unread, 0);
-    if (size != kNoFenceReply) return release(link, size, false);
-    link.fences.held.emplace().since = turn_.now();
+  const SyncMarker marker = link.sync.in_flight.front();
+  if (!link.sync.held) {  // most often the marker comes in the same read, and nothing is copied
+    const size_t size = find_reply(link, marker, unread, 0);
+    if (size != kNoSyncReply) return release(link, size, false);
+    link.sync.held.emplace().since = turn_.now();
   }
-  HeldReplies& held = *link.fences.held;
+  HeldReplies& held = *link.sync.held;
   const size_t searched = held.bytes.size();
   held.bytes.append(unread);
   link.framer.read_from(unread.substr(unread.size()));
-  if (const size_t size = find_reply(link, fence, held.bytes, searched); size != kNoFenceReply) {
+  if (const size_t size = find_reply(link, marker, held.bytes, searched); size != kNoSyncReply) {
     const bool is_cut = held.is_cut;
     read_held_again(link, held);
     return release(link, size, is_cut);
   }
   if (held.probe) {
     const size_t size = find_reply(link, *held.probe, held.bytes, searched);
-    if (size != kNoFenceReply) return release_up_to_probe(link, held, *held.probe, size);
-  } else if (link.speaks_resp() && may_lack_fence(held, fence.held)) {
-    held.probe = fences_.queue(link, FencePurpose::kCheck, link::FenceForm::kUnknownCommand);
+    if (size != kNoSyncReply) return release_up_to_probe(link, held, *held.probe, size);
+  } else if (link.speaks_resp() && may_lack_sync_reply(held, marker.held)) {
+    held.probe = sync_markers_.queue(link, SyncPurpose::kCheck, link::SyncForm::kUnknownCommand);
     turn_.attend(link);
   }
   const bool may_be_one_reply = link.speaks_resp() && !held.probe;
@@ -129,15 +130,15 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
 /// Makes the link read the held bytes next.
 void ReplyGuard::read_held_again(Link& link, HeldReplies& held) {
   released_ = std::move(held.bytes);
-  link.fences.held.reset();
+  link.sync.held.reset();
   link.framer.read_from(released_);
   turn_.allow_borrowing(false);
-  fences_.start_interval();  // the bytes are freed at the end of the interval
+  sync_markers_.start_interval();  // the bytes are freed at the end of the interval
 }
 
-/// The reply to the first fence begins behind `size` unread bytes.
+/// The reply to the first sync marker begins behind `size` unread bytes.
 ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
-  const uint32_t count = std::exchange(link.fences.in_flight.front().held, 0);
+  const uint32_t count = std::exchange(link.sync.in_flight.front().held, 0);
   if (size > limits::kReadBytes) note_large_reply(link, size);
   if (!is_cut) {
     if (are_replies(link.flavor(), link.framer.unread().substr(0, size), count))
@@ -145,7 +146,7 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
     report(link, "not one reply for each command between two fences", 0);
   }
   if (link.kind() != link::LinkKind::kMain) {  // the dropped bytes may hold invalidations
-    losses_.give_up(link);
+    closer_.give_up(link);
     return Outcome::kClosed;
   }
   link.framer.read_from(link.framer.unread().substr(size));
@@ -154,7 +155,7 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
     const link::Pending pending = link.pendings().front();
     link.pendings().front().kind = link::PendingKind::kDiscard;
     if (pending.kind != link::PendingKind::kDiscard) {
-      losses_.end_request(backends_.of(link), pending, RequestEnd::kUnknown);
+      closer_.end_request(backends_.of(link), pending, RequestEnd::kUnknown);
     }
     delivery_.finish_request(link);
     if (link.opening() != opening || link.state() == link::LinkState::kClosed) {
@@ -164,13 +165,13 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
   return Outcome::kGoOn;
 }
 
-/// The first fence was refused or lost. The reply to the probe begins behind `size` held bytes, so
-/// these must be one reply for each request and each fence before the probe.
+/// The first sync marker was refused or lost. The reply to the probe begins behind `size` held
+/// bytes, so these must be one reply for each request and each sync marker before the probe.
 ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& held,
-                                                    const Fence& probe, size_t size) {
-  auto& fences = link.fences.in_flight;
+                                                    const SyncMarker& probe, size_t size) {
+  auto& markers = link.sync.in_flight;
   uint32_t count = probe.position - link.popped();
-  for (uint32_t i = 0; fences[i].begin != probe.begin; ++i, ++count) fences[i].held = 0;
+  for (uint32_t i = 0; markers[i].begin != probe.begin; ++i, ++count) markers[i].held = 0;
   const std::string_view bytes = std::string_view(held.bytes).substr(0, size);
   if (held.is_cut || !are_replies(link.flavor(), bytes, count)) {
     backends_.of(link).refuses_echo = true;  // the next connection then needs no probe
@@ -201,19 +202,19 @@ bool ReplyGuard::may_hold_more(const Link& link, HeldReplies& held, const Sessio
 /// Treats a large reply as on any shared link: a read is retried on a side link, and any other
 /// reply is held within max_client_output and max_memory.
 ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
-  Fence& fence = link.fences.in_flight.front();
-  if (fence.purpose == FencePurpose::kBatch) {
+  SyncMarker& marker = link.sync.in_flight.front();
+  if (marker.purpose == SyncPurpose::kBatch) {
     if (held.bytes.size() <= kHeldBatchBytes &&
         memory_.reserve(held.reservation, held.bytes.size()))
       return Outcome::kWait;
-    fence.held = 0;
+    marker.held = 0;
     read_held_again(link, held);
     return Outcome::kGoOn;
   }
   if (link.kind() == link::LinkKind::kTracking && held.bytes.size() > kHeldFillBytes) {
-    // The fence must still match before the next fill gets a reply.
-    fence.held = 0;
-    fence.follows_unknown = true;
+    // The sync marker must still match before the next fill gets a reply.
+    marker.held = 0;
+    marker.follows_unknown = true;
     read_held_again(link, held);
     return Outcome::kGoOn;
   }
@@ -235,7 +236,7 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
     held.reservation.clear();
   }
   size_t dropped = held.bytes.size() - std::min(held.bytes.size(), kKeptTailBytes);
-  if (link.speaks_resp() && !held.probe) {  // may_lack_fence() needs the unscanned bytes
+  if (link.speaks_resp() && !held.probe) {  // may_lack_sync_reply() needs the unscanned bytes
     dropped = std::min(dropped, held.scanned);
     held.scanned -= dropped;
     held.reply_begin -= std::min(held.reply_begin, dropped);

@@ -44,7 +44,7 @@ void Requests::forward_quietly(Session& session, Link& link, std::string_view by
 }
 
 void Requests::forward_again(Link& link, Pending pending, std::string_view bytes) {
-  const Fenced fenced(fences_, link, pending.needs_fences);
+  const SyncScope checked(sync_markers_, link, pending.needs_sync);
   append(link, bytes);
   pending.is_retry = true;
   expect(link, pending);

@@ -11,7 +11,7 @@
 #include "backends/wire/known_forms.h"
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/fences.h"
+#include "proxy/relay/backends/sync_markers.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/pools.h"
@@ -34,18 +34,18 @@ struct RequestTraits {
 class Requests {
  public:
   Requests(base::ChunkPool& chunks, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-           Fences& fences, Receivers& receivers)
+           SyncMarkers& sync_markers, Receivers& receivers)
       : chunks_(chunks),
         turn_(turn),
         pools_(pools),
         backends_(backends),
         clients_(clients),
-        fences_(fences),
+        sync_markers_(sync_markers),
         receivers_(receivers) {}
 
   /// Under consistency "all", sends a marker before the first write of the turn on this link
-  /// (shards/marker_tracker.h). The call must precede the command's fences and probes. Without it,
-  /// a failover may leave the write unknown.
+  /// (shards/marker_tracker.h). The call must precede the command's sync markers and probes.
+  /// Without it, a failover may leave the write unknown.
   [[gnu::always_inline]] void before_command(link::Link& link, bool is_write) {
     if (link.redis.awaits_acks && is_write && !link.redis.needs_end_marker) [[unlikely]]
       announce_write(link);
@@ -112,7 +112,7 @@ class Requests {
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Receivers& receivers_;
   std::string scratch_;
 };
@@ -149,7 +149,7 @@ class Requests {
   pending.is_write = traits.is_write;
   pending.is_retry = pending.is_timed_out = pending.is_blocking = false;
   pending.is_upload = traits.is_upload;
-  pending.needs_fences = pending.needs_no_acks = false;
+  pending.needs_sync = pending.needs_no_acks = false;
   pending.runs_script = traits.runs_script;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());

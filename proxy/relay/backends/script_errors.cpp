@@ -88,7 +88,7 @@ void ScriptErrors::probe_after(Link& link, ErrorCode code) {
                       {.shape = kSilent, .detail = link.redis.database});
     return session->hold_later_commands(Wait::kAnswered);
   }
-  const auto fenced = Fenced::if_shared_by_users(fences_, *to);
+  const auto checked = SyncScope::if_shared_by_users(sync_markers_, *to);
   requests_.append(*to, probe);
   requests_.expect(*to, {.detail = to->redis.database, .arrival = turn_.now()});
 }

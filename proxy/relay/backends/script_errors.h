@@ -28,13 +28,13 @@ namespace quorate::relay {
 
 class ScriptErrors {
  public:
-  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients, Fences& fences,
-               Requests& requests, Links& links, Primaries& primaries)
+  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients,
+               SyncMarkers& sync_markers, Requests& requests, Links& links, Primaries& primaries)
       : dialects_(dialects),
         turn_(turn),
         backends_(backends),
         clients_(clients),
-        fences_(fences),
+        sync_markers_(sync_markers),
         requests_(requests),
         links_(links),
         primaries_(primaries) {}
@@ -52,7 +52,7 @@ class ScriptErrors {
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Requests& requests_;
   Links& links_;
   Primaries& primaries_;

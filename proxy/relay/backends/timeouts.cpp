@@ -14,7 +14,7 @@ using link::Pending;
 using link::PendingKind;
 
 void Timeouts::check(Backend& backend) {
-  losses_.share_heard(backend);
+  closer_.share_heard(backend);
   open_links_.clear();
   backend.for_each_link([this](Link& link) {
     if (link.state() != LinkState::kClosed && !link.is_for_busy_server())
@@ -49,18 +49,18 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
     if (!pendings.empty() && pendings.front().arrival != base::kNever) {
       deadline = std::min(deadline, backends_.deadline_of(pendings.front(), link));
     }
-    if (deadline <= turn_.now()) return losses_.drop(link, LinkLoss::kTimedOut);
+    if (deadline <= turn_.now()) return closer_.drop(link, LinkLoss::kTimedOut);
     return turn_.wake_at(deadline);
   }
   if (link.is_lent() && link.owner == base::SlabId{} && link.user != link::kNoUser) {
     const base::Instant deadline = link.times.last_received + kUserLinkIdleTimeout;
-    return deadline <= turn_.now() ? losses_.give_up(link) : turn_.wake_at(deadline);
+    return deadline <= turn_.now() ? closer_.give_up(link) : turn_.wake_at(deadline);
   }
   if (clients_.stalls(link)) {
     if (limits.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
     const base::Instant deadline = backends_.deadline_of(pendings.front(), link);
     if (deadline <= turn_.now())
-      return losses_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
+      return closer_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
     return turn_.wake_at(deadline);
   }
 
@@ -83,16 +83,16 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
         primaries_.has_failover_target(backend)) {
       // The group is about to replace a primary that is silent for so long: the reads move on.
       backend.on_timeout();
-      return losses_.drop(link, LinkLoss::kStuck);
+      return closer_.drop(link, LinkLoss::kStuck);
     }
     if (!expired) {
       clients_.recover_traces(link);
-      oldest_turn = losses_.oldest_turn_of(link, LinkLoss::kStuck);
+      oldest_turn = closer_.oldest_turn_of(link, LinkLoss::kStuck);
     }
     expired = true;
     const bool sent = pending.end <= link.requests().sent();
     all_sent = all_sent && sent;
-    expire_request(backend, link, pending, sent, losses_.is_suspect(link, i, oldest_turn));
+    expire_request(backend, link, pending, sent, closer_.is_suspect(link, i, oldest_turn));
   }
   if (!expired) return;
   backend.on_timeout();
@@ -100,19 +100,19 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   // The link is closed if it is lent, if all its requests have timed out, or if a request that was
   // reported as not executed could still be sent. Otherwise the link retires, so that later
   // requests get their replies.
-  if (link.is_lent() || !live || !all_sent) return losses_.drop(link, LinkLoss::kStuck);
+  if (link.is_lent() || !live || !all_sent) return closer_.drop(link, LinkLoss::kStuck);
   if (link.takes_requests()) backend.retire(link);
 }
 
 void Timeouts::expire_request(Backend& backend, Link& link, Pending& pending, bool sent,
                               bool is_suspect) {
   pending.is_timed_out = true;
-  if (&pending == &link.pendings().front()) losses_.cancel_partial_reply(link);
+  if (&pending == &link.pendings().front()) closer_.cancel_partial_reply(link);
   const RequestEnd end = !sent              ? RequestEnd::kNotExecuted
                          : pending.is_write ? RequestEnd::kUnknown
                                             : RequestEnd::kTimedOut;
-  is_suspect ? losses_.end_suspect(backend, pending, end)
-             : losses_.end_request(backend, pending, end);
+  is_suspect ? closer_.end_suspect(backend, pending, end)
+             : closer_.end_request(backend, pending, end);
   pending.kind = PendingKind::kDiscard;
 }
 
@@ -129,7 +129,7 @@ void Timeouts::expire_deferred(Backend& backend) {
       clients_.report_limit(*session, link::ClientLimit::kSideConnections,
                             "a read failed: no side connection became free in time");
     }
-    losses_.end_request(backend, pending, RequestEnd::kTimedOut);
+    closer_.end_request(backend, pending, RequestEnd::kTimedOut);
   }
 }
 

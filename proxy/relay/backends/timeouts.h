@@ -7,8 +7,8 @@
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/lent_links.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/links.h"
-#include "proxy/relay/backends/losses.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/shards/primaries.h"
@@ -19,14 +19,15 @@ namespace quorate::relay {
 class Timeouts {
  public:
   Timeouts(base::ChunkPool& chunks, Receivers& receivers, Turn& turn, Backends& backends,
-           Clients& clients, Links& links, Losses& losses, LentLinks& lent, Primaries& primaries)
+           Clients& clients, Links& links, LinkCloser& closer, LentLinks& lent,
+           Primaries& primaries)
       : chunks_(chunks),
         receivers_(receivers),
         turn_(turn),
         backends_(backends),
         clients_(clients),
         links_(links),
-        losses_(losses),
+        closer_(closer),
         lent_(lent),
         primaries_(primaries) {}
 
@@ -50,7 +51,7 @@ class Timeouts {
   Backends& backends_;
   Clients& clients_;
   Links& links_;
-  Losses& losses_;
+  LinkCloser& closer_;
   LentLinks& lent_;
   Primaries& primaries_;
   std::vector<link::Link*> open_links_;  // of the backend that is being checked

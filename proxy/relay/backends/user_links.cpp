@@ -236,11 +236,11 @@ bool UserLinks::serve_queue(Users& users, size_t max) {
 }
 
 bool UserLinks::finish(Link& link) {
-  if (link.state() == link::LinkState::kReady) fences_.add(link, link::FencePurpose::kCheck);
-  // A fence has no timeout of its own.
+  if (link.state() == link::LinkState::kReady) sync_markers_.add(link, link::SyncPurpose::kCheck);
+  // A sync marker has no timeout of its own.
   const bool is_silent =
       link.times.last_received + backends_.of(link).limits().busy_timeout <= turn_.now();
-  return link.pendings().empty() && (link.fences.in_flight.empty() || is_silent);
+  return link.pendings().empty() && (link.sync.in_flight.empty() || is_silent);
 }
 
 void UserLinks::resume_sessions(bool has_new_room) {

@@ -1,8 +1,9 @@
 // UserLinks: keeps different users on different server connections, and bounds their number.
 //
 // A server's bug can let one request shift the replies of its connection. So a backend that several
-// users reach has main links for each of them. Its other links are the proxy's own, and have fences
-// around each request that names a client's key (fences.h). Quorum pools fence all their requests.
+// users reach has main links for each of them. Its other links are the proxy's own, and have sync
+// markers around each request that names a client's key (sync_markers.h). Quorum pools have them
+// around all their requests.
 //
 // A user is *admitted* while it may use main links, to any backend. `user_connections` bounds the
 // admitted users of a pool, and further users wait in order of arrival. The least recently active
@@ -19,8 +20,8 @@
 #include <vector>
 
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/fences.h"
 #include "proxy/relay/backends/pick.h"
+#include "proxy/relay/backends/sync_markers.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
@@ -43,8 +44,13 @@ inline link::Link& main_link_of(const Session& session, link::Backend& backend,
 
 class UserLinks {
  public:
-  UserLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients, Fences& fences)
-      : turn_(turn), pools_(pools), backends_(backends), clients_(clients), fences_(fences) {}
+  UserLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients,
+            SyncMarkers& sync_markers)
+      : turn_(turn),
+        pools_(pools),
+        backends_(backends),
+        clients_(clients),
+        sync_markers_(sync_markers) {}
 
   /// Returns the backends whose only user is no longer the only one, or is another one. Their
   /// links must be replaced. Tells each backend which users reach it under the adopted plan.
@@ -96,7 +102,8 @@ class UserLinks {
   void make_room(Users& users, size_t max, const UserSet& busy);
   /// Returns true if a user was admitted.
   bool serve_queue(Users& users, size_t max);
-  /// Returns false until all replies on the link have arrived, and have been checked by a fence.
+  /// Returns false until all replies on the link have arrived, and have been checked by a sync
+  /// marker.
   bool finish(link::Link& link);
   void resume_sessions(bool has_new_room);
 
@@ -104,7 +111,7 @@ class UserLinks {
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   std::map<cluster::PoolId, Users> users_;
   std::map<uint32_t, WaitingSession> sessions_;  // by the session's place
   size_t open_links_ = 0;                        // at the last check

@@ -10,7 +10,7 @@ namespace quorate::relay {
 void ClientReader::read(Session& session, const char* begin, const char* end) {
   session.last_input = turn_.now();
   const size_t fresh = static_cast<size_t>(end - begin) - session.carry.size();
-  session.traffic.on_received(fresh);
+  session.byte_counts.on_received(fresh);
   turn_.allow_borrowing(true);
   if (session.wait != Wait::kNone || session.backlog != nullptr ||
       session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {

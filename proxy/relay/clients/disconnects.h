@@ -8,7 +8,7 @@
 #include <chrono>
 #include <vector>
 
-#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/joins.h"
 #include "proxy/relay/clients/pauses.h"
@@ -23,7 +23,7 @@ namespace quorate::relay {
 class Disconnects {
  public:
   Disconnects(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Clients& clients,
-              Pauses& pauses, Joins& joins, Losses& losses, Uploads& uploads)
+              Pauses& pauses, Joins& joins, LinkCloser& closer, Uploads& uploads)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
@@ -31,7 +31,7 @@ class Disconnects {
         clients_(clients),
         pauses_(pauses),
         joins_(joins),
-        losses_(losses),
+        closer_(closer),
         uploads_(uploads) {}
 
   /// Handles a client that has closed its sending side.
@@ -67,7 +67,7 @@ class Disconnects {
   Clients& clients_;
   Pauses& pauses_;
   Joins& joins_;
-  Losses& losses_;
+  LinkCloser& closer_;
   Uploads& uploads_;
   std::vector<Detached> detached_;  // sessions whose socket is gone
 };

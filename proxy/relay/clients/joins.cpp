@@ -105,7 +105,7 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
     pending.kind = PendingKind::kDiscard;
     return;
   }
-  if (clients_.find_live(join->session) != nullptr) Fences::note_answered(link, join->session);
+  if (clients_.find_live(join->session) != nullptr) SyncMarkers::note_answered(link, join->session);
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
     Session* session = clients_.find_live(join->session);

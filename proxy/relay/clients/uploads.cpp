@@ -43,7 +43,7 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
   requests_.append(link, bytes);
   session.large->begin = link.requests().end() - bytes.size();
   traits.is_upload = true;
-  link.fences.ran_unknown = true;  // the command's options have not arrived yet
+  link.sync.ran_unknown = true;  // the command's options have not arrived yet
   requests_.open(session, link, traits);
   // The request has no end yet, so it counts as not sent: a server executes no incomplete command.
   link.pendings().back().end = UINT64_MAX;
@@ -67,11 +67,12 @@ Wait Uploads::send_gathered(Session& session) {
   if (pick.result == Pick::kUnavailable) {
     bool is_silent = false;
     request.slot = output_.open_slot(session, is_silent);
-    losses_.end_request(backend, request, RequestEnd::kNotExecuted);
+    closer_.end_request(backend, request, RequestEnd::kNotExecuted);
     return Wait::kNone;
   }
   {
-    const Fenced fenced(fences_, *link, true);  // as for an upload, nobody has checked the form
+    // As for an upload, nobody has checked the form.
+    const SyncScope checked(sync_markers_, *link, true);
     requests_.forward(session, *link, large->held.data(), large->held.size(),
                       {.is_write = request.is_write,
                        .shape = request.shape,
@@ -119,7 +120,7 @@ void Uploads::abandon(Session& session) {
   if (session.large == nullptr) return;
   if (session.large->sink == session::LargeInput::Sink::kLink) {
     session.large->is_kept = false;
-    losses_.drop(*session.large->link, LinkLoss::kUnwanted);
+    closer_.drop(*session.large->link, LinkLoss::kUnwanted);
   }
   session.large.reset();
 }
@@ -134,7 +135,7 @@ Session* Uploads::uploader_of(const Link& link) {
 void Uploads::take_back(Link& link) {
   if (uploader_of(link) == nullptr) return;
   dispatch_again(link);
-  losses_.give_up(link);
+  closer_.give_up(link);
 }
 
 void Uploads::dispatch_again(Link& link) {
@@ -222,12 +223,12 @@ void Uploads::finish(Session& session) {
         link.pendings().back().end = link.requests().end();
         link.pendings().back().arrival = turn_.now();
         link.pendings().back().is_upload = !large.is_kept;
-        link.pendings().back().needs_fences = large.is_kept;
+        link.pendings().back().needs_sync = large.is_kept;
         backends_.of(link).counters.request_bytes += large.received;
       }
       session.large.reset();
       // A former primary must not get the last bytes: by now it may take writes again.
-      if (primaries_.has_other_primary(backends_.of(link))) return losses_.give_up(link);
+      if (primaries_.has_other_primary(backends_.of(link))) return closer_.give_up(link);
       lent_.release_if_idle(session, link);
       return;
     }

@@ -10,7 +10,7 @@
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/held_requests.h"
 #include "proxy/relay/backends/lent_links.h"
-#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/output.h"
@@ -25,8 +25,9 @@ namespace quorate::relay {
 class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-          Clients& clients, Memory& memory, Output& output, Fences& fences, Requests& requests,
-          Links& links, Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held)
+          Clients& clients, Memory& memory, Output& output, SyncMarkers& sync_markers,
+          Requests& requests, Links& links, LinkCloser& closer, LentLinks& lent,
+          Primaries& primaries, HeldRequests& held)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -35,10 +36,10 @@ class Uploads {
         clients_(clients),
         memory_(memory),
         output_(output),
-        fences_(fences),
+        sync_markers_(sync_markers),
         requests_(requests),
         links_(links),
-        losses_(losses),
+        closer_(closer),
         lent_(lent),
         primaries_(primaries),
         held_(held) {}
@@ -82,10 +83,10 @@ class Uploads {
   Clients& clients_;
   Memory& memory_;
   Output& output_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Requests& requests_;
   Links& links_;
-  Losses& losses_;
+  LinkCloser& closer_;
   LentLinks& lent_;
   Primaries& primaries_;
   HeldRequests& held_;

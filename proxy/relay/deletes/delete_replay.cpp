@@ -167,7 +167,7 @@ void DeleteReplay::replay() {
 }
 
 void DeleteReplay::send(link::Link& link, Replay& replay, std::string_view request) {
-  const auto fenced = Fenced::if_shared_by_users(relay_.fences, link);
+  const auto checked = SyncScope::if_shared_by_users(relay_.sync_markers, link);
   relay_.requests.send(
       link, request, *this,
       {.detail = link.speaks_resp() ? link.redis.database : 0, .arrival = relay_.turn.now()});

@@ -40,16 +40,16 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
   core_.clients.recover_traces(link);
   const link::PoolLimits& limits = core_.backends.of(link).limits();
   const base::Instant suspects_until = end_of_suspects(link, loss);
-  const OldestTurn oldest_turn = core_.losses.oldest_turn_of(link, loss);
+  const OldestTurn oldest_turn = core_.closer.oldest_turn_of(link, loss);
   const link::RequestQueue& queue = link.requests();
-  const auto& fences = link.fences.in_flight;
+  const auto& syncs = link.sync.in_flight;
   RequestPlace place{link.opening(), link.front_position(), link.redis.last_marker};
   uint64_t begin = link.front_begin();
-  for (uint32_t i = 0, fence = 0; i < link.pendings().size(); ++i, ++place.position) {
+  for (uint32_t i = 0, sync = 0; i < link.pendings().size(); ++i, ++place.position) {
     Pending& pending = link.pendings()[i];
     if (pending.end > queue.sent()) break;
-    for (; fence < fences.size() && fences[fence].begin <= begin; ++fence)
-      begin = std::max(begin, fences[fence].end);
+    for (; sync < syncs.size() && syncs[sync].begin <= begin; ++sync)
+      begin = std::max(begin, syncs[sync].end);
     const uint64_t first = std::exchange(begin, pending.end);
     if (markers.receives(pending) && pending.opcode == kMarkerOpcode) place.marker = place.position;
     if (pending.is_blocking || pending.is_timed_out || core_.joins.session_of(pending) == nullptr)
@@ -63,7 +63,7 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
         .is_whole = i != 0 || !link.partly_delivered(),
         .is_bound = HeldRequests::is_bound(link, pending),
         .is_suspect = (pending.runs_script && pending.arrival < suspects_until) ||
-                      core_.losses.is_suspect(link, i, oldest_turn)};
+                      core_.closer.is_suspect(link, i, oldest_turn)};
     if (first >= link.redis.whole_from && first >= queue.kept() && !pending.is_upload)
       queue.copy_range(core_.chunks, first, pending.end, request.bytes);
     if (i == 0 && link.is_gated) take_gated_reply(link, request);
@@ -181,8 +181,8 @@ void InDoubtRequests::resend(link::Backend& primary, InDoubtRequest& request) {
 }
 
 void InDoubtRequests::fail(link::Backend& primary, const InDoubtRequest& request, RequestEnd end) {
-  if (request.is_suspect) return core_.losses.end_suspect(primary, request.pending, end);
-  core_.losses.end_request(primary, request.pending, end);
+  if (request.is_suspect) return core_.closer.end_suspect(primary, request.pending, end);
+  core_.closer.end_request(primary, request.pending, end);
 }
 
 void InDoubtRequests::drop_reply(const InDoubtRequest& request) {

@@ -203,9 +203,9 @@ bool ReplicaAcks::examine(Link& link) {
 bool ReplicaAcks::has_only_async_keys(Link& link, uint32_t index, const PoolPlan& plan) {
   const Pending& pending = link.pendings()[index];
   uint64_t begin = index == 0 ? link.front_begin() : link.pendings()[index - 1].end;
-  const auto& fences = link.fences.in_flight;
-  for (uint32_t i = fences.size(); i > 0 && fences[i - 1].end > begin; --i) {
-    if (fences[i - 1].end < pending.end) begin = fences[i - 1].end;
+  const auto& markers = link.sync.in_flight;
+  for (uint32_t i = markers.size(); i > 0 && markers[i - 1].end > begin; --i) {
+    if (markers[i - 1].end < pending.end) begin = markers[i - 1].end;
   }
   const link::RequestQueue& requests = link.requests();
   const bool is_kept = !pending.is_upload && begin >= requests.kept() && begin < pending.end &&
@@ -295,7 +295,7 @@ void ReplicaAcks::adopt(ShardAcks& shard, const ShardPlan& plan, size_t max_byte
   // The server is primary again, so new commands would use the connections of its earlier term.
   std::vector<Link*> links;
   before.for_each_link([&links](Link& link) { links.push_back(&link); });
-  for (Link* link : links) core_.losses.give_up(*link);
+  for (Link* link : links) core_.closer.give_up(*link);
 }
 
 }  // namespace quorate::relay

@@ -90,7 +90,7 @@ bool Settlement::awaits_former_primary() {
     if (is_late || !link.wants_reading) return ended.push_back(&link);
     awaits = true;
   });
-  for (Link* link : ended) core_.losses.give_up(*link);
+  for (Link* link : ended) core_.closer.give_up(*link);
   if (awaits) core_.turn.wake_in(kLookAtFormerPrimary);
   return awaits;
 }
@@ -110,7 +110,7 @@ void Settlement::end(const InDoubtRequests::Judge& judge) {
   primary_->has_requests_in_doubt = false;
   if (!requests_.empty()) requests_.settle(former != nullptr ? *former : *primary_, judge);
   markers_.end_settlement();
-  if (former != nullptr) core_.losses.give_up(primary_->ack_feed());
+  if (former != nullptr) core_.closer.give_up(primary_->ack_feed());
 }
 
 }  // namespace quorate::relay

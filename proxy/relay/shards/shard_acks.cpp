@@ -59,7 +59,7 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
     if (former_primary() != nullptr) settlement_.finish();
     waiting_.move_to(settlement_.requests());
     give_up_rounds();
-    core_.losses.give_up(bypass());  // a former primary needs this link as its feed
+    core_.closer.give_up(bypass());  // a former primary needs this link as its feed
   }
   settlement_.adopt(plan, is_new_primary_term);
   primary_ = &core_.backends[plan.primary];
@@ -67,7 +67,7 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   for (const cluster::BackendId replica : std::exchange(awaited_, plan.awaited)) {
     const bool awaits_pong = replica == plan.primary && former_primary() != nullptr;
     if (std::ranges::count(awaited_, replica) == 0 && !awaits_pong) {
-      core_.losses.give_up(core_.backends[replica].ack_feed());
+      core_.closer.give_up(core_.backends[replica].ack_feed());
     }
   }
   return is_new_primary_term;
@@ -76,9 +76,9 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
 void ShardAcks::close() {
   waiting_.release(tracker_.next());
   settlement_.finish();
-  core_.losses.give_up(bypass());
+  core_.closer.give_up(bypass());
   for (const cluster::BackendId replica : std::exchange(awaited_, {})) {
-    core_.losses.give_up(core_.backends[replica].ack_feed());
+    core_.closer.give_up(core_.backends[replica].ack_feed());
   }
 }
 
@@ -141,9 +141,9 @@ void ShardAcks::on_feed_reply(Link& feed, std::string_view reply) {
     markers.on_pong(feed.backend(), base::parse_integer<uint32_t>(words[1].text).value_or(0));
   } else if (header.is_error()) {
     core_.backends.of(feed).last_refusal = header.text;
-    core_.losses.drop(feed, LinkLoss::kGreeting);
+    core_.closer.drop(feed, LinkLoss::kGreeting);
   } else {
-    core_.losses.drop(feed, LinkLoss::kProtocol);
+    core_.closer.drop(feed, LinkLoss::kProtocol);
   }
 }
 
@@ -155,7 +155,7 @@ void ShardAcks::check_silent_feeds() {
     if (feed.state() != LinkState::kReady || core_.turn.now() - last < kLongestFeedSilence)
       continue;
     if (feed.times.pinged > feed.times.last_received) {
-      core_.losses.give_up(feed);
+      core_.closer.give_up(feed);
       continue;
     }
     // The primary may be cut off from this replica. A settlement then needs this very connection.

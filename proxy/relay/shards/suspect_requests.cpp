@@ -11,7 +11,7 @@ bool is_suspect(Dialect& dialect, const PoolPlan& pool, const link::Link& link, 
                 const OldestTurn& turn) {
   const link::Pending& pending = link.pendings()[index];
   const link::RequestQueue& requests = link.requests();
-  // A fence before the request does no harm.
+  // A sync marker before the request does no harm.
   const uint64_t begin = index == 0 ? link.front_begin() : link.pendings()[index - 1].end;
   const bool has_reply = index == 0 && (link.is_gated || link.partly_delivered());
   const bool is_kept =

@@ -1,8 +1,8 @@
 // Suspect requests: those that may have stalled or crashed their server. Sent again, they would
-// take the next copy, too. So they end with an error (Losses::end_suspect()).
+// take the next copy, too. So they end with an error (LinkCloser::end_suspect()).
 //
 // A request is suspect if it is dangerous (Dialect::is_dangerous()), was sent, has no reply, and
-// belongs to the oldest unanswered turn of its link. Losses, Timeouts and InDoubtRequests ask.
+// belongs to the oldest unanswered turn of its link. LinkCloser, Timeouts and InDoubtRequests ask.
 #pragma once
 
 #include <algorithm>

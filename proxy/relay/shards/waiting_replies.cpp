@@ -35,7 +35,7 @@ void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece,
     // A pop that has timed out has taken nothing, so the loss of its reply leaves no doubt.
     Pending& pending = link.pendings().front();
     const bool is_nil = piece.view() == "*-1\r\n" || piece.view() == "_\r\n";
-    if (pending.is_blocking && piece.first && is_nil && !link.fences.ran_unknown)
+    if (pending.is_blocking && piece.first && is_nil && !link.sync.ran_unknown)
       pending.is_write = false;
     link.is_gated = true;
     link.wants_reading = false;
@@ -65,8 +65,8 @@ void WaitingReplies::take_off_link(Link& link, Session& session, const ReplyPiec
   if (overflows(piece.size)) [[unlikely]] {
     core_.clients.report_limit(session, link::ClientLimit::kMaxMemory,
                                "a command failed: there was no room for its reply to wait");
-    core_.losses.cancel_partial_reply(link);
-    return core_.losses.end_request(
+    core_.closer.cancel_partial_reply(link);
+    return core_.closer.end_request(
         *primary_, pending, pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
   }
   if (is_fragment) {
@@ -229,7 +229,7 @@ void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out) {
   if (entry.gated != nullptr) {
     if (entry.gated->opening() != entry.place.connection || !entry.gated->is_gated) return;
     entry.gated->pendings().front().is_timed_out = is_timed_out;  // so that nobody asks again
-    return core_.losses.give_up(*entry.gated);
+    return core_.closer.give_up(*entry.gated);
   }
   const bool has_deadline =
       is_timed_out || primary_->limits().request_timeout > base::Duration::zero();

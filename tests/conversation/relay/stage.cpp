@@ -253,8 +253,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.near_cache_admit_after = number();
   else if (name == "max_staleness")
     settings_.limits.near_cache_max_staleness = duration_of(value);
-  else if (name == "fences")
-    shows_fences_ = value == "shown";
+  else if (name == "sync_markers")
+    shows_sync_markers_ = value == "shown";
   else if (name == "migration")
     set_migration(value);
   else if (name == "fence")
@@ -414,11 +414,11 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
         bytes += encode_message(part);
         continue;
       }
-      if (!is_client && part.starts_with("FENCE ")) {
-        const auto& fences = socket->link->fences.in_flight;
-        const auto index = static_cast<uint32_t>(size_of(part.substr(6)) - 1);
-        if (index >= fences.size()) return false;
-        bytes += reply_to(fences[index], loop_->core().backends[socket->backend].server_version);
+      if (!is_client && part.starts_with("SYNC ")) {
+        const auto& markers = socket->link->sync.in_flight;
+        const auto index = static_cast<uint32_t>(size_of(part.substr(5)) - 1);
+        if (index >= markers.size()) return false;
+        bytes += reply_to(markers[index], loop_->core().backends[socket->backend].server_version);
         continue;
       }
       if (part.starts_with("bin ")) part.remove_prefix(4);
@@ -427,7 +427,7 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
     }
   }
   if (!is_client && socket->link->state() != link::LinkState::kHandshake) {
-    bytes = fences_[socket->number].mix_into(socket->link->flavor(), bytes);
+    bytes = sync_answers_[socket->number].mix_into(socket->link->flavor(), bytes);
   }
   if (piece == SIZE_MAX) {
     socket->to_relay += bytes;
@@ -524,7 +524,7 @@ void Stage::pump() {
     loop_->flush();
     answer_dials();
     answer_greetings();
-    answer_fences();
+    answer_sync_markers();
     answer_replica_reads();
     busy = false;
     std::vector<Socket*> readable;
@@ -647,13 +647,14 @@ void Stage::answer_replica_reads() {
     if (socket.from_relay.find("PUBLISH") != std::string::npos) return;  // the case answers
     const auto replies =
         replicas_->replies_to(socket.backend, std::exchange(socket.from_relay, {}));
-    socket.to_relay += fences_[socket.number].mix_into(Flavor::kResp3, replies);
+    socket.to_relay += sync_answers_[socket.number].mix_into(Flavor::kResp3, replies);
   });
 }
 
-void Stage::answer_fences() {
-  if (shows_fences_) return;
-  // The fence after a client's use of a lent link is sent at once, so that no case has to wait.
+void Stage::answer_sync_markers() {
+  if (shows_sync_markers_) return;
+  // The sync marker after a client's use of a lent link is sent at once, so that no case has to
+  // wait.
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.link != nullptr && socket.link->unsent() > 0)
       loop_->core().turn.attend(*socket.link);
@@ -661,7 +662,8 @@ void Stage::answer_fences() {
   loop_->flush();
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.link == nullptr) return;
-    fences_[socket.number].take_from(socket, loop_->core().backends[socket.backend].server_version);
+    sync_answers_[socket.number].take_from(socket,
+                                           loop_->core().backends[socket.backend].server_version);
   });
 }
 

@@ -22,7 +22,7 @@
 //   A< $1\r\nx | +OK              backend A's connection answers; A/3<, A<< likewise
 //   A~< subscribe x 1             A's feed sends an array of these words; the last word of a
 //   A~< message x hello           subscribe or unsubscribe message is a number
-//   A< +OK | FENCE 1              with fences=shown: the right reply to the first fence in flight
+//   A< +OK | SYNC 1               with sync_markers=shown: the reply to the first one in flight
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
 //   A restarts                    the next connections to A reach another process
@@ -43,8 +43,8 @@
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
 // E^ is the feed for acks, A3! is the tracking link, A? the urgent link, A3% checks the keys of
 // pops, and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from
-// 100) unless the backend "is silent". The stage also answers and hides fences, unless the pool has
-// fences=shown.
+// 100) unless the backend "is silent". The stage also answers and hides sync markers, unless the
+// pool has sync_markers=shown.
 #pragma once
 
 #include <map>
@@ -53,11 +53,11 @@
 #include <string_view>
 #include <vector>
 
-#include "tests/conversation/relay/fence_answers.h"
 #include "tests/conversation/relay/notation.h"
 #include "tests/conversation/relay/replicas.h"
 #include "tests/conversation/relay/rule_words.h"
 #include "tests/conversation/relay/shard_words.h"
+#include "tests/conversation/relay/sync_answers.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
 
@@ -97,7 +97,7 @@ class Stage {
   void pump();
   void answer_dials();
   void answer_greetings();
-  void answer_fences();
+  void answer_sync_markers();
   void answer_replica_reads();
   void collect();
   void say(std::string line) { said_.push_back(std::move(line)); }
@@ -118,13 +118,13 @@ class Stage {
   std::unique_ptr<simulation::RelayLoop> loop_;
   std::map<uint64_t, uint64_t> clients_;  // client number in the case -> socket number
   std::map<uint64_t, Seen> seen_;         // by the socket's number
-  std::map<uint64_t, FenceAnswers> fences_;
+  std::map<uint64_t, SyncAnswers> sync_answers_;
   std::map<char, Welcome> welcomes_;
   std::map<char, size_t> restarts_;
   std::map<char, std::string> migration_fences_;
   std::vector<simulation::Dial> waiting_;
   bool together_ = false;
-  bool shows_fences_ = false;
+  bool shows_sync_markers_ = false;
   std::vector<std::string> said_;
 };
 

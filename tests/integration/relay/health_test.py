@@ -136,7 +136,7 @@ class DeadOrSilent(HealthTest):
             for client in clients:
                 client.send("SET", key, "x" * 70_000)
             replies += [client.read() for client in clients]
-        # The first refused fence of each worker may still cost a connection.
+        # The first refused sync marker of each worker may still cost a connection.
         self.assertLessEqual(sum(not reply.startswith(b"BUSY") for reply in replies), 2, replies)
 
     @slow

@@ -98,7 +98,7 @@ class EveryArgument(harness.Test):
         direct.ask("SET", "sentinel", "in step")
         tried = set()
         for name, words, group, arguments in commands_of(direct.ask("COMMAND", "DOCS")):
-            # The other commands end in the proxy, have a connection of their own, or have fences.
+            # The other commands end in the proxy, have a connection of their own, or have sync markers.
             if ROUTES[name][0] in ("kToProxy", "kBound", "kDenied"):
                 continue
             tried.add(name)
@@ -151,7 +151,7 @@ class EveryArgument(harness.Test):
         self.try_line_ends(valkey())
 
     def test_no_argument_of_an_admin_command_is_trusted(self):
-        """Admin commands could end the server, so they are not tried, and must have fences."""
+        """Admin commands could end the server, so they are not tried, and must have sync markers."""
         with Resp(self.redis().address) as direct:
             for name, _, _, arguments in commands_of(direct.ask("COMMAND", "DOCS")):
                 route, rest = ROUTES[name]

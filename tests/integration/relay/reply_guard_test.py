@@ -1,5 +1,5 @@
 """A client never gets another client's reply, even if a real server has a bug or a server sends too
-many or too few replies. tests/conversation/relay/fences.txt has the exact orders of events."""
+many or too few replies. tests/conversation/relay/sync_markers.txt has the exact orders of events."""
 
 import base64
 import itertools
@@ -146,7 +146,7 @@ class RealServers(Guarded):
                 self.assertEqual(client.ask("GET", "victim0"), b"secret0")
         self.assert_unharmed(victims)
 
-    def test_large_replies_pass_between_fences(self):
+    def test_large_replies_pass_between_sync_markers(self):
         self.serve(Redis, self.redis())
         victims = self.victims()
         for command in ("EVAL", "EVAL_RO"):
@@ -156,8 +156,8 @@ class RealServers(Guarded):
 
 
 class LentConnections(Guarded):
-    """The fence between two clients of a lent connection is sent with the second client's request.
-    The fence must not change the server's reply to that request."""
+    """The sync marker between two clients of a lent connection is sent with the second client's request.
+    The sync marker must not change the server's reply to that request."""
 
     LARGE = b"v" * 200_000
 
@@ -175,7 +175,7 @@ class LentConnections(Guarded):
             self.assertTrue(answers[0] == answers[1], (pair, [reply[:80] for reply in answers[0]]))
         self.assertEqual(self.proxy.metric(MISMATCHES), 0)
 
-    def test_redis_answers_as_without_the_fence(self):
+    def test_redis_answers_as_without_the_sync_marker(self):
         uses = {
             "upload": [["SET", "large", self.LARGE]],
             "download": [["GET", "large"]],
@@ -195,7 +195,7 @@ class LentConnections(Guarded):
             users="user default on nopass ~* &* +@all",
         )
 
-    def test_memcached_answers_as_without_the_fence(self):
+    def test_memcached_answers_as_without_the_sync_marker(self):
         for protocol in (Text, Meta, Binary):
             self.assert_pairs_as_direct(
                 protocol,
@@ -218,7 +218,7 @@ class UnknownForms(Guarded):
         for words in (["SET", "k", "v"], ["SCAN", 0], ["FLUSHALL"], ["ZUNION", 1, "k"]):
             self.attack(lambda fault: encode(*words, fault), b"-INDETERMINATE")
 
-    def test_fences_work_where_echo_is_denied(self):
+    def test_sync_markers_work_where_echo_is_denied(self):
         for options in (["--rename-command", "ECHO", ""], "--user default on nopass ~* +@all -echo".split()):
             self.serve(Redis, self.miscounting(Redis, *options))
             self.assertEqual(self.client().ask("EVAL", "return 1", 0), 1)

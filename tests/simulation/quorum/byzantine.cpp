@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Sweeps may pause for five minutes while a replica lacks keys, and a renewal needs three of them.
+/// Sweeps may pause for five minutes while a replica lacks keys, and a rewrite needs three of them.
 constexpr Duration kLongestRecovery = 40min;
 
 }  // namespace
@@ -63,9 +63,9 @@ void World::raise_watermark(cluster::SlotRun& run, const base::Version& watermar
                             map_.backends.at(cluster::BackendSerial{i + 1}).incarnation;
       holders += is_there && state && state->meta().present() && state->version <= watermark;
     }
-    if (holders >= 2) throw Violation{"a renewal leaves " + key.name + " below its watermark"};
+    if (holders >= 2) throw Violation{"a rewrite leaves " + key.name + " below its watermark"};
   }
-  ++counts_[Count::kRenewals];
+  ++counts_[Count::kRewrites];
   note("slot " + std::to_string(run.first) + " has the watermark " + base::to_string(watermark));
   pool().gc_watermarks.resize(cluster::kSlots);
   pool().gc_watermarks[run.first] = watermark;

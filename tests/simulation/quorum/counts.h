@@ -64,7 +64,7 @@ enum class Count : uint8_t {
   kPublished,
   // Only byzantine worlds have these counts.
   kLies,
-  kRenewals,
+  kRewrites,
   kDamages,
   kEnd,
 };
@@ -81,7 +81,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> 
     "purged",        "strikes",        "locks",           "commits",         "unlocks",
     "locks_copied",  "records_copied", "nil_execs",       "published",       "lies",
 
-    "renewals",      "damages"};
+    "rewrites",      "damages"};
 
 struct Counts {
   std::array<uint64_t, static_cast<size_t>(Count::kEnd)> of{};

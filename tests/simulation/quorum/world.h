@@ -162,7 +162,7 @@ class World : private kit::EventQueue {
   void strike(uint32_t proxy, uint16_t slot);
   void check_nothing_left() const;
 
-  // byzantine.cpp: the liar, renewals, and the end of a byzantine world
+  // byzantine.cpp: the liar, rewrites, and the end of a byzantine world
   void add_liar();
   bool is_liar(uint32_t backend) const { return liar_ && backend == profile_.liar; }
   Liar::Reply answer_of(uint32_t backend, uint32_t proxy, const acceptor::Request& request);

@@ -473,7 +473,7 @@ void RelayLoop::check_invariants() {
         ASSERT(link.wants_reading || (link.is_feed() && core_.primaries.is_in_shard(*backend)));
       } else if (!lent.contains(&link)) {
         ASSERT(link.owner == base::SlabId{} && link.wants_reading);
-        ASSERT(link.carry.empty() || !link.fences.in_flight.empty() ||
+        ASSERT(link.carry.empty() || !link.sync.in_flight.empty() ||
                link.state() == LinkState::kHandshake);
         ASSERT(link.pendings().empty());
       }

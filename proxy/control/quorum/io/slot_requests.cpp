@@ -18,7 +18,7 @@ void SlotRequests::add(const std::vector<relay::PoolSlotRequest>& slot_requests,
     if (one.slot_request.kind == Kind::kEndMove) {
       mover_.end_move(one.pool, one.slot_request.slot, one.slot_request.configuration);
     } else if (one.slot_request.kind == Kind::kRaiseWatermark) {
-      renewed_[one.pool].watermarks[one.slot_request.slot] = one.slot_request.watermark;
+      rewritten_[one.pool].watermarks[one.slot_request.slot] = one.slot_request.watermark;
     } else {
       const auto [known, is_new] =
           waiting_.try_emplace({one.pool, one.slot_request.slot}, Waiting{one.slot_request, now});
@@ -59,22 +59,22 @@ void SlotRequests::propose_due(member::Membership& membership, base::Instant now
 
 void SlotRequests::propose_watermarks(member::Membership& membership) {
   const cluster::ClusterMap& map = topology_.map();
-  std::erase_if(renewed_, [&](const auto& one) { return !map.pools.contains(one.first); });
-  for (auto& [serial, renewed] : renewed_) {
-    if (renewed.is_proposing) continue;
+  std::erase_if(rewritten_, [&](const auto& one) { return !map.pools.contains(one.first); });
+  for (auto& [serial, rewritten] : rewritten_) {
+    if (rewritten.is_proposing) continue;
     const cluster::Pool& pool = map.pools.at(serial);
     cluster::RaiseGcWatermarks raise{.pool = serial, .slots = {}};
-    while (!renewed.watermarks.empty() && raise.slots.size() < cluster::kMaxSlotsInMove) {
-      const auto next = renewed.watermarks.extract(renewed.watermarks.begin());
+    while (!rewritten.watermarks.empty() && raise.slots.size() < cluster::kMaxSlotsInMove) {
+      const auto next = rewritten.watermarks.extract(rewritten.watermarks.begin());
       if (cluster::run_of(pool, next.key()).configuration == next.mapped().term.configuration())
         raise.slots.push_back({next.key(), next.mapped()});
     }
     if (raise.slots.empty()) continue;
-    renewed.is_proposing = true;
+    rewritten.is_proposing = true;
     membership.request(cluster::Change(std::move(raise)),
                        [this, key = serial](const group::Outcome&) {
-                         const auto found = renewed_.find(key);
-                         if (found != renewed_.end()) found->second.is_proposing = false;
+                         const auto found = rewritten_.find(key);
+                         if (found != rewritten_.end()) found->second.is_proposing = false;
                        });
     return;  // the request may have replaced the map
   }

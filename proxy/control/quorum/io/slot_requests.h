@@ -31,7 +31,7 @@ class SlotRequests {
     quorum::Output::SlotRequest slot_request;
     base::Instant since{};
   };
-  struct Renewed {
+  struct Rewritten {
     std::map<uint16_t, base::Version> watermarks;  ///< by slot
     bool is_proposing = false;
   };
@@ -42,7 +42,7 @@ class SlotRequests {
   const Topology& topology_;
   SlotMover& mover_;
   std::map<std::pair<cluster::PoolSerial, uint16_t>, Waiting> waiting_;  ///< by pool and slot
-  std::map<cluster::PoolSerial, Renewed> renewed_;
+  std::map<cluster::PoolSerial, Rewritten> rewritten_;
 };
 
 }  // namespace quorate::control

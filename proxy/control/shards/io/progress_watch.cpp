@@ -41,7 +41,7 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     watched.address = address;
   }
   for (const auto& [serial, gone] : left) async_client_.end(gone.connection);
-  book_.keep_only(topology.map());
+  table_.keep_only(topology.map());
 }
 
 void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, base::Instant now) {
@@ -49,7 +49,7 @@ void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, bas
   if (!async_client_.is_open(watched.connection)) {
     if (now < watched.next_dial) return;
     const auto on_failure = [this, serial](const base::Error&) {
-      book_.missed(serial, common::monotonic_now());
+      table_.missed(serial, common::monotonic_now());
     };
     watched = {.connection = async_client_.open_redis(server, kWatchTimeout, on_failure),
                .next_dial = now + kWatchDialPause};
@@ -63,7 +63,7 @@ void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, bas
                       async_client_.set_timeout(answered.connection, kIdleWatchTimeout);
                       redis::ServerProgress progress =
                           redis::read_progress(replies[0] + replies[1]);
-                      if (!progress.run_id.empty()) book_.saw(serial, std::move(progress), now);
+                      if (!progress.run_id.empty()) table_.saw(serial, std::move(progress), now);
                     });
 }
 

@@ -23,7 +23,7 @@ class ProgressWatch {
   void on_tick(const Topology& topology, base::Duration interval, base::Instant now);
   void close() { async_client_.close(); }
 
-  const ProgressTable& book() const { return book_; }
+  const ProgressTable& table() const { return table_; }
 
  private:
   struct Watched {
@@ -36,7 +36,7 @@ class ProgressWatch {
   void poll(const relay::BackendPlan& server, Watched& watched, base::Instant now);
 
   client::AsyncClient async_client_;
-  ProgressTable book_;
+  ProgressTable table_;
   std::map<cluster::BackendSerial, Watched> watched_;
   base::Instant last_round_{};
 };

@@ -32,7 +32,7 @@ ShardWatch::ShardWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Se
       facts_(facts),
       report_of_(std::move(report_of)),
       progress_(loop, buffer),
-      losses_(settings, topology, progress_.book()) {}
+      losses_(settings, topology, progress_.table()) {}
 
 void ShardWatch::on_tick(member::Membership& membership, const BackendTracker& backends,
                          bool has_caught_up) {
@@ -59,7 +59,7 @@ void ShardWatch::publish_facts(const BackendTracker& backends, base::Instant now
   facts_index_ = map.index;
   next_facts_ = now + kMemberPollInterval;
   facts_.shards = std::make_shared<const relay::ShardFacts>(
-      shard_facts(map, backends.failing(), progress_.book(), common::unix_seconds()));
+      shard_facts(map, backends.failing(), progress_.table(), common::unix_seconds()));
 }
 
 void ShardWatch::note_join_refusals(member::Membership& membership, base::Instant now,

@@ -39,7 +39,7 @@ class ShardWatch {
   /// The loop must keep running until the handles are closed.
   void close();
 
-  const ProgressTable& progress() const { return progress_.book(); }
+  const ProgressTable& progress() const { return progress_.table(); }
   const LossTracker& losses() const { return losses_; }
 
  private:

@@ -112,7 +112,7 @@ void Recorder::take(relay::RecordedPools pools) {
     if (now.commands < before.commands) before = {};  // a stalled process counts anew
     CommandCounts counts = tally_between(before, now);
     if (counts == CommandCounts{}) continue;
-    Traffic& traffic = observations_.pools[plans[id]->name];
+    TrafficRecord& traffic = observations_.pools[plans[id]->name];
     traffic.add_sample({begin_ms, begin_ms + kSampleMs, std::move(counts)});
     for (size_t kind = 0; kind < now.failures.size(); ++kind) {
       if (link::is_unknown(static_cast<link::Failure>(kind))) continue;

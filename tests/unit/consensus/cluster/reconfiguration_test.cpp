@@ -19,7 +19,7 @@ std::vector<Change> next(const ClusterMap& map, uint32_t moving_slots = 512,
   return reconfiguration.next(map, store(map), moving_slots, answers);
 }
 
-RebalanceStatus motion(const ClusterMap& map) {
+RebalanceStatus rebalance(const ClusterMap& map) {
   return reconfiguration.rebalance_status_of(map, store(map));
 }
 
@@ -65,19 +65,19 @@ DefinePool as_it_is(const ClusterMap& map) {
 TEST_CASE("where everything is in its place there is nothing to do") {
   const ClusterMap map = map_of(5);
   CHECK(next(map).empty());
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
-  for (const auto& [serial, slots] : motion(map).backends) CHECK(slots.held == slots.wanted);
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
+  for (const auto& [serial, slots] : rebalance(map).backends) CHECK(slots.held == slots.wanted);
 }
 
 TEST_CASE("nothing moves to a backend that is not admitted, or does not answer") {
   ClusterMap map = map_of(3);
   const BackendSerial d = add(map, "d");
   CHECK(next(map).empty());
-  CHECK(motion(map).slots.held == motion(map).backends.at(d).wanted);
+  CHECK(rebalance(map).slots.held == rebalance(map).backends.at(d).wanted);
   admit(map, "d", 4);
   CHECK(next(map, kSlots, [d](BackendSerial one) { return one != d; }).empty());
   CHECK(next(map).size() == 1);
-  CHECK(motion(map).slots.waiting == motion(map).backends.at(d).wanted);
+  CHECK(rebalance(map).slots.waiting == rebalance(map).backends.at(d).wanted);
 }
 
 TEST_CASE("a new backend gets its slots, a bounded number at once, and is ready when it has them") {
@@ -85,10 +85,10 @@ TEST_CASE("a new backend gets its slots, a bounded number at once, and is ready 
   const BackendSerial d = add(map, "d");
   admit(map, "d", 4);
   CHECK(refused(map, ready(map, "d")) == RefusalKind::kConflict);
-  const uint32_t wanted = motion(map).backends.at(d).wanted;
+  const uint32_t wanted = rebalance(map).backends.at(d).wanted;
   CHECK(move_all(map, 200) == wanted);
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
-  CHECK(motion(map).backends.at(d) == BackendSlots{.held = wanted, .wanted = wanted});
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
+  CHECK(rebalance(map).backends.at(d) == BackendSlots{.held = wanted, .wanted = wanted});
   done(map, ready(map, "d"));
   CHECK(map.backends.at(d).state == BackendState::kUp);
 }
@@ -135,24 +135,24 @@ TEST_CASE("who drains gives all it has, and only once what takes its place is th
   const BackendSerial a = named(map, "a");
   done(map, DrainBackend{a});
   CHECK(next(map).empty());
-  CHECK(motion(map).slots.held == kSlots);
+  CHECK(rebalance(map).slots.held == kSlots);
   admit(map, "d", 4);
   CHECK(move_all(map) == kSlots);
-  CHECK(motion(map).backends.at(a) == BackendSlots{});
-  CHECK(motion(map).backends.at(d).held == kSlots);
+  CHECK(rebalance(map).backends.at(a) == BackendSlots{});
+  CHECK(rebalance(map).backends.at(d).held == kSlots);
   done(map, RemoveBackend{a});
 }
 
 TEST_CASE("a backend that lost its memory gets back every slot that it had") {
   ClusterMap map = map_of(5);
   const BackendSerial b = named(map, "b");
-  const uint32_t had = motion(map).backends.at(b).held;
+  const uint32_t had = rebalance(map).backends.at(b).held;
   done(map, NoteIdentity{b, "run-b", "run-b2"});
-  CHECK(motion(map).backends.at(b) == BackendSlots{.wanted = had});
+  CHECK(rebalance(map).backends.at(b) == BackendSlots{.wanted = had});
   CHECK(next(map).empty());
   admit(map, "b", 9);
   CHECK(move_all(map) == had);
-  CHECK(motion(map).backends.at(b) == BackendSlots{.held = had, .wanted = had});
+  CHECK(rebalance(map).backends.at(b) == BackendSlots{.held = had, .wanted = had});
   done(map, ready(map, "b"));
 }
 
@@ -163,7 +163,7 @@ TEST_CASE("slots whose majority is lost do not move: there is nothing to copy fr
     admit(map, name, 9);
   }
   CHECK(next(map).empty());
-  CHECK(motion(map).slots == SlotCounts{.frozen = kSlots});
+  CHECK(rebalance(map).slots == SlotCounts{.frozen = kSlots});
 }
 
 TEST_CASE("slots whose majority is lost go on with what is left, once somebody says so") {
@@ -171,7 +171,7 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
   const PoolSerial pool = store(map).serial;
   CHECK(refused(map, ThawSlots{pool}) == RefusalKind::kConflict);
   for (const char* name : {"a", "b"}) restart(map, name);
-  const uint32_t frozen = motion(map).slots.frozen;
+  const uint32_t frozen = rebalance(map).slots.frozen;
   CHECK(frozen > 0);
   CHECK(frozen < kSlots);  // the slots on c, d and one other backend are not frozen
   // The restarted backends may return with more data than the others have.
@@ -181,8 +181,8 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
   admit(map, "b", 9);  // empty
   const ClusterMap before = map;
   done(map, ThawSlots{pool});
-  CHECK(motion(map).slots.frozen == 0);
-  CHECK(motion(map).unserved == 0);
+  CHECK(rebalance(map).slots.frozen == 0);
+  CHECK(rebalance(map).unserved == 0);
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
     const SlotRun& was = run_of(store(before), slot);
     const SlotRun& is = run_of(store(map), slot);
@@ -195,7 +195,7 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
   }
   admit(map, "a", 8);
   move_all(map);
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
 }
 
 ThawSlots::Returned back(const ClusterMap& map, const std::string& name) {
@@ -214,7 +214,7 @@ TEST_CASE("those that come back with what they had stored are the members that t
   for (const char* name : {"a", "b", "c"}) restart(map, name);
   const auto early = back(map, "a");
   restart(map, "a");  // once more
-  CHECK(motion(map).slots.frozen == kSlots);
+  CHECK(rebalance(map).slots.frozen == kSlots);
   const auto [a, b, c] = std::array{back(map, "a"), back(map, "b"), back(map, "c")};
   CHECK(refused(map, ThawSlots{pool, {a, b}}) == RefusalKind::kConflict);
   CHECK(refused(map, ThawSlots{pool, {early, b, c}}) == RefusalKind::kConflict);
@@ -248,11 +248,11 @@ TEST_CASE("what servers hold that do not count any more may be gone on with, unl
   for (const char* name : names) {  // each has evicted a key
     done(map, DismissBackend{named(map, name), map.backends.at(named(map, name)).incarnation});
   }
-  CHECK(motion(map).slots.frozen == kSlots);
+  CHECK(rebalance(map).slots.frozen == kSlots);
   CHECK(refused(map, ThawSlots{pool}) == RefusalKind::kConflict);
   const auto [a, b, c] = std::array{back(map, "a"), back(map, "b"), back(map, "c")};
   done(map, ThawSlots{pool, {a, b, c}});
-  CHECK(motion(map).slots.frozen == 0);
+  CHECK(rebalance(map).slots.frozen == 0);
   // The backends count as new members, so a missing key does not mean a deleted key.
   for (size_t i = 0; i < names.size(); ++i) {
     CHECK(store(map).replica_sets[0].places[i].joined == run_of(store(map), 0).configuration);
@@ -312,12 +312,12 @@ TEST_CASE("of a slot that moves the new members count, too: they may have the la
   CHECK(refused(map, end) == RefusalKind::kConflict);
   restart(map, "d");
   CHECK_FALSE(goes_back());
-  CHECK(motion(map).slots.frozen > 0);
+  CHECK(rebalance(map).slots.frozen > 0);
   done(map, ThawSlots{store(map).serial, {back(map, "d")}});
-  CHECK(motion(map).slots.frozen == 0);
+  CHECK(rebalance(map).slots.frozen == 0);
   for (const char* name : {"b", "d"}) admit(map, name, 9);
   move_all(map);
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
 }
 
 TEST_CASE("slots of which nothing is left begin anew, on backends that are there") {
@@ -344,7 +344,7 @@ TEST_CASE("a slot that lost its majority on its way keeps no other slot from mov
   admit(map, "b", 9);
   done(map, next(map, 256).front());
   done(map, NoteIdentity{named(map, "a"), "run-a", "run-a2"});
-  const SlotCounts slots = motion(map).slots;
+  const SlotCounts slots = rebalance(map).slots;
   CHECK(slots.moving > 0);
   CHECK(slots.moving < 256);  // the keys of the other slots can no longer be copied
   CHECK(slots.frozen > 0);
@@ -392,20 +392,20 @@ TEST_CASE("slots go back if the backend that is being filled is silent, or is to
   CHECK(std::get<EndMove>(next(map, kSlots, all_but_d).at(0)).back);
   done(map, DrainBackend{d});
   done(map, next(map).at(0));
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
 }
 
 TEST_CASE("another weight moves slots, and nothing else") {
   ClusterMap map = map_of(4);
   const BackendSerial d = named(map, "d");
-  const uint32_t before = motion(map).backends.at(d).held;
+  const uint32_t before = rebalance(map).backends.at(d).held;
   DefinePool pool = as_it_is(map);
   pool.backends[3].weight = 3;
   done(map, pool);
-  const uint32_t wanted = motion(map).backends.at(d).wanted;
+  const uint32_t wanted = rebalance(map).backends.at(d).wanted;
   CHECK(wanted > before);
   CHECK(move_all(map) >= wanted - before);
-  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
+  CHECK(rebalance(map).slots == SlotCounts{.in_place = kSlots});
   CHECK(map.backends.at(d).state == BackendState::kUp);
 }
 
@@ -414,7 +414,7 @@ TEST_CASE("more replicas, and fewer again") {
   DefinePool pool = as_it_is(map);
   pool.spec.replicas = 5;
   done(map, pool);
-  CHECK(motion(map).slots.waiting == kSlots);
+  CHECK(rebalance(map).slots.waiting == kSlots);
   CHECK(move_all(map) == kSlots);
   for (const SlotReplicas& replica_set : store(map).replica_sets) CHECK(replica_set.count == 5);
   pool.spec.replicas = 3;

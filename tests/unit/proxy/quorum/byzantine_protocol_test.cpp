@@ -447,9 +447,9 @@ TEST_CASE("byzantine: a list that never ends does not stop a move") {
   CHECK(scene.backend(4).metas().size() == kKeys);
 }
 
-// ---- Renewal.
+// ---- Rewrites.
 
-TEST_CASE("byzantine: a renewal frees tombstones, loses no value, and lets no deleted key return") {
+TEST_CASE("byzantine: a rewrite frees tombstones, loses no value, and lets no deleted key return") {
   ByzantineScene scene;
   scene.set("v");
   REQUIRE(scene.call(0, {"set", "{k}gone", "v"}) == "ok +OK");

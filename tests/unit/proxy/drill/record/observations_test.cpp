@@ -50,7 +50,7 @@ TEST_CASE("a percentile is within a tenth of the true latency") {
 TEST_CASE("a day of traffic keeps every count, and fine samples at both ends") {
   constexpr int64_t kSamplesOfADay = 24 * 3600 * 1000 / kSampleMs;
   constexpr int64_t kStride = 37;  // the other samples are empty
-  Traffic traffic;
+  TrafficRecord traffic;
   uint64_t commands = 0;
   for (int64_t i = 0; i < kSamplesOfADay; i += kStride, commands += 3) {
     traffic.add_sample(sample_at(i, 3));
@@ -65,10 +65,10 @@ TEST_CASE("a day of traffic keeps every count, and fine samples at both ends") {
 
 TEST_CASE("the samples of proxies with different resolutions add up without overlap") {
   base::Random random(1);
-  Traffic sum;
+  TrafficRecord sum;
   uint64_t commands = 0;
   for (size_t proxy = 0; proxy < 20; ++proxy) {
-    Traffic traffic;
+    TrafficRecord traffic;
     for (int64_t i = 0; i < 400; ++i) {
       if (random.below(3) == 0) traffic.add_sample(sample_at(i, 1));
     }

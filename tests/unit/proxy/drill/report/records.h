@@ -28,7 +28,7 @@ inline void add_event(Observations& observations, std::string kind, const std::s
 
 inline Observations observations() {
   Observations seen{.drill = 14, .reporters = {{"a", kBegan}, {"b", kBegan}, {"c", kBegan}}};
-  Traffic& traffic = seen.pools["sessions"];
+  TrafficRecord& traffic = seen.pools["sessions"];
   const auto add_sample = [&](int64_t time_ms, uint64_t commands, uint64_t unknown,
                               uint64_t longest_us, double latency_us) {
     traffic.add_sample(

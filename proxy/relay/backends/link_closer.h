@@ -1,4 +1,4 @@
-// Losses: closes links, and decides the outcome of each request that is left without a reply.
+// LinkCloser: closes links, and decides the outcome of each request that is left without a reply.
 //
 //   not yet given to the socket   certainly not executed: queued for the next connection, or failed
 //   a read that was sent          retried once, or failed
@@ -22,10 +22,10 @@
 #include "consensus/base/byte_chain.h"
 #include "consensus/base/random.h"
 #include "proxy/relay/backends/backends.h"
-#include "proxy/relay/backends/fences.h"
 #include "proxy/relay/backends/held_requests.h"
 #include "proxy/relay/backends/links.h"
 #include "proxy/relay/backends/requests.h"
+#include "proxy/relay/backends/sync_markers.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/clients/joins.h"
 #include "proxy/relay/clients/output.h"
@@ -39,12 +39,12 @@
 
 namespace quorate::relay {
 
-class Losses {
+class LinkCloser {
  public:
-  Losses(ProcessFacts& facts, base::ChunkPool& chunks, base::Random& random, Dialects& dialects,
-         Receivers& receivers, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-         Output& output, Fences& fences, Requests& requests, Joins& joins, Links& links,
-         HeldRequests& held, Primaries& primaries)
+  LinkCloser(ProcessFacts& facts, base::ChunkPool& chunks, base::Random& random, Dialects& dialects,
+             Receivers& receivers, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
+             Output& output, SyncMarkers& sync_markers, Requests& requests, Joins& joins,
+             Links& links, HeldRequests& held, Primaries& primaries)
       : facts_(facts),
         chunks_(chunks),
         random_(random),
@@ -55,7 +55,7 @@ class Losses {
         backends_(backends),
         clients_(clients),
         output_(output),
-        fences_(fences),
+        sync_markers_(sync_markers),
         requests_(requests),
         joins_(joins),
         links_(links),
@@ -109,7 +109,7 @@ class Losses {
   Backends& backends_;
   Clients& clients_;
   Output& output_;
-  Fences& fences_;
+  SyncMarkers& sync_markers_;
   Requests& requests_;
   Joins& joins_;
   Links& links_;

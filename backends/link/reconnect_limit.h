@@ -1,6 +1,6 @@
-// Renewal: limits how often a worker reconnects to a backend that replies READONLY. The backend may
-// really be a replica, and a script can forge the error, so renewals are at least a second apart.
-// Each Backend has one Renewal.
+// ReconnectLimit: limits how often a worker reconnects to a backend that replies READONLY. The
+// backend may really be a replica, and a script can forge the error, so reconnects are at least a
+// second apart. Each Backend has one ReconnectLimit.
 #pragma once
 
 #include <cstdint>
@@ -9,9 +9,9 @@
 
 namespace quorate::link {
 
-class Renewal {
+class ReconnectLimit {
  public:
-  /// Returns false if the last renewal is too recent. Otherwise all connections up to
+  /// Returns false if the last reconnect is too recent. Otherwise all connections up to
   /// `last_opening` (see Link::opening()) are stale from now on.
   bool begin(uint64_t last_opening, base::Instant now) {
     if (now < not_before_) return false;
@@ -19,7 +19,7 @@ class Renewal {
     last_stale_ = last_opening;
     return true;
   }
-  /// Returns true if the connection is older than the last renewal.
+  /// Returns true if the connection is older than the last reconnect.
   bool is_stale(uint64_t opening) const { return opening <= last_stale_; }
 
  private:

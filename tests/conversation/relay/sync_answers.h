@@ -1,5 +1,6 @@
-// FenceAnswers: answers the fences of one backend connection as a correct server would, between
-// the replies that a conversation writes down. So only conversations about fences mention them.
+// SyncAnswers: answers the sync markers of one backend connection as a correct server would,
+// between the replies that a conversation writes down. So only conversations about sync markers
+// mention them.
 #pragma once
 
 #include <deque>
@@ -10,14 +11,15 @@
 
 namespace quorate::conversation {
 
-/// Returns a correct server's reply to `fence`.
-std::string reply_to(const link::Fence& fence, std::string_view server_version);
+/// Returns a correct server's reply to `marker`.
+std::string reply_to(const link::SyncMarker& marker, std::string_view server_version);
 
-class FenceAnswers {
+class SyncAnswers {
  public:
-  /// Removes new fences from the relay's output, and answers the fences that are next in order.
+  /// Removes new sync markers from the relay's output, and answers the sync markers that are next
+  /// in order.
   void take_from(simulation::Socket& socket, std::string_view server_version);
-  /// Returns `bytes`, the backend's next replies, with the replies to fences inserted.
+  /// Returns `bytes`, the backend's next replies, with the replies to sync markers inserted.
   std::string mix_into(link::Flavor flavor, std::string_view bytes);
 
  private:

@@ -1,4 +1,4 @@
-#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/link_closer.h"
 
 #include <algorithm>
 #include <utility>
@@ -22,7 +22,7 @@ constexpr std::string_view kCommandNotRepeated =
 
 }  // namespace
 
-void Losses::drop(Link& link, LinkLoss loss) {
+void LinkCloser::drop(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
   clients_.recover_traces(link);
   receivers_.notify(&Receiver::take_requests, link, loss);
@@ -70,7 +70,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
   if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
 }
 
-void Losses::record(Link& link, LinkLoss loss, bool served) {
+void LinkCloser::record(Link& link, LinkLoss loss, bool served) {
   Backend& backend = backends_.of(link);
   const bool was_down = backend.down();
   backend.count_closed(link);
@@ -96,7 +96,7 @@ void Losses::record(Link& link, LinkLoss loss, bool served) {
   }
 }
 
-void Losses::count_end(Backend& backend, const Pending& pending, RequestEnd end) {
+void LinkCloser::count_end(Backend& backend, const Pending& pending, RequestEnd end) {
   switch (end) {
     case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
     case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
@@ -107,7 +107,7 @@ void Losses::count_end(Backend& backend, const Pending& pending, RequestEnd end)
   }
 }
 
-void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
+void LinkCloser::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
   count_end(backend, pending, end);
   if (pending.kind == PendingKind::kDiscard) return;
   if (pending.kind == PendingKind::kReceiver) {
@@ -125,7 +125,7 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   output_.answer(*session, pending.slot, scratch_, is_silent);
 }
 
-base::Instant Losses::share_heard(Backend& backend) {
+base::Instant LinkCloser::share_heard(Backend& backend) {
   base::Instant own{};
   backend.for_each_link([&own](const Link& link) {
     if (!link.is_for_busy_server()) own = std::max(own, link.times.last_received);
@@ -136,19 +136,19 @@ base::Instant Losses::share_heard(Backend& backend) {
   return std::max(own, others);
 }
 
-OldestTurn Losses::oldest_turn_of(const Link& link, LinkLoss loss) {
+OldestTurn LinkCloser::oldest_turn_of(const Link& link, LinkLoss loss) {
   if (link.pendings().empty()) return {};
   return {link.pendings().front().arrival,
           loss == LinkLoss::kClosed ? turn_.now() : share_heard(backends_.of(link))};
 }
 
-bool Losses::is_suspect(const Link& link, uint32_t index, const OldestTurn& turn) {
+bool LinkCloser::is_suspect(const Link& link, uint32_t index, const OldestTurn& turn) {
   return joins_.session_of(link.pendings()[index]) != nullptr &&
          relay::is_suspect(dialects_.of(link.flavor()), *backends_.pool_of(link).plan, link, index,
                            turn);
 }
 
-void Losses::end_suspect(Backend& backend, const Pending& pending, RequestEnd end) {
+void LinkCloser::end_suspect(Backend& backend, const Pending& pending, RequestEnd end) {
   Session* session = joins_.session_of(pending);
   const PoolPlan& pool = *pools_[backend.pool()].plan;
   if (session == nullptr || (!pool.fails_over && pool.shards.empty()))
@@ -166,7 +166,7 @@ void Losses::end_suspect(Backend& backend, const Pending& pending, RequestEnd en
   held_.answer(pending, reply);
 }
 
-void Losses::cancel_partial_reply(Link& link) {
+void LinkCloser::cancel_partial_reply(Link& link) {
   if (!link.partly_delivered() || link.pendings().empty()) return;
   const Pending& front = link.pendings().front();
   Session* session = front.kind == PendingKind::kClient ? clients_.find_live(front.owner) : nullptr;
@@ -174,8 +174,8 @@ void Losses::cancel_partial_reply(Link& link) {
   if (!output_.take_back(*session, front.slot)) clients_.break_off(*session);
 }
 
-void Losses::end_requests(Link& link, LinkLoss loss, bool may_retry, std::vector<Pending>& again,
-                          base::ByteChain& bytes) {
+void LinkCloser::end_requests(Link& link, LinkLoss loss, bool may_retry,
+                              std::vector<Pending>& again, base::ByteChain& bytes) {
   auto& pendings = link.pendings();
   const auto& requests = link.requests();
   Backend& backend = backends_.of(link);
@@ -201,7 +201,7 @@ void Losses::end_requests(Link& link, LinkLoss loss, bool may_retry, std::vector
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
-    begin = link.fences.skip(begin);
+    begin = link.sync.skip(begin);
     const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
     if (pending.kind == PendingKind::kDiscard) continue;
     const bool sent = pending.end <= requests.sent();
@@ -241,11 +241,11 @@ void Losses::end_requests(Link& link, LinkLoss loss, bool may_retry, std::vector
   }
 }
 
-void Losses::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
+void LinkCloser::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
   backends_.open(link);
   for (Pending pending : again) {
     if (link.speaks_resp()) requests_.select_database(link, pending.detail);
-    const Fenced fenced(fences_, link, pending.needs_fences);
+    const SyncScope checked(sync_markers_, link, pending.needs_sync);
     base::ByteChain one;
     const size_t length = static_cast<size_t>(pending.end);
     bytes.append_range_to(chunks_, 0, length, one);
@@ -255,7 +255,7 @@ void Losses::requeue(Link& link, const std::vector<Pending>& again, base::ByteCh
   }
 }
 
-void Losses::lose_lent(Session& session, Link& lent) {
+void LinkCloser::lose_lent(Session& session, Link& lent) {
   if (session.large != nullptr && session.large->link == &lent) {
     session.large->link = nullptr;
     session.large->sink = session::LargeInput::Sink::kNowhere;
@@ -270,11 +270,11 @@ void Losses::lose_lent(Session& session, Link& lent) {
   if (session.wait != Wait::kNone && !session.dead) clients_.resume_if_possible(session);
 }
 
-bool Losses::waits_for_primary(const Backend& backend) {
+bool LinkCloser::waits_for_primary(const Backend& backend) {
   return primaries_.has_failover_target(backend) || primaries_.waits_after_failure(backend);
 }
 
-void Losses::refuse_waiters(Backend& backend) {
+void LinkCloser::refuse_waiters(Backend& backend) {
   auto deferred = std::move(backend.waiters.deferred);
   backend.waiters.deferred.clear();
   for (link::DeferredAsk& ask : deferred) {

@@ -1,6 +1,6 @@
-// Renewal: frees the tombstones of a byzantine pool. One server could delete any key with a false
-// GC watermark, so the group keeps the watermarks. A watermark needs no complete replica, because
-// no value is left at or below it:
+// SlotRewriter: frees the tombstones of a byzantine pool. One server could delete any key with a
+// false GC watermark, so the group keeps the watermarks. A watermark needs no complete replica,
+// because no value is left at or below it:
 //
 //   a sweep counts ─► the next sweep writes each value again ─► the group raises the watermark and
 //   the slot's configuration ─► the sweep of the new term drops the tombstones up to the watermark
@@ -18,12 +18,12 @@ class SlotOwnership;
 class SweepSchedule;
 class SweepState;
 
-class Renewal {
+class SlotRewriter {
  public:
-  Renewal(const Context& context, Output& output, AcceptorRequests& requests,
-          const SlotOwnership& slots, SweepSchedule& schedule, const SweepState& sweep_state);
+  SlotRewriter(const Context& context, Output& output, AcceptorRequests& requests,
+               const SlotOwnership& slots, SweepSchedule& schedule, const SweepState& sweep_state);
 
-  /// Chooses the slots of the pass that are renewed.
+  /// Chooses the slots of the pass that are rewritten.
   void begin_pass();
   /// Returns true if this pass must write the state again.
   bool must_rewrite(uint16_t slot, const Vote& state) const;
@@ -31,14 +31,14 @@ class Renewal {
   void on_checked(const Operation& operation, uint8_t newest);
   /// Records the result of the pass. REQUIRES: the slot is in the pass, and was swept.
   void on_swept(uint16_t slot);
-  /// Asks the group for the watermarks of the renewed slots, and again until it has them.
+  /// Asks the group for the watermarks of the rewritten slots, and again until it has them.
   void request_watermarks();
 
  private:
   struct Record {
     uint32_t values = 0;  // as the last pass has counted them
     uint32_t tombstones = 0;
-    bool is_in_renewal = false;
+    bool is_in_rewrite = false;
     base::Instant not_before{};
     base::Version watermark;  // set once no value is left up to here
   };

@@ -1,4 +1,4 @@
-#include "backends/link/fence.h"
+#include "backends/link/sync_marker.h"
 
 #include <algorithm>
 #include <charconv>
@@ -10,7 +10,7 @@ namespace quorate::link {
 namespace {
 
 constexpr std::string_view kWordHeader = "$24\r\n";
-static_assert(sizeof(Fence::letters) == 24);
+static_assert(sizeof(SyncMarker::letters) == 24);
 
 /// Returns the value of the word's last eight hex digits.
 uint32_t opaque_of(std::string_view word) {
@@ -27,37 +27,37 @@ void append_noop(std::string_view word, unsigned char magic, std::string& out) {
 
 }  // namespace
 
-void Fence::choose(FenceForm chosen, uint64_t random) {
+void SyncMarker::choose(SyncForm chosen, uint64_t random) {
   form = chosen;
-  replies_left = form == FenceForm::kManyVersions ? kManyVersions : 1;
+  replies_left = form == SyncForm::kManyVersions ? kManyVersions : 1;
   std::ranges::copy(kWordPrefix, letters.begin());
   for (size_t i = kWordPrefix.size(); i < letters.size(); ++i, random >>= 4) {
     letters[i] = "0123456789ABCDEF"[random & 15];
   }
 }
 
-void Fence::append_request(std::string& out) const {
+void SyncMarker::append_request(std::string& out) const {
   switch (form) {
-    case FenceForm::kEcho:
-    case FenceForm::kUnknownCommand:
-      out.append(form == FenceForm::kEcho ? "*2\r\n$4\r\nECHO\r\n" : "*1\r\n");
+    case SyncForm::kEcho:
+    case SyncForm::kUnknownCommand:
+      out.append(form == SyncForm::kEcho ? "*2\r\n$4\r\nECHO\r\n" : "*1\r\n");
       out.append(kWordHeader).append(word()).append("\r\n");
       return;
-    case FenceForm::kNoop: return append_noop(word(), wire::kBinaryRequestMagic, out);
-    case FenceForm::kVersion:
-    case FenceForm::kManyVersions:
+    case SyncForm::kNoop: return append_noop(word(), wire::kBinaryRequestMagic, out);
+    case SyncForm::kVersion:
+    case SyncForm::kManyVersions:
       for (size_t i = 0; i < replies_left; ++i) out.append("version\r\n");
       return;
   }
 }
 
-void Fence::append_mark(std::string_view version, std::string& out) const {
+void SyncMarker::append_mark(std::string_view version, std::string& out) const {
   switch (form) {
-    case FenceForm::kEcho: out.append(kWordHeader).append(word()).append("\r\n"); return;
-    case FenceForm::kUnknownCommand: out.append(word()); return;
-    case FenceForm::kNoop: return append_noop(word(), wire::kBinaryReplyMagic, out);
-    case FenceForm::kVersion:
-    case FenceForm::kManyVersions:
+    case SyncForm::kEcho: out.append(kWordHeader).append(word()).append("\r\n"); return;
+    case SyncForm::kUnknownCommand: out.append(word()); return;
+    case SyncForm::kNoop: return append_noop(word(), wire::kBinaryReplyMagic, out);
+    case SyncForm::kVersion:
+    case SyncForm::kManyVersions:
       for (size_t i = 0; i < replies_left; ++i) {
         out.append("VERSION ").append(version).append("\r\n");
       }
@@ -65,35 +65,35 @@ void Fence::append_mark(std::string_view version, std::string& out) const {
   }
 }
 
-size_t Fence::reply_begin(std::string_view bytes, size_t mark) const {
-  if (form != FenceForm::kUnknownCommand) return mark;
+size_t SyncMarker::reply_begin(std::string_view bytes, size_t mark) const {
+  if (form != SyncForm::kUnknownCommand) return mark;
   return std::min(mark, bytes.rfind('-', mark));
 }
 
-bool Fence::is_answered_by(std::string_view reply) const {
+bool SyncMarker::is_answered_by(std::string_view reply) const {
   switch (form) {
-    case FenceForm::kEcho:
+    case SyncForm::kEcho:
       return reply.starts_with(kWordHeader) && reply.substr(kWordHeader.size()).starts_with(word());
-    case FenceForm::kUnknownCommand:
+    case SyncForm::kUnknownCommand:
       return reply.starts_with('-') && reply.find(word()) != std::string_view::npos;
-    case FenceForm::kNoop: {
+    case SyncForm::kNoop: {
       const auto header = wire::read_binary_reply_header(reply.data());
       return header.opcode == wire::BinaryOpcode::kNoop && header.opaque == opaque_of(word());
     }
-    case FenceForm::kVersion:
-    case FenceForm::kManyVersions: break;
+    case SyncForm::kVersion:
+    case SyncForm::kManyVersions: break;
   }
   return reply.starts_with("VERSION ");
 }
 
-FenceRefusal fence_refusal(std::string_view reply) {
+SyncRefusal sync_refusal(std::string_view reply) {
   if (reply.starts_with("-NOPERM ") || reply.starts_with("-ERR unknown command")) {
-    return FenceRefusal::kForGood;
+    return SyncRefusal::kForGood;
   }
   for (const std::string_view code : {"-BUSY ", "-LOADING ", "-MASTERDOWN ", "-NOAUTH "}) {
-    if (reply.starts_with(code)) return FenceRefusal::kForNow;
+    if (reply.starts_with(code)) return SyncRefusal::kForNow;
   }
-  return FenceRefusal::kNone;
+  return SyncRefusal::kNone;
 }
 
 }  // namespace quorate::link

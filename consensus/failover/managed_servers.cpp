@@ -1,4 +1,4 @@
-#include "consensus/failover/upkeep.h"
+#include "consensus/failover/managed_servers.h"
 
 #include <algorithm>
 #include <bit>

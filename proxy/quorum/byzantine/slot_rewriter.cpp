@@ -1,4 +1,4 @@
-#include "proxy/quorum/byzantine/renewal.h"
+#include "proxy/quorum/byzantine/slot_rewriter.h"
 
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
@@ -6,8 +6,9 @@
 
 namespace quorate::quorum {
 
-Renewal::Renewal(const Context& context, Output& output, AcceptorRequests& requests,
-                 const SlotOwnership& slots, SweepSchedule& schedule, const SweepState& sweep_state)
+SlotRewriter::SlotRewriter(const Context& context, Output& output, AcceptorRequests& requests,
+                           const SlotOwnership& slots, SweepSchedule& schedule,
+                           const SweepState& sweep_state)
     : context_(context),
       output_(output),
       requests_(requests),
@@ -16,25 +17,25 @@ Renewal::Renewal(const Context& context, Output& output, AcceptorRequests& reque
       sweep_state_(sweep_state),
       records_(context.faults().trusts_watermarks() ? 0 : cluster::kSlots) {}
 
-void Renewal::begin_pass() {
+void SlotRewriter::begin_pass() {
   if (records_.empty()) return;
   for (const uint16_t slot : sweep_state_.pass_slots()) {
     Record& record = records_[slot];
     const bool is_worth_it =
         record.tombstones != 0 && record.values / limits::kValuesPerTombstone <= record.tombstones;
-    record.is_in_renewal = is_worth_it && record.not_before <= context_.now() &&
+    record.is_in_rewrite = is_worth_it && record.not_before <= context_.now() &&
                            !awaits_group(slot) &&
                            context_.table().slot(slot).phase == cluster::SlotPhase::kStable;
     record.values = record.tombstones = 0;
   }
 }
 
-bool Renewal::must_rewrite(uint16_t slot, const Vote& state) const {
-  return !records_.empty() && records_[slot].is_in_renewal && state.type != acceptor::Type::kNone &&
-         state.version <= sweep_state_[slot].watermark && !mutated(Mutation::kSkipRenewal);
+bool SlotRewriter::must_rewrite(uint16_t slot, const Vote& state) const {
+  return !records_.empty() && records_[slot].is_in_rewrite && state.type != acceptor::Type::kNone &&
+         state.version <= sweep_state_[slot].watermark && !mutated(Mutation::kSkipRewrite);
 }
 
-void Renewal::on_checked(const Operation& operation, uint8_t newest) {
+void SlotRewriter::on_checked(const Operation& operation, uint8_t newest) {
   if (records_.empty()) return;
   const Key& key = *operation.key;
   const Vote& state = operation.votes[newest];
@@ -58,16 +59,16 @@ void Renewal::on_checked(const Operation& operation, uint8_t newest) {
   }
 }
 
-void Renewal::on_swept(uint16_t slot) {
-  if (records_.empty() || !records_[slot].is_in_renewal) return;
+void SlotRewriter::on_swept(uint16_t slot) {
+  if (records_.empty() || !records_[slot].is_in_rewrite) return;
   records_[slot] = {
-      .not_before = context_.now() + context_.options().sweep_pause * limits::kRenewalPause,
+      .not_before = context_.now() + context_.options().sweep_pause * limits::kRewritePause,
       .watermark = sweep_state_[slot].watermark};
 }
 
-void Renewal::request_watermarks() {
+void SlotRewriter::request_watermarks() {
   uint32_t requested = 0;
-  for (uint16_t slot = 0; slot < records_.size() && requested < limits::kRenewalsAtOnce; ++slot) {
+  for (uint16_t slot = 0; slot < records_.size() && requested < limits::kRewritesAtOnce; ++slot) {
     if (!awaits_group(slot)) continue;
     ++requested;
     output_.slot_requests.push_back({.kind = Output::SlotRequest::Kind::kRaiseWatermark,
@@ -77,7 +78,7 @@ void Renewal::request_watermarks() {
   if (requested != 0) schedule_.wake_at(context_.now() + limits::kSweepTimeout);
 }
 
-bool Renewal::awaits_group(uint16_t slot) const {
+bool SlotRewriter::awaits_group(uint16_t slot) const {
   const base::Term term = records_[slot].watermark.term;
   return slots_.is_owned(slot) && term.configuration() == context_.table().slot(slot).configuration;
 }

@@ -1,4 +1,4 @@
-#include "proxy/quorum/ownership/settlement.h"
+#include "proxy/quorum/ownership/in_doubt_writes.h"
 
 #include <string>
 

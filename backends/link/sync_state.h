@@ -1,5 +1,5 @@
-// FenceState: one link's fences in flight, the bytes that are held for the first fence, and the
-// clients that got replies since the last matching fence.
+// SyncState: one link's sync markers in flight, the bytes that are held for the first sync marker,
+// and the clients that got replies since the last matching sync marker.
 #pragma once
 
 #include <algorithm>
@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/link/fence.h"
+#include "backends/link/sync_marker.h"
 #include "backends/wire/resp_reply.h"
 #include "consensus/base/reservation.h"
 #include "consensus/base/ring_buffer.h"
@@ -57,14 +57,15 @@ class AnsweredClients {
   std::vector<base::SlabId> sparse_;  // ordered by place
 };
 
-/// Bytes that wait for the first fence in flight.
+/// Bytes that wait for the first sync marker in flight.
 struct HeldReplies {
   std::string bytes;
   base::Reservation reservation;  ///< for the copy that the client gets
   base::Instant since{};
   bool is_cut = false;  ///< the reply is no longer needed, and only its last bytes are kept
-  /// Redis: a second fence that cannot be refused, sent if the first fence may have been refused.
-  std::optional<Fence> probe;
+  /// Redis: a second sync marker that cannot be refused, sent if the first sync marker may have
+  /// been refused.
+  std::optional<SyncMarker> probe;
   // Redis: the progress of the scan that decides on a probe.
   wire::ReplyScanner scanner;
   size_t scanned = 0;
@@ -72,12 +73,12 @@ struct HeldReplies {
   uint32_t replies = 0;
 };
 
-struct FenceState {
-  /// The fences in the order sent, at most three per request on the link.
-  base::RingBuffer<Fence> in_flight;
-  uint32_t last_position = 0;  ///< position of the last queued fence
+struct SyncState {
+  /// The sync markers in the order sent, at most three per request on the link.
+  base::RingBuffer<SyncMarker> in_flight;
+  uint32_t last_position = 0;  ///< position of the last queued sync marker
   bool ran_unknown = false;    ///< a lent link: its client has sent a command of an unknown form
-  /// a shared link: clients that got replies since the last matching fence
+  /// a shared link: clients that got replies since the last matching sync marker
   AnsweredClients answered;
   std::optional<HeldReplies> held;
 
@@ -86,8 +87,8 @@ struct FenceState {
     return ran_unknown || (!in_flight.empty() && in_flight.front().follows_unknown);
   }
 
-  /// Returns the first offset from `offset` on at which no fence begins. Drops all earlier fences,
-  /// so call this only for a link that is being closed.
+  /// Returns the first offset from `offset` on at which no sync marker begins. Drops all earlier
+  /// sync markers, so call this only for a link that is being closed.
   uint64_t skip(uint64_t offset) {
     for (; !in_flight.empty() && in_flight.front().begin <= offset; in_flight.pop_front()) {
       if (in_flight.front().end > offset) offset = in_flight.front().end;

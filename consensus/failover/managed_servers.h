@@ -1,7 +1,6 @@
-// Upkeep: holds the servers of a shard in the state that the map asks for, whichever is the
-// primary: the settings and the forgotten password. It gives a server
-// that leaves its own settings back. Each function compares polled states with the map, and keeps
-// no state.
+// Holds the servers of a shard in the state that the map asks for, whichever is the primary: the
+// settings and the forgotten password. A server that leaves gets its own settings back. Each
+// function compares polled states with the map, and keeps no state. ShardController calls them.
 #pragma once
 
 #include "consensus/failover/offset_history.h"

@@ -1,4 +1,4 @@
-// Traffic: counts the bytes of one client for CLIENT LIST, and adds them to its pool's counters.
+// ByteCounts: counts the bytes of one client for CLIENT LIST, and adds them to its pool's counters.
 #pragma once
 
 #include <cstddef>
@@ -8,10 +8,10 @@
 
 namespace quorate::session {
 
-class Traffic {
+class ByteCounts {
  public:
   /// `pool` outlives the session.
-  explicit Traffic(link::PoolCounters& pool) : pool_(&pool) {}
+  explicit ByteCounts(link::PoolCounters& pool) : pool_(&pool) {}
 
   void on_received(size_t count) {
     received_ += count;

@@ -1,4 +1,4 @@
-#include "tests/conversation/relay/fence_answers.h"
+#include "tests/conversation/relay/sync_answers.h"
 
 namespace quorate::conversation {
 
@@ -17,32 +17,32 @@ size_t first_reply_size(link::Flavor flavor, std::string_view bytes) {
 
 }  // namespace
 
-std::string reply_to(const link::Fence& fence, std::string_view server_version) {
+std::string reply_to(const link::SyncMarker& marker, std::string_view server_version) {
   std::string reply;
-  fence.append_mark(server_version, reply);
-  if (fence.form == link::FenceForm::kUnknownCommand) {
+  marker.append_mark(server_version, reply);
+  if (marker.form == link::SyncForm::kUnknownCommand) {
     reply.insert(0, "-ERR unknown command '").append("'\r\n");
   }
   return reply;
 }
 
-void FenceAnswers::take_from(simulation::Socket& socket, std::string_view server_version) {
-  const auto& fences = socket.link->fences.in_flight;
-  for (uint32_t i = 0; i < fences.size(); ++i) {
-    const link::Fence& fence = fences[i];
-    if (fence.end <= taken_until_) continue;
+void SyncAnswers::take_from(simulation::Socket& socket, std::string_view server_version) {
+  const auto& markers = socket.link->sync.in_flight;
+  for (uint32_t i = 0; i < markers.size(); ++i) {
+    const link::SyncMarker& marker = markers[i];
+    if (marker.end <= taken_until_) continue;
     std::string request;
-    fence.append_request(request);
+    marker.append_request(request);
     const size_t at = socket.from_relay.find(request);
-    if (at == std::string::npos || fence.end > socket.link->requests().sent()) break;
+    if (at == std::string::npos || marker.end > socket.link->requests().sent()) break;
     socket.from_relay.erase(at, request.size());
-    taken_until_ = fence.end;
-    owed_.push_back({fence.position, reply_to(fence, server_version)});
+    taken_until_ = marker.end;
+    owed_.push_back({marker.position, reply_to(marker, server_version)});
   }
   if (unfinished_.empty()) append_due(socket.to_relay);
 }
 
-std::string FenceAnswers::mix_into(link::Flavor flavor, std::string_view bytes) {
+std::string SyncAnswers::mix_into(link::Flavor flavor, std::string_view bytes) {
   std::string out;
   size_t said = unfinished_.size();
   unfinished_.append(bytes);
@@ -56,7 +56,7 @@ std::string FenceAnswers::mix_into(link::Flavor flavor, std::string_view bytes) 
   return out.append(unfinished_, said);
 }
 
-void FenceAnswers::append_due(std::string& out) {
+void SyncAnswers::append_due(std::string& out) {
   for (; !owed_.empty() && owed_.front().position <= replies_; owed_.pop_front()) {
     out.append(owed_.front().reply);
   }

@@ -1,5 +1,5 @@
-// Settlement: finds the outcome of a write that is in doubt, because its owner has died or lost its
-// term. docs/internals/quorum.md says why the steps are safe.
+// Settles a write that is in doubt, because its owner has died or lost its term: finds its outcome.
+// docs/internals/quorum.md says why the steps are safe.
 //
 //   sender      forwards the write with a request id, and with the owner's last known version
 //   owner       runs it only under that term and above that version, and tags the key's meta
