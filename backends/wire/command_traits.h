@@ -122,7 +122,7 @@ enum class CommandTrait : uint8_t {
   kScansKey,     ///< iterates over one key with a cursor
 
   // Quorum pools: the source of the reply. Writes and transactions run inside Lua.
-  kMetaOnly,      ///< needs only the key's meta; QuorumCommand::finish_read() makes the reply
+  kMetaOnly,      ///< needs only the key's meta; redis::finish_read() makes the reply
   kReplyIsValue,  ///< replies with the key's new value, a 64-bit integer that Lua would round
   kReplyIsField,  ///< replies with a hash field's new value, which Lua would round too
   kNilInArray,    ///< may reply with a nil inside an array, which Lua would drop in RESP3

@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/write_plan.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
@@ -73,7 +75,7 @@ void Executor::reply_to_read(Operation& operation, acceptor::Meta meta, std::str
     expirer_.note_state(*operation.key, meta.present(), meta.expires_at_ms, false);
   }
   operation.reply.clear();
-  operation.command.finish_read(meta, value, context_.wall_ms(), operation.reply);
+  redis::finish_read(operation.command, meta, value, context_.wall_ms(), operation.reply);
   if (!operation.caller.is_answered) operations_.succeed(operation);
   operations_.finish(operation);
 }
@@ -96,7 +98,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
   if (operation.command.is_coordinated()) [[unlikely]] {
     plan_step(operation.command, base, read_reply, operation.plan);
   } else {
-    operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
+    redis::plan_write(operation.command, base, read_reply, context_.wall_ms(), operation.plan);
   }
   operation.attempt.is_plan_made = true;
   make_record(operation);

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/write_plan.h"
 #include "proxy/quorum/operation.h"
 
 namespace quorate::quorum {

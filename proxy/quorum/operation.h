@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/write_plan.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/proposal.h"

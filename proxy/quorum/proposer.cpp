@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/script_effects.h"
 #include "consensus/base/assert.h"
 #include "proxy/quorum/executor.h"
@@ -388,7 +389,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t replica, const acceptor
   }
   operation.reply.clear();
   proposal.has_reply =
-      operation.command.finish_write(operation.plan, answer, operation.reply) &&
+      redis::finish_write(operation.command, operation.plan, answer, operation.reply) &&
       (operation.plan.kind == redis::Plan::Kind::kFull || is_one_reply(operation.reply));
   proposal.has_reply |= mutated(Mutation::kReplyFromAnyReplica);
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "backends/redis/newer_forms.h"
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/command_class.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/learned_call.h"

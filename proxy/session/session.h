@@ -18,7 +18,7 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached/memcached_text.h"
@@ -76,8 +76,8 @@ struct Transaction {
   bool watch_lost = false;        ///< the state at WATCH is lost, which counts as a changed key
   bool keys_moved = false;        ///< a migration may have given the keys of `queued` other owners
   bool has_old_policies = false;  ///< the key policies have changed since MULTI
-  std::unique_ptr<redis::QuorumCommand> quorum_command;  ///< a quorum pool's queued commands
-  WatchedKeys watched;                                   ///< only in a quorum pool
+  std::unique_ptr<redis::TransactionBuilder> quorum_queue;  ///< a quorum pool's queued commands
+  WatchedKeys watched;                                      ///< only in a quorum pool
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
     enum class Kind : uint8_t {
@@ -115,7 +115,7 @@ struct Transaction {
 
   /// Returns the size of the commands that are queued in the proxy.
   size_t size() const {
-    return held_bytes + (quorum_command != nullptr ? quorum_command->size() : 0);
+    return held_bytes + (quorum_queue != nullptr ? quorum_queue->command().size() : 0);
   }
 };
 

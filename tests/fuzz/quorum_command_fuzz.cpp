@@ -8,8 +8,11 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/quorum/transaction_plan.h"
+#include "backends/redis/quorum/write_plan.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/assert.h"
 
@@ -50,15 +53,16 @@ void run(const redis::QuorumCommand& command, std::string_view said) {
   const acceptor::Answer answer = acceptor::decode(expected, said);
   std::string reply;
   if (command.is_read()) {
-    command.finish_read(answer.meta, answer.reply, kNowMs, reply);
+    redis::finish_read(command, answer.meta, answer.reply, kNowMs, reply);
   } else {
     redis::Plan plan;
-    command.plan({answer.meta.version, answer.meta.type, answer.meta.expires_at_ms}, answer.reply,
-                 kNowMs, plan);
-    if (answer.kind == acceptor::AnswerKind::kOk) command.finish_write(plan, answer, reply);
+    redis::plan_write(command, {answer.meta.version, answer.meta.type, answer.meta.expires_at_ms},
+                      answer.reply, kNowMs, plan);
+    if (answer.kind == acceptor::AnswerKind::kOk) redis::finish_write(command, plan, answer, reply);
   }
   std::string resp2;
-  wire::append_as_resp2(reply, command.reply_shape(), command.queued_shapes(), resp2);
+  wire::append_as_resp2(reply, redis::reply_shape_of(command), redis::queued_shapes_of(command),
+                        resp2);
 }
 
 void forward_and_run(const redis::QuorumCommand& command, std::string_view said) {
@@ -79,8 +83,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   redis::QuorumCommand command;
   if (command.decode(asked)) run(command, said);
 
-  redis::QuorumCommand transaction;
-  transaction.begin_transaction();
+  redis::TransactionBuilder transaction;
   for (std::string_view rest = asked; !rest.empty();) {
     wire::Request request;
     const auto status = wire::frame_request(rest.data(), rest.data() + rest.size(), {}, request);
@@ -91,9 +94,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (std::ranges::any_of(request.arguments, [](auto word) { return word.starts_with("~q:"); }))
       break;
     if (!command.assign(*lookup.spec, request.arguments, "p")) forward_and_run(command, said);
-    transaction.add_to_transaction(*lookup.spec, request.arguments, "p");
+    transaction.add(*lookup.spec, request.arguments, "p");
   }
-  if (!transaction.empty() && !transaction.end_transaction({}, "p"))
-    forward_and_run(transaction, said);
+  if (!transaction.command().empty() && !transaction.end({}, "p"))
+    forward_and_run(transaction.command(), said);
   return 0;
 }

@@ -26,6 +26,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 
 #include "backends/redis/quorum/bulk_requests.h"
@@ -54,6 +55,18 @@ enum class Type : char {
   kHash = 'h',
   kStream = 'x',
 };
+
+/// The names that TYPE gives to the types of a key that exists.
+inline constexpr std::pair<std::string_view, Type> kTypeNames[] = {
+    {"string", Type::kString},  {"list", Type::kList}, {"set", Type::kSet},
+    {"zset", Type::kSortedSet}, {"hash", Type::kHash}, {"stream", Type::kStream}};
+
+inline std::string_view name_of(Type wanted) {
+  for (const auto& [name, type] : kTypeNames) {
+    if (type == wanted) return name;
+  }
+  return "none";
+}
 
 /// A key's metadata, stored as the string "aT:S:C|t|exp|reply". 'a' names the format, t is a Type,
 /// and exp is the expiry in milliseconds since the epoch, or 0. The rest of the string may hold any

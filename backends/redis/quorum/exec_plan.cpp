@@ -38,18 +38,18 @@ void append_joined(RedisCommand id, std::span<const std::string_view> replies, s
 }  // namespace
 
 ExecPlan::ExecPlan(const QuorumCommand& exec) : TransactionPlan(exec) {
-  for (size_t at = 0; at < command().argument_count();) {
-    const QuorumCommand::Queued queued = command().next_queued(at);
+  for (size_t at = 0; at < command().arguments().count();) {
+    const QueuedCommand queued = QueuedCommand::next(command().arguments(), at);
     const size_t before = pieces_.size();
     add_pieces(queued);
     calls_.push_back({queued.id, static_cast<uint32_t>(pieces_.size() - before)});
   }
 }
 
-void ExecPlan::add_pieces(const QuorumCommand::Queued& queued) {
+void ExecPlan::add_pieces(const QueuedCommand& queued) {
   const RedisCommand id = queued.id;
   const std::vector<std::string_view>& words = queued.arguments;
-  if (id == RedisCommand::kPublish || id == RedisCommand::kSpublish) return add_message(words);
+  if (queued.publishes()) return add_message(words);
   if (id == RedisCommand::kMset && words.size() % 2 == 0) {  // the reply is an error
     add_key(words[1], false);
     return;

@@ -26,7 +26,7 @@ class ExecPlan final : public TransactionPlan {
   /// A command on one key.
   struct Piece {
     uint32_t key = 0;
-    QuorumCommand::Queued queued;
+    QueuedCommand queued;
   };
   /// A command as the client has queued it. Its pieces follow each other in `pieces_`.
   struct Call {
@@ -34,7 +34,7 @@ class ExecPlan final : public TransactionPlan {
     uint32_t pieces = 0;
   };
 
-  void add_pieces(const QuorumCommand::Queued& queued);
+  void add_pieces(const QueuedCommand& queued);
 
   std::vector<Call> calls_;
   std::vector<Piece> pieces_;

@@ -18,8 +18,6 @@ namespace {
 using Decision = TransactionPlan::Decision;
 using Task = TransactionPlan::Task;
 
-constexpr std::string_view kOfWrongType =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 constexpr std::string_view kTooLargeToMove =
     "-ERR a pool whose consistency is \"quorum\" moves at most 8 MiB from one key to another; a "
     "pool with consistency = \"all\" has no such limit\r\n";
@@ -56,7 +54,8 @@ bool is_other_than(Type type, const BaseState& state) {
 
 }  // namespace
 
-MovePlan::MovePlan(const QuorumCommand& move) : TransactionPlan(move), words_(command().words()) {
+MovePlan::MovePlan(const QuorumCommand& move)
+    : TransactionPlan(move), words_(command().arguments().words()) {
   if (move.id() != RedisCommand::kMset && move.id() != RedisCommand::kMsetnx) {
     const bool is_same = words_[1] == words_[2];
     add_key(words_[1], !is_same && move.id() != RedisCommand::kCopy);
@@ -139,7 +138,7 @@ Decision MovePlan::move_member(const Findings& findings) const {
   const BaseState& source = findings.states[kSource];
   if (!source.present()) return without_change(":0\r\n");
   if (source.type != Type::kSet || is_other_than(Type::kSet, findings.states[destination()])) {
-    return without_change(kOfWrongType);
+    return without_change(kWrongType);
   }
   if (findings.replies.empty()) return reading(kSource, {"SISMEMBER", words_[1], words_[3]});
   const std::string& is_member = findings.replies[0];
@@ -153,7 +152,7 @@ Decision MovePlan::move_element(const Findings& findings) const {
   const BaseState& source = findings.states[kSource];
   if (!source.present()) return without_change("_\r\n");
   if (source.type != Type::kList || is_other_than(Type::kList, findings.states[destination()])) {
-    return without_change(kOfWrongType);
+    return without_change(kWrongType);
   }
   const bool has_sides =
       command().id() == RedisCommand::kLmove || command().id() == RedisCommand::kBlmove;

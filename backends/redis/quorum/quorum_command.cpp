@@ -1,20 +1,19 @@
-// Builds and encodes commands, and makes the replies of reads. quorum_command_plan.cpp handles
-// writes.
+// Makes commands and steps. quorum_command_format.cpp has their encoded form.
 #include "backends/redis/quorum/quorum_command.h"
 
 #include <algorithm>
 #include <array>
+#include <unordered_map>
+#include <unordered_set>
 
-#include "backends/redis/costly_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/script_effects.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
-#include "backends/wire/resp_cursor.h"
-#include "backends/wire/resp_write.h"
-#include "consensus/base/fields.h"
-#include "consensus/base/saturating.h"
+#include "consensus/base/assert.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/consistency.h"
 #include "consensus/cluster/record_keys.h"
 
 namespace quorate::redis {
@@ -25,12 +24,7 @@ using wire::RedisCommand;
 
 namespace {
 
-/// The prefix of the version in WATCH's internal reply, if the key is absent.
-constexpr std::string_view kAbsent = "absent ";
-/// The first byte of an encoded command that is_coordinated(). Other commands begin with a Kind.
-constexpr char kCoordinated = 'C';
-constexpr std::string_view kTooMany =
-    "ERR too many arguments for a pool that keeps replicas: at most 7900";
+using Words = std::span<const std::string_view>;
 
 bool is_single(QuorumClass quorum_class) {
   switch (quorum_class) {
@@ -42,30 +36,6 @@ bool is_single(QuorumClass quorum_class) {
     case QuorumClass::kSplit: return true;
     default: return false;
   }
-}
-
-bool has_option(std::span<const std::string_view> args, size_t from, std::string_view option) {
-  return std::any_of(args.begin() + static_cast<std::ptrdiff_t>(std::min(from, args.size())),
-                     args.end(),
-                     [&](std::string_view arg) { return equal_ignoring_case(arg, option); });
-}
-
-/// Returns true if the result of this SET does not depend on the old value.
-bool is_blind_set(std::span<const std::string_view> args) {
-  for (const std::string_view option : {"NX", "XX", "GET", "KEEPTTL"}) {
-    if (has_option(args, 3, option)) return false;
-  }
-  return true;
-}
-
-/// Returns true if BITFIELD names a field of more than 53 bits, which Lua would round.
-bool has_wide_field(std::span<const std::string_view> args) {
-  return std::ranges::any_of(args, [](std::string_view arg) {
-    if (arg.size() != 3 || (arg[0] != 'i' && arg[0] != 'I' && arg[0] != 'u' && arg[0] != 'U')) {
-      return false;
-    }
-    return base::parse_integer<int>(arg.substr(1)).value_or(0) > 53;
-  });
 }
 
 /// Rewrites HSCAN, SSCAN or ZSCAN to return all elements at once, from cursor 0 to cursor 0. Any
@@ -94,27 +64,13 @@ std::string_view reading_name(RedisCommand id) {
 }
 
 /// Returns the error that a server gives for arguments in which no key can be found.
-std::string error_of_keys(const wire::CommandSpec& spec, std::span<const std::string_view> args) {
+std::string error_of_keys(const wire::CommandSpec& spec, Words args) {
   if (auto error = error_of_streams(spec.id, args)) return *std::move(error);
   const bool pops = spec.id == RedisCommand::kLmpop || spec.id == RedisCommand::kZmpop;
   const bool waits = spec.id == RedisCommand::kBlmpop || spec.id == RedisCommand::kBzmpop;
   const size_t count = waits ? 2 : 1;
   const bool is_bad = (pops || waits) && base::parse_integer<int64_t>(args[count]).value_or(0) <= 0;
   return is_bad ? "ERR numkeys should be greater than 0" : "ERR syntax error";
-}
-
-/// Returns false unless `rest` begins with a bulk string. Moves that string to `bulk`.
-bool take_bulk(std::string_view& rest, std::string_view& bulk) {
-  if (rest.empty() || rest[0] != '$') return false;
-  const size_t line = rest.find("\r\n");
-  if (line == std::string_view::npos) return false;
-  const auto size = base::parse_integer<size_t>(rest.substr(1, line - 1));
-  if (!size || *size > rest.size() - line - 2) return false;
-  bulk = rest.substr(line + 2, *size);
-  rest.remove_prefix(line + 2 + *size);
-  if (!rest.starts_with("\r\n")) return false;
-  rest.remove_prefix(2);
-  return true;
 }
 
 /// Returns the error if the script's first line ("#!lua flags=no-writes,…") is invalid. Otherwise
@@ -155,75 +111,8 @@ std::optional<std::string> take_shebang(std::string_view& body, bool& read_only)
   return std::nullopt;
 }
 
-std::string_view name_of(acceptor::Type type) {
-  switch (type) {
-    case acceptor::Type::kNone: return "none";
-    case acceptor::Type::kString: return "string";
-    case acceptor::Type::kList: return "list";
-    case acceptor::Type::kSet: return "set";
-    case acceptor::Type::kSortedSet: return "zset";
-    case acceptor::Type::kHash: return "hash";
-    case acceptor::Type::kStream: return "stream";
-  }
-  return "none";
-}
-
-/// Returns the error if a quorum pool refuses this form of the command. Otherwise adjusts
-/// `quorum_class` where one call differs from the command's line in the table.
-std::optional<std::string> classify_call(const wire::CommandSpec& spec,
-                                         std::span<const std::string_view> args,
-                                         std::string_view pool, bool in_transaction,
-                                         QuorumClass& quorum_class) {
-  switch (spec.id) {
-    case RedisCommand::kSet:
-      for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
-        if (!has_option(args, 3, newer)) continue;
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " with " + newer;
-      }
-      if (!is_blind_set(args)) quorum_class = QuorumClass::kDelta;
-      break;
-    case RedisCommand::kDel:
-    case RedisCommand::kUnlink: quorum_class = QuorumClass::kDelta; break;
-    case RedisCommand::kExists:
-    case RedisCommand::kTouch: quorum_class = QuorumClass::kRead; break;
-    case RedisCommand::kMget:
-      if (!in_transaction) return refusal_text(spec, QuorumClass::kUnsupported, pool);
-      break;
-    case RedisCommand::kXinfoStream:
-    case RedisCommand::kXinfoGroups:
-    case RedisCommand::kXinfoConsumers:
-      if (in_transaction) {  // Lua would drop the fields that are nil
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " in a transaction";
-      }
-      break;
-    case RedisCommand::kBitfield:
-      if (has_wide_field(args)) {
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) +
-               " for fields of more than 53 bits";
-      }
-      break;
-    // Several replicas run a read at once, so a costly one would stall a majority.
-    case RedisCommand::kSscan:
-    case RedisCommand::kHscan:
-    case RedisCommand::kZscan:
-      if (glob_factor(spec.id, args) > kMaxGlobFactor) {
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) +
-               " for a pattern with more than 64 bytes from its first * or [ on";
-      }
-      break;
-    case RedisCommand::kSrandmember:
-    case RedisCommand::kHrandfield:
-    case RedisCommand::kZrandmember:
-      if (repeated_draws(spec.id, args) > 100'000)
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " for a count below -100000";
-      break;
-    default: break;
-  }
-  return std::nullopt;
-}
-
 /// Returns the way to read a command of a transaction, or nothing if the command is not a read.
-std::optional<acceptor::ReadForm> form_of_queued(const QuorumCommand::Queued& queued) {
+std::optional<acceptor::ReadForm> form_of_queued(const QueuedCommand& queued) {
   if (queued.id == RedisCommand::kUnknown || queued.id == RedisCommand::kWatch) return std::nullopt;
   if (has_trait(queued.id, CommandTrait::kMetaOnly)) {
     return queued.arguments.size() == 2 ? std::optional(acceptor::ReadForm::kMeta) : std::nullopt;
@@ -235,50 +124,102 @@ std::optional<acceptor::ReadForm> form_of_queued(const QuorumCommand::Queued& qu
   return acceptor::ReadForm::kCommand;
 }
 
+std::optional<std::string> error_of_copy(Words args) {
+  for (size_t i = 3; i < args.size(); ++i) {
+    if (equal_ignoring_case(args[i], "REPLACE")) continue;
+    if (!equal_ignoring_case(args[i], "DB") || ++i == args.size()) return "ERR syntax error";
+    const auto database = base::parse_integer<int64_t>(args[i]);
+    if (!database) return "ERR value is not an integer or out of range";
+    if (*database != 0) return "ERR DB index is out of range";
+  }
+  if (args[1] == args[2]) return "ERR source and destination objects are the same";
+  return std::nullopt;
+}
+
+/// Returns the error that a server gives before it looks at any key.
+std::optional<std::string> error_of_move(const wire::CommandSpec& spec, Words args) {
+  switch (spec.id) {
+    case RedisCommand::kMset:
+    case RedisCommand::kMsetnx:
+      if (args.size() % 2 == 1) return std::nullopt;
+      return "ERR wrong number of arguments for '" + std::string(spec.name) + "' command";
+    case RedisCommand::kCopy: return error_of_copy(args);
+    case RedisCommand::kLmove:
+    case RedisCommand::kBlmove: return error_of_pop(RedisCommand::kBlmove, args);
+    default: return std::nullopt;
+  }
+}
+
+std::string too_large(std::string_view pool) {
+  return "ERR a transaction in " + cluster::describe_pool(pool, cluster::Consistency::kQuorum) +
+         ", has at most 1024 keys and 8 MiB; a pool with consistency = \"all\" has no such limit";
+}
+
+/// Returns true if MSET or MSETNX names the same key in each pair.
+bool sets_one_key(Words args) {
+  for (size_t i = 3; i < args.size(); i += 2) {
+    if (args[i] != args[1]) return false;
+  }
+  return true;
+}
+
+/// Returns true if the commands of one key are too many for a script, once DEL, MSET and their like
+/// are split by key (backends/redis/quorum/exec_plan.h). Each piece has a head and at most three
+/// words.
+bool has_too_long_confirm(const BulkArguments& exec) {
+  std::unordered_map<std::string_view, size_t> parts;
+  for (size_t at = 0; at < exec.count();) {
+    const QueuedCommand queued = QueuedCommand::next(exec, at);
+    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(queued.id)];
+    const bool is_split = class_of(spec) == QuorumClass::kSplit || spec.id == RedisCommand::kMset;
+    for (const wire::KeyPosition key : wire::KeyWalk(spec, queued.arguments)) {
+      size_t& count = parts[queued.arguments[key.index]];
+      count += is_split ? 4 : 1 + queued.arguments.size();
+      if (count >= acceptor::kMaxArguments) return true;
+      if (!is_split) break;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
-acceptor::ReplyFrom reply_from(RedisCommand id) {
-  if (has_trait(id, CommandTrait::kReplyIsValue)) return acceptor::ReplyFrom::kValue;
-  if (has_trait(id, CommandTrait::kReplyIsField)) return acceptor::ReplyFrom::kField;
-  if (has_trait(id, CommandTrait::kNilInArray)) return acceptor::ReplyFrom::kCommandResp2;
-  return acceptor::ReplyFrom::kCommand;
+QueuedCommand QueuedCommand::next(const BulkArguments& transaction, size_t& at) {
+  QueuedCommand queued;
+  const std::string_view head = at < transaction.count() ? transaction[at++] : std::string_view();
+  if (head.empty()) return queued;
+  const auto count = base::parse_integer<size_t>(head.substr(1)).value_or(0);
+  for (size_t left = count; left > 0 && at < transaction.count(); --left) {
+    queued.arguments.push_back(transaction[at++]);
+  }
+  if (queued.arguments.empty()) return queued;
+  const wire::CommandLookup known = look_up_quorum_command(queued.arguments);
+  if (known.error == wire::CommandError::kNone) queued.id = known.spec->id;
+  queued.reply_from = redis::reply_from(queued.id);
+  queued.names_its_key = head.front() == kNamesItsKey;
+  return queued;
 }
 
-bool is_string_command(RedisCommand id) {
-  using enum RedisCommand;
-  constexpr std::array kCommands = {
-      kGet,     kSet,      kSetex,     kPsetex,  kSetnx, kGetset, kGetdel,     kGetex,      kIncr,
-      kIncrby,  kDecr,     kDecrby,    kStrlen,  kType,  kExists, kDel,        kUnlink,     kExpire,
-      kPexpire, kExpireat, kPexpireat, kPersist, kTtl,   kPttl,   kExpiretime, kPexpiretime};
-  return std::ranges::find(kCommands, id) != kCommands.end();
+std::string QueuedCommand::head() const {
+  const char how = names_its_key ? kNamesItsKey : acceptor::letter_of(reply_from);
+  return (publishes() ? 'P' : how) + std::to_string(arguments.size());
 }
-
-// ---- Building.
 
 void QuorumCommand::clear() {
   kind_ = Kind::kCommand;
   class_ = QuorumClass::kUnsupported;
   id_ = RedisCommand::kUnknown;
-  key_part_ = shown_keys_ = 0;
+  key_index_ = shown_keys_ = 0;
   script_key_.clear();
   watched_.reset();
   has_several_keys_ = runs_in_proxy_ = false;
   watched_keys_.clear();
   step_ = {};
   reading_ = {};
-  bytes_.clear();
-  parts_.clear();
+  arguments_.clear();
 }
 
-void QuorumCommand::add_part(std::string_view bytes) {
-  wire::append_header(bytes_, '$', static_cast<int64_t>(bytes.size()));
-  parts_.push_back({static_cast<uint32_t>(bytes_.size()), static_cast<uint32_t>(bytes.size())});
-  bytes_.append(bytes).append("\r\n");
-}
-
-/// Returns the error if the command is refused. Otherwise appends it and sets `key_part_`.
-std::optional<std::string> QuorumCommand::add_command(const wire::CommandSpec& spec,
-                                                      std::span<const std::string_view> args,
+std::optional<std::string> QuorumCommand::add_command(const wire::CommandSpec& spec, Words args,
                                                       std::string_view pool,
                                                       QuorumClass& quorum_class,
                                                       bool in_transaction) {
@@ -302,7 +243,7 @@ std::optional<std::string> QuorumCommand::add_command(const wire::CommandSpec& s
     return refusal_text(spec, QuorumClass::kTransaction, pool);
   }
   // Three more parts may be added: a head, and the COUNT option of a scan.
-  if (parts_.size() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
+  if (arguments_.count() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto error = error_of_pop(spec.id, args)) return error;
   if (auto error = error_of_streams(spec.id, args)) {
     const bool claims =
@@ -317,19 +258,18 @@ std::optional<std::string> QuorumCommand::add_command(const wire::CommandSpec& s
   if (in_transaction) {
     char how = acceptor::letter_of(reply_from(spec.id));
     if (waits(spec.id, args)) {
-      if (names_its_key(spec.id)) how = kNamesItsKey;
+      if (names_its_key(spec.id)) how = QueuedCommand::kNamesItsKey;
       run = without_waiting(spec.id, args);
       key = wire::KeyWalk(*wire::look_up_command(run).spec, run).front();
     }
-    add_part(how + std::to_string(run.size()));
+    arguments_.add(how + std::to_string(run.size()));
   }
-  key_part_ = static_cast<uint32_t>(parts_.size()) + key;
-  for (const std::string_view arg : run) add_part(arg);
+  key_index_ = arguments_.count() + key;
+  for (const std::string_view arg : run) arguments_.add(arg);
   return std::nullopt;
 }
 
-std::optional<std::string> QuorumCommand::assign(const wire::CommandSpec& spec,
-                                                 std::span<const std::string_view> args,
+std::optional<std::string> QuorumCommand::assign(const wire::CommandSpec& spec, Words args,
                                                  std::string_view pool) {
   clear();
   auto refusal = add_command(spec, args, pool, class_, false);
@@ -341,80 +281,45 @@ std::optional<std::string> QuorumCommand::assign(const wire::CommandSpec& spec,
   return std::nullopt;
 }
 
-void QuorumCommand::begin_transaction() {
-  clear();
-  kind_ = Kind::kTransaction;
+std::optional<std::string> QuorumCommand::assign_move(const wire::CommandSpec& spec, Words args,
+                                                      std::string_view pool) {
+  if (auto error = error_of_move(spec, args)) return error;
+  const bool sets = spec.id == RedisCommand::kMset || spec.id == RedisCommand::kMsetnx;
+  if (sets && sets_one_key(args)) {
+    const std::array<std::string_view, 3> words{spec.id == RedisCommand::kMset ? "SET" : "SETNX",
+                                                args[1], args.back()};
+    return assign(*wire::look_up_command(words).spec, words, pool);
+  }
+  size_t bytes = 0;
+  for (const std::string_view arg : args) bytes += arg.size();
+  if (args.size() > acceptor::kMaxArguments || bytes > kLargestTransaction) return too_large(pool);
+  id_ = spec.id;
   class_ = QuorumClass::kState;
-  id_ = RedisCommand::kExec;
-  script_key_ = kNoKey;
+  has_several_keys_ = true;
+  key_index_ = 1;
+  for (const std::string_view arg : args) arguments_.add(arg);
+  auto error = check_bounds(pool);
+  if (error) clear();
+  return error;
 }
 
-std::optional<Watched> QuorumCommand::watched_version(std::string_view reply) {
-  if (!reply.starts_with('+') || !reply.ends_with("\r\n")) return std::nullopt;
-  reply = reply.substr(1, reply.size() - 3);
-  const bool was_absent = reply.starts_with(kAbsent);
-  const auto version = base::parse_version(reply.substr(was_absent ? kAbsent.size() : 0));
-  if (!version) return std::nullopt;
-  return Watched{*version, was_absent};
-}
-
-std::optional<std::string> QuorumCommand::add_to_transaction(const wire::CommandSpec& spec,
-                                                             std::span<const std::string_view> args,
-                                                             std::string_view pool) {
-  if (spec.id == RedisCommand::kPublish || spec.id == RedisCommand::kSpublish) {
-    if (has_long_channel(spec.id, args)) return std::string(kChannelTooLong);
-    if (parts_.size() + args.size() >= acceptor::kMaxArguments) return std::string(kTooMany);
-    add_part("P3");
-    for (const std::string_view arg : args) add_part(arg);
-    return std::nullopt;
+std::optional<std::string> QuorumCommand::check_bounds(std::string_view pool) const {
+  size_t bytes = size();
+  for (const WatchedKey& one : watched_keys_) bytes += one.name.size();
+  if (bytes > kLargestTransaction || watched_keys_.size() > kMaxKeys) return too_large(pool);
+  if (arguments_.count() + watched_keys_.size() <= kMaxKeys) return std::nullopt;
+  if (kind_ == Kind::kTransaction && has_too_long_confirm(arguments_)) {
+    return "ERR too many arguments about one key for a transaction in a pool that keeps replicas";
   }
-  const uint32_t first_key = key_part_;
-  QuorumClass quorum_class{};
-  if (auto refusal = add_command(spec, args, pool, quorum_class, true)) return refusal;
-  if (first_key != 0) key_part_ = first_key;
-  for (const wire::KeyPosition key : wire::KeyWalk(spec, args)) {
-    has_several_keys_ |= args[key.index] != part(key_part_);
-  }
-  return std::nullopt;
+  const std::vector<std::string_view> named = keys();
+  std::unordered_set<std::string_view> all(named.begin(), named.end());
+  for (const WatchedKey& one : watched_keys_) all.insert(one.name);
+  return all.size() > kMaxKeys ? std::optional(too_large(pool)) : std::nullopt;
 }
 
-std::optional<std::string> QuorumCommand::end_transaction(std::span<const WatchedKey> watched,
-                                                          std::string_view pool) {
-  if (!watched.empty() && touches_no_key()) script_key_ = watched.front().name;
-  for (const WatchedKey& one : watched) has_several_keys_ = has_several_keys_ || one.name != key();
-  if (has_several_keys_) {
-    script_key_.clear();
-    watched_keys_.assign(watched.begin(), watched.end());
-  } else if (!watched.empty()) {
-    watched_ = watched.front().seen;
-  }
-  classify_reading();
-  return has_several_keys_ ? check_bounds(pool) : std::nullopt;
-}
-
-void QuorumCommand::classify_reading() {
-  reading_ = {};
-  if (watched_ || !watched_keys_.empty() || touches_no_key() || step_.ends_lock()) return;
-  Reading reading{.is_read = true};
-  for (size_t at = 0; at < parts_.size();) {
-    const size_t head = at;
-    const Queued queued = next_queued(at);
-    if (has_several_keys_ && only_reads(queued.id)) continue;
-    const auto form = form_of_queued(queued);
-    if (!form) return;
-    if (*form == acceptor::ReadForm::kMeta) continue;
-    if (reading.form != acceptor::ReadForm::kMeta) return;
-    reading.form = *form;
-    reading.first_part = static_cast<uint32_t>(head + 1);
-    reading.part_count = static_cast<uint32_t>(at - head - 1);
-  }
-  reading_ = reading;
-}
-
-std::optional<std::string> QuorumCommand::assign_script(std::string_view body,
-                                                        std::span<const std::string_view> keys,
-                                                        std::span<const std::string_view> args,
-                                                        bool read_only, std::string_view pool) {
+std::optional<std::string> QuorumCommand::assign_script(std::string_view body, Words keys,
+                                                        Words args, bool read_only,
+                                                        std::string_view pool) {
   clear();
   const auto one = key_of_script(body, keys, args);
   if (!one) {
@@ -428,108 +333,100 @@ std::optional<std::string> QuorumCommand::assign_script(std::string_view body,
   id_ = read_only ? RedisCommand::kEvalRo : RedisCommand::kEval;
   shown_keys_ = static_cast<uint32_t>(keys.size());
   script_key_ = *one;
-  add_part(body);
-  for (const std::string_view name : keys) add_part(name);
-  for (const std::string_view arg : args) add_part(arg);
+  arguments_.add(body);
+  for (const std::string_view name : keys) arguments_.add(name);
+  for (const std::string_view arg : args) arguments_.add(arg);
   return std::nullopt;
 }
 
 void QuorumCommand::replace_last_argument(std::string_view argument) {
-  parts_.pop_back();
-  bytes_.resize(size_t{parts_.back().begin} + parts_.back().size + 2);
-  add_part(argument);
+  arguments_.remove_last();
+  arguments_.add(argument);
+}
+
+QuorumCommand QuorumCommand::make_step(const Step& step,
+                                       std::initializer_list<std::string_view> arguments,
+                                       std::optional<Watched> watched) {
+  QuorumCommand command;
+  command.kind_ = Kind::kStep;
+  command.id_ = RedisCommand::kExec;
+  const bool is_blind = step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kRelease;
+  command.class_ = is_blind ? QuorumClass::kBlind : QuorumClass::kDelta;
+  command.step_ = step;
+  command.watched_ = watched;
+  size_t bytes = 0;
+  for (const std::string_view argument : arguments) bytes += argument.size();
+  command.arguments_.reserve(arguments.size(), bytes);
+  for (const std::string_view argument : arguments) command.arguments_.add(argument);
+  return command;
+}
+
+QuorumCommand QuorumCommand::make_step(Step::Kind kind, Words words) {
+  const wire::CommandLookup known = look_up_quorum_command(words);
+  ASSERT(known.error == wire::CommandError::kNone);
+  QuorumCommand command;
+  command.id_ = known.spec->id;
+  command.class_ = kind == Step::Kind::kRead ? QuorumClass::kRead : QuorumClass::kDelta;
+  command.step_.kind = kind;
+  command.key_index_ = wire::KeyWalk(*known.spec, words).front();
+  for (const std::string_view word : words) command.arguments_.add(word);
+  return command;
+}
+
+void QuorumCommand::add_to_confirm(const QueuedCommand& queued) {
+  if (empty()) *this = TransactionBuilder().command();
+  step_.kind = Step::Kind::kConfirm;
+  arguments_.add(queued.head());
+  const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(queued.id)];
+  key_index_ = arguments_.count() + wire::KeyWalk(spec, queued.arguments).front();
+  for (const std::string_view argument : queued.arguments) arguments_.add(argument);
 }
 
 std::string_view QuorumCommand::key() const {
   if (has_several_keys_) return cluster::kRecordPrefix;
   return kind_ == Kind::kScript || touches_no_key() ? std::string_view(script_key_)
-                                                    : part(key_part_);
+                                                    : arguments_[key_index_];
 }
 
-std::vector<std::string_view> QuorumCommand::words() const {
-  std::vector<std::string_view> all(parts_.size());
-  for (size_t i = 0; i < all.size(); ++i) all[i] = part(i);
-  return all;
-}
-
-// ---- Encoding.
-
-/// The fields that precede the arguments.
-struct QuorumCommand::Format {
-  static void fields(auto& io, base::Is<QuorumCommand> auto& command) {
-    io.choice(command.kind_, Kind::kStep);
-    io.choice(command.class_, QuorumClass::kState);
-    io(command.id_, command.key_part_, command.shown_keys_, command.script_key_, command.watched_);
-    io.require(command.id_ < RedisCommand::kUnknown);
+std::vector<std::string_view> QuorumCommand::keys() const {
+  if (!has_several_keys_) {
+    return touches_no_key() ? std::vector<std::string_view>{} : std::vector{key()};
   }
-
-  static void fields(auto& io, base::Is<base::Version> auto& version) {
-    io.unbounded(version.term.number, version.term.session, version.counter);
-  }
-
-  static void fields(auto& io, base::Is<Step> auto& step) {
-    io.choice(step.kind, Step::Kind::kAsk);  // the later kinds are never forwarded
-    io(step.transaction, step.time_us);
-    io.require(step.transaction.term.number <= base::kMaxTermNumber &&
-               step.transaction.counter <= base::kMaxCounter);
-  }
-
-  static void fields(auto& io, base::Is<WatchedKey> auto& key) {
-    io(key.name, key.seen.version, key.seen.was_absent);
-  }
-
-  static void fields(auto& io, base::Is<std::optional<Watched>> auto& watched) {
-    enum : uint8_t { kNotWatched, kWasPresent, kWasAbsent };
-    uint8_t state = !watched ? kNotWatched : watched->was_absent ? kWasAbsent : kWasPresent;
-    io(state);
-    if (state == kNotWatched) return;
-    base::Version version = watched.value_or(Watched{}).version;
-    io(version);
-    io.assign(watched, Watched{version, state == kWasAbsent});
-  }
-};
-
-void QuorumCommand::encode(std::string& out) const {
-  if (is_coordinated()) {
-    out.push_back(kCoordinated);
-    base::FieldWriter<Format>{out}(has_several_keys_, watched_keys_, step_);
-  }
-  base::FieldWriter<Format>{out}(*this);
-  out.append(bytes_);
-}
-
-bool QuorumCommand::decode(std::string_view bytes) {
-  clear();
-  const auto fail = [this] {
-    clear();
-    return false;
+  std::vector<std::string_view> names;
+  std::unordered_set<std::string_view> seen;
+  const auto add_keys_of = [&](RedisCommand id, Words words) {
+    if (id == RedisCommand::kPublish || id == RedisCommand::kSpublish) return;
+    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(id)];
+    for (const wire::KeyPosition key : wire::KeyWalk(spec, words)) {
+      if (seen.insert(words[key.index]).second) names.push_back(words[key.index]);
+    }
   };
-  const bool has_prefix = bytes.starts_with(kCoordinated);
-  base::FieldReader<Format> reader(bytes.substr(has_prefix ? 1 : 0));
-  if (has_prefix) reader(has_several_keys_, watched_keys_, step_);
-  reader(*this);
-  if (reader.bad()) return fail();
-  bytes = reader.rest();
-  for (std::string_view bulk; !bytes.empty();) {
-    if (!take_bulk(bytes, bulk) || parts_.size() >= acceptor::kMaxArguments) return fail();
-    add_part(bulk);
+  if (kind_ == Kind::kCommand) add_keys_of(id_, arguments_.words());
+  for (size_t at = 0; kind_ == Kind::kTransaction && at < arguments_.count();) {
+    const QueuedCommand queued = QueuedCommand::next(arguments_, at);
+    add_keys_of(queued.id, queued.arguments);
   }
-  if (has_several_keys_) {  // TransactionPlan relies on valid arguments
-    if (kind_ == Kind::kTransaction) classify_reading();
-    return is_allowed_to_clients() || fail();
-  }
-  if (!watched_keys_.empty() || !is_valid_step()) return fail();
-  if (touches_no_key())
-    return (id_ == RedisCommand::kExec && class_ == QuorumClass::kState) || fail();
-  if (key_part_ >= parts_.size() || shown_keys_ >= parts_.size()) return fail();
-  if (kind_ == Kind::kTransaction) classify_reading();
-  if (kind_ != Kind::kCommand) return true;
-  const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
-  return spec.accepts_count(parts_.size()) || find_newer_form(id_, parts_.size()) != nullptr ||
-         fail();
+  return names;
 }
 
-// ---- Reads.
+void QuorumCommand::classify_reading() {
+  reading_ = {};
+  if (watched_ || !watched_keys_.empty() || touches_no_key() || step_.ends_lock()) return;
+  Reading reading{.is_read = true};
+  for (size_t at = 0; at < arguments_.count();) {
+    const size_t head = at;
+    const QueuedCommand queued = QueuedCommand::next(arguments_, at);
+    if (has_several_keys_ && only_reads(queued.id)) continue;
+    const auto form = form_of_queued(queued);
+    if (!form) return;
+    if (*form == acceptor::ReadForm::kMeta) continue;
+    if (reading.form != acceptor::ReadForm::kMeta) return;
+    reading.form = *form;
+    reading.first = static_cast<uint32_t>(head + 1);
+    reading.count = static_cast<uint32_t>(at - head - 1);
+  }
+  reading_ = reading;
+}
 
 acceptor::ReadForm QuorumCommand::read_form() const {
   if (id_ == RedisCommand::kGet) return acceptor::ReadForm::kString;
@@ -540,104 +437,9 @@ acceptor::ReadForm QuorumCommand::read_form() const {
 }
 
 void QuorumCommand::set_command_of(acceptor::Read& read) const {
-  read.arguments = bytes_;
-  read.argument_count = argument_count();
-  if (!reading_.is_read) return;
-  const auto end_of = [this](uint32_t index) {
-    return size_t{parts_[index].begin} + parts_[index].size + 2;
-  };
-  const size_t begin = end_of(reading_.first_part - 1);
   read.arguments =
-      read.arguments.substr(begin, end_of(reading_.first_part + reading_.part_count - 1) - begin);
-  read.argument_count = reading_.part_count;
-}
-
-void QuorumCommand::finish_queued_reads(const acceptor::Meta& meta, std::string_view reply,
-                                        int64_t now_ms, std::string& out) const {
-  std::string replies;
-  size_t count = 0;
-  QuorumCommand one;
-  for (size_t at = 0; at < parts_.size(); ++count) {
-    const Queued queued = next_queued(at);
-    if (queued.id == RedisCommand::kMget) {
-      wire::append_array(replies, 1);
-      replies.append(meta.type == acceptor::Type::kString ? reply : "_\r\n");
-      continue;
-    }
-    one.clear();
-    one.id_ = queued.id;
-    for (const std::string_view argument : queued.arguments) one.add_part(argument);
-    one.finish_read(meta, reply, now_ms, replies);
-  }
-  wire::append_array(out, count);
-  out.append(replies);
-}
-
-void QuorumCommand::finish_read(const acceptor::Meta& meta, std::string_view reply, int64_t now_ms,
-                                std::string& out) const {
-  if (step_.kind == Step::Kind::kRead) [[unlikely]]
-    append_state(meta, out);
-  const int64_t expires = meta.expires_at_ms;
-  const auto time = [&](int64_t value) {
-    wire::append_integer(out, !meta.present() ? -2 : expires == 0 ? -1 : value);
-  };
-  switch (id_) {
-    case RedisCommand::kExists:
-    case RedisCommand::kTouch: return wire::append_integer(out, meta.present() ? 1 : 0);
-    case RedisCommand::kType: return wire::append_simple(out, name_of(meta.type));
-    case RedisCommand::kWatch:
-      return wire::append_simple(
-          out, std::string(meta.present() ? "" : kAbsent) + to_string(meta.version));
-    case RedisCommand::kTtl: return time((std::max<int64_t>(expires - now_ms, 0) + 500) / 1000);
-    case RedisCommand::kPttl: return time(std::max<int64_t>(expires - now_ms, 0));
-    case RedisCommand::kExpiretime: return time(base::saturating_add<int64_t>(expires, 500) / 1000);
-    case RedisCommand::kPexpiretime: return time(expires);
-    case RedisCommand::kExec: return finish_queued_reads(meta, reply, now_ms, out);
-    case RedisCommand::kStrlen:
-      if (!runs_in_proxy_) break;
-      return wire::append_integer(
-          out, meta.present() ? std::ssize(wire::text_of_bulk(reply).value_or("")) : 0);
-    default: break;
-  }
-  if (id_ == RedisCommand::kGet && meta.type != acceptor::Type::kString) {
-    if (!meta.present()) return wire::append_null(out, true);
-    out.append("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
-    return;
-  }
-  out.append(reply);
-}
-
-QuorumCommand::Queued QuorumCommand::next_queued(size_t& at) const {
-  Queued queued;
-  const std::string_view head = at < parts_.size() ? part(at++) : std::string_view();
-  if (head.empty()) return queued;
-  const auto count = base::parse_integer<size_t>(head.substr(1)).value_or(0);
-  for (size_t left = count; left > 0 && at < parts_.size(); --left) {
-    queued.arguments.push_back(part(at++));
-  }
-  if (queued.arguments.empty()) return queued;
-  const wire::CommandLookup known = look_up_quorum_command(queued.arguments);
-  if (known.error == wire::CommandError::kNone) queued.id = known.spec->id;
-  queued.reply_from = reply_from(queued.id);
-  queued.names_its_key = head.front() == kNamesItsKey;
-  return queued;
-}
-
-std::vector<wire::ReplyShape> QuorumCommand::queued_shapes() const {
-  std::vector<wire::ReplyShape> shapes;
-  if (kind_ != Kind::kTransaction) return shapes;
-  for (size_t at = 0; at < parts_.size();) {
-    const Queued queued = next_queued(at);
-    shapes.push_back(queued.names_its_key ? wire::ReplyShape{.nil_is_array = true}
-                                          : wire::reply_shape_of(queued.id, queued.arguments));
-  }
-  return shapes;
-}
-
-wire::ReplyShape QuorumCommand::reply_shape() const {
-  if (kind_ == Kind::kTransaction) return {.nil_is_array = true};
-  if (kind_ != Kind::kCommand) return {};
-  return wire::reply_shape_of(id_, words());
+      reading_.is_read ? arguments_.bulks(reading_.first, reading_.count) : arguments_.bulks();
+  read.argument_count = reading_.is_read ? reading_.count : arguments_.count();
 }
 
 }  // namespace quorate::redis

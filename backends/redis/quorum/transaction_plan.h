@@ -14,6 +14,7 @@
 
 #include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/watched.h"
+#include "backends/redis/quorum/write_plan.h"
 
 namespace quorate::redis {
 
@@ -52,7 +53,7 @@ class TransactionPlan {
   /// Returns the messages to publish once the transaction has succeeded (script_effects.h).
   const std::string& messages() const { return messages_; }
   /// Returns an upper bound of the steps that the transaction runs at a time.
-  size_t weight() const { return command_.argument_count() + command_.watched_keys().size(); }
+  size_t weight() const { return command_.arguments().count() + command_.watched_keys().size(); }
 
   virtual Decision decide(const Findings& findings) const = 0;
   /// Returns the reply that decide() left empty, or "" if a result is missing or malformed.

@@ -38,7 +38,9 @@ class FaultModel {
 
   bool serves(const redis::QuorumCommand& command) const {
     return trusts_values() ||
-           (command.can_run_in_proxy() && command.size() <= limits::kLargestByzantineCommand);
+           (command.kind() == redis::QuorumCommand::Kind::kCommand && !command.is_coordinated() &&
+            redis::is_string_command(command.id()) &&
+            command.size() <= limits::kLargestByzantineCommand);
   }
 
  private:

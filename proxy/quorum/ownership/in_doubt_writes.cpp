@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/request_tag.h"
 #include "backends/redis/quorum/script_effects.h"
 #include "backends/wire/resp_cursor.h"
@@ -15,8 +16,8 @@ namespace {
 
 bool has_queued_publish(const redis::QuorumCommand& command) {
   if (command.kind() != redis::QuorumCommand::Kind::kTransaction) return false;
-  for (size_t at = 0; at < command.argument_count();) {
-    const std::string_view head = command.part(at);  // see acceptor::Delta::arguments
+  for (size_t at = 0; at < command.arguments().count();) {
+    const std::string_view head = command.arguments()[at];  // see acceptor::Delta::arguments
     if (head.empty() || head.front() == 'P') return true;
     at += size_t{1} + base::parse_integer<uint32_t>(head.substr(1)).value_or(0);
   }
@@ -87,7 +88,7 @@ bool recover_reply(Operation& operation, std::string_view record) {
     acceptor::Answer answer;
     answer.kind = acceptor::AnswerKind::kDuplicate;
     answer.meta.reply = record;
-    if (!operation.command.finish_write({}, answer, operation.reply)) return false;
+    if (!redis::finish_write(operation.command, {}, answer, operation.reply)) return false;
   }
   return is_one_reply(operation.reply);
 }

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/key_table.h"
@@ -166,7 +167,8 @@ void DirectReader::conclude(Operation& operation, uint8_t replica, ReplicaMask a
   const base::Version read_version =
       is_present ? vote.version : version_of_absent(operation, replica, agreeing);
   operation.reply.clear();
-  operation.command.finish_read(
+  redis::finish_read(
+      operation.command,
       {value_version_of(operation, replica, read_version), vote.type, vote.expires_at_ms, {}},
       needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
       operation.reply);

@@ -27,20 +27,13 @@ constexpr std::string_view kMoved = "TRYAGAIN keys have moved between backends: 
 constexpr uint32_t kPartOfAll = 1000;  // keys per request when all keys are listed
 constexpr uint32_t kMovesOfFlush = 8;  // a flush fails if slots move more often
 
-constexpr std::pair<std::string_view, acceptor::Type> kTypeNames[] = {
-    {"string", acceptor::Type::kString}, {"list", acceptor::Type::kList},
-    {"set", acceptor::Type::kSet},       {"zset", acceptor::Type::kSortedSet},
-    {"hash", acceptor::Type::kHash},     {"stream", acceptor::Type::kStream}};
-
-void append_type_or_nil(acceptor::Type wanted, std::string& out) {
-  for (const auto& [text, type] : kTypeNames) {
-    if (type == wanted) return wire::append_bulk(out, text);
-  }
-  wire::append_null(out, true);
+void append_type_or_nil(acceptor::Type type, std::string& out) {
+  if (type == acceptor::Type::kNone) return wire::append_null(out, true);
+  wire::append_bulk(out, acceptor::name_of(type));
 }
 
 std::optional<acceptor::Type> type_named(std::string_view name) {
-  for (const auto& [text, type] : kTypeNames) {
+  for (const auto& [text, type] : acceptor::kTypeNames) {
     if (equal_ignoring_case(name, text)) return type;
   }
   return std::nullopt;

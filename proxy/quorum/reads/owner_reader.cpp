@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/byzantine/evidence.h"
 #include "proxy/quorum/executor.h"
@@ -82,8 +83,8 @@ void OwnerReader::ask(Operation& operation, uint8_t replica) {
     read.form = acceptor::ReadForm::kString;
   } else if (checks_values(operation)) {
     read.form = acceptor::ReadForm::kCommand;
-    read.arguments = operation.command.arguments();
-    read.argument_count = operation.command.argument_count();
+    read.arguments = operation.command.arguments().bulks();
+    read.argument_count = operation.command.arguments().count();
   } else if ((operation.round().value_from & 1u << replica) != 0) {
     if (operation.command.is_read()) {
       read.form = operation.command.read_form();
@@ -241,7 +242,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
     }
     operation.reply.clear();
     if (operation.command.is_read()) {
-      operation.command.finish_read({}, {}, context_.wall_ms(), operation.reply);
+      redis::finish_read(operation.command, {}, {}, context_.wall_ms(), operation.reply);
       if (!operation.caller.is_answered) operations_.succeed(operation);
       return operations_.finish(operation);
     }

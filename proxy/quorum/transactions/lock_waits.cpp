@@ -37,7 +37,7 @@ void LockWaits::on_asked(const StepResult& result) {
   const redis::QuorumCommand& ask = result.step->command;
   const bool is_about_lock = ask.step().transaction.term != base::Term{};
   if (is_about_lock && result.end == End::kSucceeded && result.reply == ":1\r\n") {
-    steps_.unlock(ask.part(1), ask.step().transaction);
+    steps_.unlock(ask.arguments()[1], ask.step().transaction);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/servers.h"

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 
+#include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/write_plan.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/quorum/mutation.h"
@@ -54,10 +56,11 @@ void plan_end_of_lock(const redis::QuorumCommand& command, const BaseState& base
   if (holder == nullptr || (*holder != step.transaction && !mutated(Mutation::kEndAnyLock))) {
     out.reply = kNil;
   } else if (step.kind == redis::Step::Kind::kConfirm) {
-    command.plan(base, {}, static_cast<int64_t>(step.time_us / 1000), out);
+    redis::plan_write(command, base, {}, static_cast<int64_t>(step.time_us / 1000), out);
   } else if (step.kind == redis::Step::Kind::kReplace) {
-    plan_state(Type{command.part(1).front()},
-               base::parse_integer<int64_t>(command.part(2)).value_or(0), command.part(3), out);
+    plan_state(Type{command.arguments()[1].front()},
+               base::parse_integer<int64_t>(command.arguments()[2]).value_or(0),
+               command.arguments()[3], out);
   } else {
     plan_mark(base, {}, out);
     out.reply = kDone;
@@ -89,7 +92,8 @@ void plan_step(const redis::QuorumCommand& command, const BaseState& base,
   out = {};
   switch (command.step().kind) {
     case redis::Step::Kind::kLock: return plan_lock(command, base, out);
-    case redis::Step::Kind::kCommit: return plan_state(Type::kString, 0, command.part(1), out);
+    case redis::Step::Kind::kCommit:
+      return plan_state(Type::kString, 0, command.arguments()[1], out);
     case redis::Step::Kind::kRelease: return plan_state(Type::kNone, 0, {}, out);
     case redis::Step::Kind::kRecover: return plan_recover(command, base, read_reply, out);
     default: return plan_end_of_lock(command, base, out);

@@ -4,7 +4,7 @@
 #include <array>
 #include <vector>
 
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/command_class.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"

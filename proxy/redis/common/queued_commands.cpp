@@ -52,9 +52,8 @@ void drop_queued_commands(Core& relay, Session& session, link::ClientLimit limit
   base::release(transaction.own);
   base::release(transaction.queued);
   base::release(transaction.scripts);
-  if (transaction.quorum_command != nullptr) {
-    transaction.quorum_command = std::make_unique<QuorumCommand>();
-    transaction.quorum_command->begin_transaction();
+  if (transaction.quorum_queue != nullptr) {
+    transaction.quorum_queue = std::make_unique<TransactionBuilder>();
   }
 }
 

@@ -77,11 +77,10 @@ bool tracks_other_pools(const PoolPlan& listener_pool, Arguments arguments) {
 /// Gives a transaction without commands the state that MULTI makes in the session's current pool.
 void reopen_transaction(Session& session) {
   session::Transaction& transaction = *session.transaction;
-  transaction.quorum_command.reset();
+  transaction.quorum_queue.reset();
   transaction.multi = "*1\r\n$5\r\nMULTI\r\n";
   if (!session.is_quorum()) return;
-  transaction.quorum_command = std::make_unique<QuorumCommand>();
-  transaction.quorum_command->begin_transaction();
+  transaction.quorum_queue = std::make_unique<TransactionBuilder>();
 }
 
 }  // namespace

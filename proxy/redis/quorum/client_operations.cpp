@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"
 
@@ -132,8 +133,8 @@ void ClientOperations::track(const Session& session, ClientOperation& operation,
 }
 
 void ClientOperations::begin(ClientOperation& operation, const QuorumCommand& command) {
-  operation.shape = command.reply_shape();
-  if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
+  operation.shape = reply_shape_of(command);
+  if (!operation.resp3) operation.queued_shapes = queued_shapes_of(command);
   if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   QuorumPool* pool = pools_.find(operation.pool);

@@ -119,7 +119,7 @@ void Forwards::on_forward(const relay::Forward& forward) {
       forward.header.to != relay_.pools.plan().session || !command_.decode(bytes)) {
     return answer_forwarded(id, End::kNotOwner, "0:0");
   }
-  if (forward.is_restricted && !command_.is_allowed_to_clients()) {
+  if (forward.is_restricted && !is_allowed_to_clients(command_)) {
     return answer_forwarded(id, End::kFailed,
                             "-NOPERM an observer may not forward this command\r\n");
   }

@@ -1,6 +1,6 @@
 #include "proxy/redis/quorum/quorum_router.h"
 
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/command_class.h"
 #include "backends/redis/quorum/waiting_command.h"
 
 namespace quorate::redis {

@@ -8,7 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
@@ -48,8 +49,7 @@ Stop QuorumTransactions::intercept(const Command& command) {
       if (session.transaction == nullptr) session.transaction = std::make_unique<Transaction>();
       session.transaction->open = true;
       session.transaction->first_slot = session.slots.next();
-      session.transaction->quorum_command = std::make_unique<QuorumCommand>();
-      session.transaction->quorum_command->begin_transaction();
+      session.transaction->quorum_queue = std::make_unique<TransactionBuilder>();
       return replies_.ok(session);
     case RedisCommand::kExec:
       if (open) return exec(session);
@@ -111,7 +111,7 @@ void QuorumTransactions::on_watched(const Session& session, const Join& join, st
   Transaction& transaction = *session.transaction;
   std::vector<Watched> states;
   for (const relay::Fragment& part : join.memory.fragments) {
-    const auto state = QuorumCommand::watched_version(part.reply);
+    const auto state = watched_version(part.reply);
     if (!state) {
       transaction.watch_lost = true;
       if (part.reply.empty()) wire::append_error(out, kNoMemoryForReply);
@@ -132,7 +132,7 @@ DispatchResult QuorumTransactions::enqueue(const Command& command) {
     if (const Stop stop = enqueue_own(command)) return *stop;
   } else if (QuorumDataCommands::names_reserved_key(command)) {
     return replies_.refuse_and_abort(session, kReservedKey);
-  } else if (const auto refusal = transaction.quorum_command->add_to_transaction(
+  } else if (const auto refusal = transaction.quorum_queue->add(
                  command.spec, command.arguments, relay_.pools[session.pool].plan->name)) {
     return replies_.refuse_and_abort(session, *refusal);
   }
@@ -174,14 +174,14 @@ DispatchResult QuorumTransactions::exec(Session& session) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
-  if (const auto error = transaction.quorum_command->end_transaction(
-          transaction.watched.list(), relay_.pools[session.pool].plan->name)) {
+  if (const auto error = transaction.quorum_queue->end(transaction.watched.list(),
+                                                       relay_.pools[session.pool].plan->name)) {
     session.transaction.reset();
     return replies_.refuse(session, "EXECABORT Transaction discarded because of: " + *error);
   }
   if (!transaction.own.empty()) return exec_with_own(session);
   const DispatchResult progress =
-      quorum_driver_.operations().submit(session, *transaction.quorum_command);
+      quorum_driver_.operations().submit(session, transaction.quorum_queue->command());
   if (!progress.is_done()) return progress;
   session.transaction.reset();
   session.has_sent_exec = true;
@@ -191,7 +191,7 @@ DispatchResult QuorumTransactions::exec(Session& session) {
 DispatchResult QuorumTransactions::exec_with_own(Session& session) {
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   ClientOperations& operations = quorum_driver_.operations();
-  const size_t weight = operations.weight_of(session, *session.transaction->quorum_command);
+  const size_t weight = operations.weight_of(session, session.transaction->quorum_queue->command());
   if (!operations.has_room(session, weight)) return Wait::kBackend;
   const Join& join = exec_replies_.await(session);
   const auto transaction = std::move(session.transaction);
@@ -199,7 +199,7 @@ DispatchResult QuorumTransactions::exec_with_own(Session& session) {
   std::optional<TrackedCommands::Origin> tracked;
   if (session.tracking != nullptr) tracked = TrackedCommands::origin_of(session, join.slot);
   operations.submit_part(session.pool, session.id, weight, join.id, 0, is_resp3(session), tracked,
-                         *transaction->quorum_command);
+                         transaction->quorum_queue->command());
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   exec_replies_.send_kept(session);  // the operation has failed at once
   return kDone;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "proxy/redis/pushes/replica_broadcasts.h"
 
 namespace quorate::redis {
@@ -25,8 +26,8 @@ bool contains_read(const QuorumCommand& command) {
     case QuorumCommand::Kind::kStep: return false;
     case QuorumCommand::Kind::kTransaction: break;
   }
-  for (size_t at = 0; at < command.argument_count();) {
-    if (is_readonly(command.next_queued(at).id)) return true;
+  for (size_t at = 0; at < command.arguments().count();) {
+    if (is_readonly(QueuedCommand::next(command.arguments(), at).id)) return true;
   }
   return false;
 }
@@ -43,10 +44,10 @@ bool covers(const session::TrackingOptions& options, bool is_after_caching, std:
 /// Returns the value of a command that sets a whole string whatever the key held, else nothing.
 std::optional<std::string_view> value_set_by(const QuorumCommand& command) {
   if (command.quorum_class() != QuorumClass::kBlind) return std::nullopt;
-  if (command.id() == RedisCommand::kSet) return command.part(2);
+  if (command.id() == RedisCommand::kSet) return command.arguments()[2];
   const bool has_time =
       command.id() == RedisCommand::kSetex || command.id() == RedisCommand::kPsetex;
-  return has_time ? std::optional(command.part(3)) : std::nullopt;
+  return has_time ? std::optional(command.arguments()[3]) : std::nullopt;
 }
 
 /// Returns true if the reply proves that the command has changed its key.

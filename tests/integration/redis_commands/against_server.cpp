@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "argument_lists.h"
-#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/command_class.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/command_reply.h"
 #include "backends/wire/key_walk.h"

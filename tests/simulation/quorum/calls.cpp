@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/script_effects.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "consensus/base/assert.h"
 #include "tests/simulation/quorum/world.h"
 
@@ -20,24 +22,24 @@ constexpr uint64_t kSearchSteps = 300'000;
 
 redis::QuorumCommand command_of(const Call& call, const std::vector<Call>& history) {
   redis::QuorumCommand command;
-  if (call.is_multi) command.begin_transaction();
+  redis::TransactionBuilder transaction;
   for (const test::Words& words : call.commands) {
     const std::vector<std::string_view> views(words.begin(), words.end());
     const wire::CommandSpec& spec = *wire::look_up_command(views).spec;
-    const auto refused = call.is_multi ? command.add_to_transaction(spec, views, "p")
-                                       : command.assign(spec, views, "p");
+    const auto refused =
+        call.is_multi ? transaction.add(spec, views, "p") : command.assign(spec, views, "p");
     if (refused) throw Violation{words_of(call) + " is refused: " + *refused};
   }
   if (!call.is_multi) return command;
   std::vector<redis::WatchedKey> watched;
   for (const size_t place : call.watches) {
-    const auto seen = redis::QuorumCommand::watched_version(history[place].reply);
+    const auto seen = redis::watched_version(history[place].reply);
     if (!seen) throw Violation{"WATCH was answered " + history[place].reply};
     watched.push_back({history[place].commands[0][1], *seen});
   }
-  const auto refused = command.end_transaction(watched, "p");
+  const auto refused = transaction.end(watched, "p");
   ASSERT(!refused);
-  return command;
+  return transaction.command();
 }
 
 /// Returns the call's message, or "".

@@ -24,17 +24,17 @@ std::vector<QuorumCommand> steps_in_record(const std::string& dump) {
 std::string dump_after(const QuorumCommand& step, const std::string& before) {
   if (step.step().kind == redis::Step::Kind::kUnlock) return before;
   if (step.step().kind == redis::Step::Kind::kReplace) {
-    const std::string value(step.part(3));
-    return step.part(1) == "s" ? test::dump_of(value) : value;
+    const std::string value(step.arguments()[3]);
+    return step.arguments()[1] == "s" ? test::dump_of(value) : value;
   }
   test::Keyspace keys;
   if (!before.empty()) keys.emplace(step.key(), test::restored(before));
   if (step.kind() == QuorumCommand::Kind::kTransaction) {
-    for (size_t at = 0; at < step.argument_count();) {
-      test::run_command(keys, step.next_queued(at).arguments);
+    for (size_t at = 0; at < step.arguments().count();) {
+      test::run_command(keys, redis::QueuedCommand::next(step.arguments(), at).arguments);
     }
   } else {
-    test::run_command(keys, step.words());
+    test::run_command(keys, step.arguments().words());
   }
   return keys.empty() ? "" : test::dump_of(keys.begin()->second);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_version.h"
@@ -18,12 +19,11 @@ constexpr const char* kNames[] = {"get", "set",   "set",  "set",   "append",
 
 /// Adds commands that together change nothing. Their effects are two more commands, and PEXPIRETIME
 /// needs a clock, so only one replica runs the transaction.
-void leave_to_one_replica(redis::QuorumCommand& transaction, std::string_view list) {
+void leave_to_one_replica(redis::TransactionBuilder& transaction, std::string_view list) {
   using Words = std::vector<std::string_view>;
   for (const Words& words :
        {Words{"rpush", list, "x"}, Words{"rpop", list}, Words{"pexpiretime", list}}) {
-    const auto refused =
-        transaction.add_to_transaction(*wire::look_up_command(words).spec, words, "p");
+    const auto refused = transaction.add(*wire::look_up_command(words).spec, words, "p");
     ASSERT(!refused);
   }
 }
@@ -197,11 +197,12 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   ASSERT(found.spec != nullptr);
   const bool is_transaction = of.is_list && (verb == Verb::kPush || verb == Verb::kPop) &&
                               random_.below(100) < profile_.transactions;
-  if (is_transaction) command.begin_transaction();
-  const auto refused = is_transaction ? command.add_to_transaction(*found.spec, views, "p")
+  redis::TransactionBuilder transaction;
+  const auto refused = is_transaction ? transaction.add(*found.spec, views, "p")
                                       : command.assign(*found.spec, views, "p");
   ASSERT(!refused);
-  if (is_transaction && random_.below(2) == 0) leave_to_one_replica(command, of.name);
+  if (is_transaction && random_.below(2) == 0) leave_to_one_replica(transaction, of.name);
+  if (is_transaction) command = transaction.command();
   ++of.sent;
   ++me.under_way;
   const size_t place = of.history.add(event);

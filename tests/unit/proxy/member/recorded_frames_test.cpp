@@ -88,7 +88,7 @@ void read_forward(const std::string& bytes) {
     // This check compares the command's number with its name. Only members send the steps of a
     // two-phase commit.
     const bool is_step = forward->header.from != cluster::SessionId{} && command.is_coordinated();
-    CHECK((is_step || command.is_allowed_to_clients()));
+    CHECK((is_step || redis::is_allowed_to_clients(command)));
     forward->bytes.clear();
     command.encode(forward->bytes);
   }

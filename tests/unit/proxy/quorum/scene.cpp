@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/transaction_builder.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::test {
@@ -102,22 +104,21 @@ uint64_t Scene::submit_script(uint32_t proxy, const std::string& key) {
 uint64_t Scene::submit_transaction(uint32_t proxy,
                                    const std::vector<std::vector<std::string>>& commands,
                                    const std::string& watched) {
-  redis::QuorumCommand command;
-  command.begin_transaction();
+  redis::TransactionBuilder transaction;
   for (const auto& words : commands) {
     const std::vector<std::string_view> views(words.begin(), words.end());
-    const auto refused = command.add_to_transaction(*wire::look_up_command(views).spec, views, "p");
+    const auto refused = transaction.add(*wire::look_up_command(views).spec, views, "p");
     ASSERT(!refused);
   }
   std::vector<redis::WatchedKey> keys;
   if (!watched.empty()) {
-    const auto seen = redis::QuorumCommand::watched_version(watched.substr(3) + "\r\n");
+    const auto seen = redis::watched_version(watched.substr(3) + "\r\n");
     ASSERT(seen);
     keys.push_back({"{k}", *seen});
   }
-  const auto refused = command.end_transaction(keys, "p");
+  const auto refused = transaction.end(keys, "p");
   ASSERT(!refused);
-  return submit(proxy, command);
+  return submit(proxy, transaction.command());
 }
 
 uint64_t Scene::submit(uint32_t index, const redis::QuorumCommand& command) {

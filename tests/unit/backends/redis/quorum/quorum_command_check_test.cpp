@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/transaction_builder.h"
 
 namespace quorate::redis {
 namespace {
@@ -11,13 +12,13 @@ bool passes_check(bool in_transaction, const std::vector<std::string_view>& word
                   std::string_view from = "", std::string_view to = "") {
   QuorumCommand command;
   const wire::CommandSpec& spec = *wire::look_up_command(words).spec;
-  if (in_transaction) command.begin_transaction();
-  REQUIRE_FALSE((in_transaction ? command.add_to_transaction(spec, words, "p")
-                                : command.assign(spec, words, "p")));
+  TransactionBuilder transaction;
+  REQUIRE_FALSE(
+      (in_transaction ? transaction.add(spec, words, "p") : command.assign(spec, words, "p")));
   std::string bytes;
-  command.encode(bytes);
+  (in_transaction ? transaction.command() : command).encode(bytes);
   bytes.replace(bytes.find(from), from.size(), to);
-  return command.decode(bytes) && command.is_allowed_to_clients();
+  return command.decode(bytes) && is_allowed_to_clients(command);
 }
 
 }  // namespace
@@ -54,11 +55,10 @@ TEST_CASE("a transaction is refused if the pieces of one key would not fit a scr
       std::vector<std::string_view> words(1 + count, "a");
       words.front() = name;
       const std::vector<std::string_view> other{"MSET", "a", "1", "b", "1"};
-      QuorumCommand exec;
-      exec.begin_transaction();
-      REQUIRE_FALSE(exec.add_to_transaction(*wire::look_up_command(words).spec, words, "p"));
-      REQUIRE_FALSE(exec.add_to_transaction(*wire::look_up_command(other).spec, other, "p"));
-      CHECK(exec.end_transaction({}, "p").has_value() == (count == 4000));
+      TransactionBuilder exec;
+      REQUIRE_FALSE(exec.add(*wire::look_up_command(words).spec, words, "p"));
+      REQUIRE_FALSE(exec.add(*wire::look_up_command(other).spec, other, "p"));
+      CHECK(exec.end({}, "p").has_value() == (count == 4000));
     }
   }
 }
@@ -68,7 +68,7 @@ TEST_CASE("a proxy that is no home may forward only the looks of a snapshot") {
     std::string bytes;
     step.encode(bytes);
     QuorumCommand forwarded;
-    return forwarded.decode(bytes) && (is_trusted || forwarded.is_allowed_to_clients());
+    return forwarded.decode(bytes) && (is_trusted || is_allowed_to_clients(forwarded));
   };
   const TransactionId id{{1, 1}, 256};
   QuorumCommand look =

@@ -1,12 +1,9 @@
-// Plans writes and makes their replies. A write becomes a whole new state, a command that every
-// replica runs, or a command that one replica runs for all. Conditions and expiry times are
-// evaluated here, so that the replicas decide nothing.
+#include "backends/redis/quorum/write_plan.h"
+
 #include <algorithm>
 #include <charconv>
 #include <limits>
 
-#include "backends/redis/quorum/quorum_command.h"
-#include "backends/redis/quorum/script_effects.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -20,8 +17,6 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr std::string_view kWrongType =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
 constexpr std::string_view kNotInteger = "-ERR value is not an integer or out of range\r\n";
 
@@ -83,15 +78,15 @@ std::optional<Time> time_option(std::string_view word) {
   return std::nullopt;
 }
 
-void append_invalid_expire(std::string& out, std::string_view name) {
-  out.append("-ERR invalid expire time in '");
-  for (const char c : name) out.push_back(base::ascii_lower(c));
-  out.append("' command\r\n");
+void refuse_expiry(Plan& out, std::string_view command) {
+  answer(out, "-ERR invalid expire time in '");
+  for (const char c : command) out.reply.push_back(base::ascii_lower(c));
+  out.reply.append("' command\r\n");
 }
 
 /// Returns true if the command of a transaction writes the same on every replica that has the base,
 /// and neither reads nor sets a time.
-bool is_the_same_everywhere(const QuorumCommand::Queued& queued) {
+bool is_the_same_everywhere(const QueuedCommand& queued) {
   using enum RedisCommand;
   switch (queued.id) {
     case kSet:
@@ -142,7 +137,8 @@ class WritePlanner {
   /// Returns true if `read_reply_` holds the key's string. Otherwise plans a read or WRONGTYPE.
   bool has_old_value();
   std::string_view old_value() const { return wire::text_of_bulk(read_reply_).value_or(""); }
-  std::string_view part(size_t index) const { return command_.part(index); }
+  std::string_view part(size_t index) const { return command_.arguments()[index]; }
+  uint32_t argument_count() const { return command_.arguments().count(); }
 
   const QuorumCommand& command_;
   const BaseState& base_;
@@ -194,8 +190,8 @@ void WritePlanner::plan_on_server() {
   if (watched && base_.has_changed_since(*watched)) return answer(out_, "_\r\n");
   out_.kind =
       command_.quorum_class() == QuorumClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
-  out_.arguments = command_.arguments();
-  out_.argument_count = command_.argument_count();
+  out_.arguments = command_.arguments().bulks();
+  out_.argument_count = argument_count();
   switch (command_.kind()) {
     case Kind::kTransaction: plan_transaction(); break;
     case Kind::kScript:
@@ -216,10 +212,10 @@ void WritePlanner::plan_transaction() {
   size_t messages = 0;
   bool has_grown = false;
   out_.kind = Plan::Kind::kDelta;
-  for (size_t at = 0; at < command_.argument_count();) {
-    const QuorumCommand::Queued queued = command_.next_queued(at);
+  for (size_t at = 0; at < argument_count();) {
+    const QueuedCommand queued = QueuedCommand::next(command_.arguments(), at);
     if (!is_the_same_everywhere(queued)) out_.kind = Plan::Kind::kState;
-    if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
+    if (queued.publishes()) {
       ++messages;
       for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);
     } else if (queued.id != RedisCommand::kUnknown) {
@@ -238,7 +234,7 @@ void WritePlanner::plan_transaction() {
 
 void WritePlanner::plan_pop() {
   if (!base_.present()) return answer(out_, "_\r\n");
-  const auto pop = without_waiting(command_.id(), command_.words());
+  const auto pop = without_waiting(command_.id(), command_.arguments().words());
   out_.arguments.clear();
   for (const std::string_view arg : pop) wire::append_bulk(out_.arguments, arg);
   out_.argument_count = static_cast<uint32_t>(pop.size());
@@ -270,7 +266,7 @@ void WritePlanner::write_expiry(int64_t expires_at_ms) {
 
 void WritePlanner::plan_counter() {
   const RedisCommand id = command_.id();
-  const auto amount = command_.argument_count() > 2 ? parse_counter(part(2)) : 1;
+  const auto amount = argument_count() > 2 ? parse_counter(part(2)) : 1;
   if (!amount) return answer(out_, kNotInteger);
   const bool subtracts = id == RedisCommand::kDecr || id == RedisCommand::kDecrby;
   if (subtracts && *amount == INT64_MIN) return answer(out_, "-ERR decrement would overflow\r\n");
@@ -289,10 +285,10 @@ void WritePlanner::plan_counter() {
 
 void WritePlanner::plan_set() {
   SetOptions options;
-  for (size_t i = 3; i < command_.argument_count(); ++i) {
+  for (size_t i = 3; i < argument_count(); ++i) {
     const std::string_view word = part(i);
     const auto unit = time_option(word);
-    if (unit && !options.unit && !options.keep_ttl && i + 1 < command_.argument_count()) {
+    if (unit && !options.unit && !options.keep_ttl && i + 1 < argument_count()) {
       options.unit = unit;
       options.time = part(++i);
     } else if (equal_ignoring_case(word, "NX") && !options.only_old) {
@@ -312,10 +308,7 @@ void WritePlanner::plan_set() {
     const auto amount = base::parse_integer<int64_t>(options.time);
     if (!amount) return answer(out_, kNotInteger);
     const auto at = instant_of(*amount, *options.unit, now_ms_);
-    if (*amount <= 0 || !at || *at <= 0) {
-      out_.kind = Plan::Kind::kReply;
-      return append_invalid_expire(out_.reply, part(0));
-    }
+    if (*amount <= 0 || !at || *at <= 0) return refuse_expiry(out_, part(0));
     expires = *at;
   }
   std::string_view old = "_\r\n";
@@ -340,10 +333,7 @@ void WritePlanner::plan_setex() {
   if (!amount) return answer(out_, kNotInteger);
   const auto unit = command_.id() == RedisCommand::kSetex ? Time::kSeconds : Time::kMilliseconds;
   const auto at = instant_of(*amount, unit, now_ms_);
-  if (*amount <= 0 || !at) {
-    out_.kind = Plan::Kind::kReply;
-    return append_invalid_expire(out_.reply, part(0));
-  }
+  if (*amount <= 0 || !at) return refuse_expiry(out_, part(0));
   write_string(out_, part(3), *at);
   out_.reply = "+OK\r\n";
 }
@@ -363,9 +353,9 @@ void WritePlanner::plan_getex() {
   std::optional<Time> unit;
   std::string_view time;
   bool persist = false;
-  for (size_t i = 2; i < command_.argument_count(); ++i) {
+  for (size_t i = 2; i < argument_count(); ++i) {
     const auto word = time_option(part(i));
-    if (word && !persist && unit.value_or(*word) == *word && i + 1 < command_.argument_count()) {
+    if (word && !persist && unit.value_or(*word) == *word && i + 1 < argument_count()) {
       unit = word;
       time = part(++i);
     } else if (equal_ignoring_case(part(i), "PERSIST") && !unit) {
@@ -382,10 +372,7 @@ void WritePlanner::plan_getex() {
     const auto amount = base::parse_integer<int64_t>(time);
     if (!amount) return answer(out_, kNotInteger);
     expires = instant_of(*amount, *unit, now_ms_);
-    if (*amount <= 0 || !expires) {
-      out_.kind = Plan::Kind::kReply;
-      return append_invalid_expire(out_.reply, part(0));
-    }
+    if (*amount <= 0 || !expires) return refuse_expiry(out_, part(0));
   }
   if (!has_old_value()) return;
   if (!expires || *expires == base_.expires_at_ms) return answer(out_, read_reply_);
@@ -402,7 +389,7 @@ void WritePlanner::plan_expire() {
   bool xx = false;
   bool gt = false;
   bool lt = false;
-  for (size_t i = 3; i < command_.argument_count(); ++i) {
+  for (size_t i = 3; i < argument_count(); ++i) {
     bool* option = equal_ignoring_case(part(i), "NX")   ? &nx
                    : equal_ignoring_case(part(i), "XX") ? &xx
                    : equal_ignoring_case(part(i), "GT") ? &gt
@@ -427,10 +414,7 @@ void WritePlanner::plan_expire() {
                     : command_.id() == RedisCommand::kExpireat ? Time::kAtSeconds
                                                                : Time::kAtMilliseconds;
   const auto at = instant_of(*amount, unit, now_ms_);
-  if (!at) {
-    out_.kind = Plan::Kind::kReply;
-    return append_invalid_expire(out_.reply, part(0));
-  }
+  if (!at) return refuse_expiry(out_, part(0));
   const int64_t current = base_.expires_at_ms;  // 0: no expiry
   const bool refused = !base_.present() || (nx && current != 0) || (xx && current == 0) ||
                        (gt && (current == 0 || *at <= current)) ||
@@ -446,11 +430,9 @@ void WritePlanner::plan_expire() {
 
 }  // namespace
 
-bool QuorumCommand::needs_base() const { return class_ != QuorumClass::kBlind; }
-
-void QuorumCommand::plan(const BaseState& base, std::string_view read_reply, int64_t now_ms,
-                         Plan& out) const {
-  ASSERT(!is_read());
+void plan_write(const QuorumCommand& command, const BaseState& base, std::string_view read_reply,
+                int64_t now_ms, Plan& out) {
+  ASSERT(!command.is_read());
   out.shape = Plan::Shape::kAsIs;
   out.body = acceptor::Body::kCommand;
   out.reply_from = acceptor::ReplyFrom::kCommand;
@@ -462,98 +444,7 @@ void QuorumCommand::plan(const BaseState& base, std::string_view read_reply, int
   out.mark.clear();
   out.may_make_key = false;
   out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
-  WritePlanner(*this, base, read_reply, now_ms, out).plan();
-}
-
-// ---- The reply of a write.
-
-namespace {
-
-/// Converts a command's reply from RESP2 types to RESP3 types. Lua's false stands for nil.
-void append_retyped(RedisCommand command, std::string_view reply, std::string& out) {
-  const bool is_map = command == RedisCommand::kXread || command == RedisCommand::kXreadgroup;
-  const bool is_scores = command == RedisCommand::kZmscore || command == RedisCommand::kGeopos;
-  wire::RespCursor cursor(reply);
-  wire::RespElement element;
-  for (bool first = true; !cursor.at_end(); first = false) {
-    const std::string_view from = cursor.rest();
-    if (!cursor.read(element)) return;
-    if (first && is_map && element.is_array()) {
-      wire::append_header(out, '%', element.count);
-      for (int64_t pairs = element.count; pairs > 0; --pairs) {
-        if (!cursor.read(element)) return;  // "*2": name and entries
-        out.append(cursor.skip());
-        append_retyped(RedisCommand::kUnknown, cursor.skip(), out);
-      }
-    } else if (element.type == '#') {
-      out.append("_\r\n");
-    } else if (is_scores && element.is_bulk()) {
-      out.append(",").append(element.text).append("\r\n");
-    } else {
-      out.append(from, 0, from.size() - cursor.rest().size());
-    }
-  }
-}
-
-}  // namespace
-
-bool QuorumCommand::finish_write(const Plan& plan, const acceptor::Answer& answered,
-                                 std::string& out) const {
-  if (plan.kind == Plan::Kind::kFull || plan.shape == Plan::Shape::kFixed) {
-    out.append(plan.reply);
-    return true;
-  }
-  const std::string_view recorded = effects_of(answered.meta.reply).reply;
-  if (!recorded.empty()) {
-    if (!names_its_key(id_)) {
-      acceptor::expand_reply(recorded, out);
-      return true;
-    }
-    std::string element;
-    acceptor::expand_reply(recorded, element);
-    append_with_key(key(), element, out);
-    return true;
-  }
-  // A replica that only received the state answers OK without a reply.
-  if (answered.kind != acceptor::AnswerKind::kOk || answered.reply.empty()) return false;
-  if (plan.body == acceptor::Body::kTransaction) {
-    unwrap(answered.reply, out);
-  } else if (plan.reply_from == acceptor::ReplyFrom::kCommandResp2) {
-    append_retyped(id_, answered.reply, out);
-  } else if (names_its_key(id_)) {
-    append_with_key(key(), answered.reply, out);
-  } else {
-    out.append(answered.reply);
-  }
-  return true;
-}
-
-/// Appends the reply of a transaction. run.lua wraps each reply in an array, which is empty for
-/// nil, because a Lua table cannot hold nil.
-void QuorumCommand::unwrap(std::string_view replies, std::string& out) const {
-  wire::RespCursor cursor(replies);
-  wire::RespElement element;
-  if (!cursor.read(element) || !element.is_array()) return;
-  wire::append_array(out, static_cast<size_t>(element.count));
-  size_t at = 0;
-  for (int64_t left = element.count; left > 0; --left) {
-    const Queued queued = next_queued(at);
-    if (!cursor.read(element)) return;
-    if (element.count == 0) {
-      out.append("_\r\n");
-      continue;
-    }
-    const std::string_view reply = cursor.skip();
-    if (reply.starts_with('(')) {
-      out.append(":").append(reply, 1);
-    } else if (queued.names_its_key) {
-      append_with_key(key(), reply, out);
-    } else if (queued.reply_from == acceptor::ReplyFrom::kCommandResp2) {
-      append_retyped(queued.id, reply, out);
-    } else {
-      out.append(reply);
-    }
-  }
+  WritePlanner(command, base, read_reply, now_ms, out).plan();
 }
 
 }  // namespace quorate::redis
