@@ -46,11 +46,7 @@ bool is_type(char letter) {
 Answer broken() { return {}; }
 
 Answer nacked(Nack nack, std::string_view error) {
-  Answer answer;
-  answer.kind = AnswerKind::kNack;
-  answer.nack = nack;
-  answer.reply = error;
-  return answer;
+  return {.kind = AnswerKind::kNack, .nack = nack, .reply = error};
 }
 
 /// Decodes an error of the server itself. An unknown error could mean anything, so it is kBroken.
@@ -68,10 +64,7 @@ Answer refused(std::string_view error) {
 Answer failed(std::string_view error) {
   const Nack nack = nack_of(error);
   if (nack != Nack::kNone) return nacked(nack, error);
-  Answer answer;
-  answer.kind = AnswerKind::kError;
-  answer.reply = error;
-  return answer;
+  return {.kind = AnswerKind::kError, .reply = error};
 }
 
 // ---- Replies of scripts: an array that begins with a status word.
@@ -251,11 +244,7 @@ class ScriptReply {
   bool broken_ = false;
 };
 
-Answer answer_of(AnswerKind kind) {
-  Answer answer;
-  answer.kind = kind;
-  return answer;
-}
+Answer answer_of(AnswerKind kind) { return {.kind = kind}; }
 
 std::optional<ReadForm> read_form_of(Question question) {
   switch (question) {
@@ -451,9 +440,7 @@ std::optional<Answer> ReadAnswers::next() {
   answer.reply = parts.reply;
   if (is_blank) answer.gc_watermark = *watermark;
   if (!is_torn(read, parts, answer)) return answer;
-  Answer torn = answer_of(AnswerKind::kTorn);
-  torn.version = meta->version;
-  return torn;
+  return Answer{.kind = AnswerKind::kTorn, .version = meta->version};
 }
 
 Answer decode(const Expected& expected, std::string_view replies) {

@@ -14,19 +14,12 @@ namespace quorate::redis::acceptor {
 namespace {
 
 /// The name of the fence's field for a slot's watermark, such as "g12".
-class WatermarkField {
+class WatermarkField : public StackText<8> {
  public:
   explicit WatermarkField(uint16_t slot) {
     text_[0] = 'g';
     end_ = std::to_chars(text_ + 1, text_ + sizeof text_, slot).ptr;
   }
-  operator std::string_view() const {
-    return {text_, static_cast<size_t>(end_ - text_)};
-  }  // NOLINT
-
- private:
-  char text_[8];
-  char* end_;
 };
 
 using WriteKind = Writes::Kind;

@@ -81,23 +81,16 @@ std::optional<std::string> take_shebang(std::string_view& body, bool& read_only)
   if (end == std::string_view::npos) return "ERR Invalid script shebang";
   std::string_view line = body.substr(2, end - 2);
   body.remove_prefix(end);
-  const auto word = [&line](char separator) {
-    const size_t size = std::min(line.find(separator), line.size());
-    const std::string_view one = line.substr(0, size);
-    line.remove_prefix(std::min(size + 1, line.size()));
-    return one;
-  };
-  const std::string_view engine = word(' ');
+  const std::string_view engine = base::cut_at(line, ' ');
   if (engine != "lua") return "ERR Unexpected engine in script shebang: " + std::string(engine);
   while (!line.empty()) {
-    std::string_view option = word(' ');
+    std::string_view option = base::cut_at(line, ' ');
     if (option.empty()) continue;
     if (!option.starts_with("flags=")) {
       return "ERR Unknown lua shebang option: " + std::string(option);
     }
     for (option.remove_prefix(6); !option.empty();) {
-      const std::string_view flag = option.substr(0, option.find(','));
-      option.remove_prefix(std::min(flag.size() + 1, option.size()));
+      const std::string_view flag = base::cut_at(option, ',');
       constexpr std::array kHarmless{"allow-oom", "allow-stale", "no-cluster",
                                      "allow-cross-slot-keys"};
       const bool known = std::ranges::any_of(kHarmless, [&](auto one) { return flag == one; });
@@ -164,7 +157,7 @@ bool sets_one_key(Words args) {
 }
 
 /// Returns true if the commands of one key are too many for a script, once DEL, MSET and their like
-/// are split by key (backends/redis/quorum/exec_plan.h). Each piece has a head and at most three
+/// are split by key (ExecPlan in transaction_plan.cpp). Each piece has a head and at most three
 /// words.
 bool has_too_long_confirm(const BulkArguments& exec) {
   std::unordered_map<std::string_view, size_t> parts;

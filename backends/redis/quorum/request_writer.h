@@ -12,18 +12,24 @@
 
 namespace quorate::redis::acceptor {
 
-/// The decimal text of a number, for use as a temporary.
-class Digits {
+/// A text of at most `kSize` bytes that needs no allocation. A derived class writes it.
+template <size_t kSize>
+class StackText {
  public:
-  explicit Digits(int64_t number) : end_(std::to_chars(text_, text_ + sizeof text_, number).ptr) {}
-  explicit Digits(uint64_t number) : end_(std::to_chars(text_, text_ + sizeof text_, number).ptr) {}
-  operator std::string_view() const {
-    return {text_, static_cast<size_t>(end_ - text_)};
-  }  // NOLINT
+  operator std::string_view() const { return {text_, end_}; }  // NOLINT
 
- private:
-  char text_[24];
+ protected:
+  char text_[kSize];
   char* end_;
+};
+
+/// The decimal text of a number, for use as a temporary.
+class Digits : public StackText<24> {
+ public:
+  explicit Digits(int64_t number) { end_ = std::to_chars(text_, text_ + sizeof text_, number).ptr; }
+  explicit Digits(uint64_t number) {
+    end_ = std::to_chars(text_, text_ + sizeof text_, number).ptr;
+  }
 };
 
 class NonceText {
@@ -43,31 +49,17 @@ class NonceText {
   size_t size_;
 };
 
-class VersionText {
+class VersionText : public StackText<64> {
  public:
-  explicit VersionText(const Version& version) : end_(base::write_text(text_, version)) {}
-  operator std::string_view() const {
-    return {text_, static_cast<size_t>(end_ - text_)};
-  }  // NOLINT
-
- private:
-  char text_[64];
-  char* end_;
+  explicit VersionText(const Version& version) { end_ = base::write_text(text_, version); }
 };
 
-class FenceKey {
+class FenceKey : public StackText<24> {
  public:
   explicit FenceKey(cluster::PoolSerial pool) {
     kFencePrefix.copy(text_, kFencePrefix.size());
     end_ = std::to_chars(text_ + kFencePrefix.size(), text_ + sizeof text_, number(pool)).ptr;
   }
-  operator std::string_view() const {
-    return {text_, static_cast<size_t>(end_ - text_)};
-  }  // NOLINT
-
- private:
-  char text_[24];
-  char* end_;
 };
 
 inline constexpr size_t kLongestMetaHead = 64 + 2;
