@@ -2,9 +2,6 @@
 
 namespace quorate::quorum {
 
-AcceptorRequests::AcceptorRequests(const Context& context, Output& output, WriteTracker& writes)
-    : context_(context), output_(output), writes_(writes) {}
-
 bool AcceptorRequests::take(RequestId id, AcceptorRequest& request) {
   const auto number = static_cast<uint64_t>(id);
   const auto index = static_cast<uint32_t>(number);

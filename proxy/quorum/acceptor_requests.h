@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/version.h"
-#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
@@ -20,6 +20,18 @@
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
+
+/// Builds the list of a request about many keys (backends/redis/quorum/bulk_requests.h).
+struct BulkList {
+  std::string bytes;
+  uint32_t count = 0;
+
+  template <class... Words>
+  void add(const Words&... words) {
+    (wire::append_bulk(bytes, words), ...);
+    count += sizeof...(words);
+  }
+};
 
 /// The record of a request in flight.
 struct AcceptorRequest {
@@ -62,7 +74,8 @@ inline bool is_applied(const acceptor::Answer* answer) {
 
 class AcceptorRequests {
  public:
-  AcceptorRequests(const Context& context, Output& output, WriteTracker& writes);
+  AcceptorRequests(const Context& context, Output& output, WriteTracker& writes)
+      : context_(context), output_(output), writes_(writes) {}
 
   template <class What>
   void send(const AcceptorRequest& request, cluster::BackendSerial backend,

@@ -18,30 +18,6 @@
 
 namespace quorate::quorum {
 
-AnswerDispatcher::AnswerDispatcher(
-    const Context& context, Counters& counters, Operations& operations, AcceptorRequests& requests,
-    Servers& servers, SlotOwnership& slots, CopyErrorTracker& copy_errors,
-    ReplyValidator& validator, ByzantineValidator& byzantine_validator, DirectReader& direct_reader,
-    LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer, OwnerReader& owner_reader,
-    Sweeper& sweeper, WriteTracker& writes, Tombstones& tombstones)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      requests_(requests),
-      servers_(servers),
-      slots_(slots),
-      copy_errors_(copy_errors),
-      validator_(validator),
-      byzantine_validator_(byzantine_validator),
-      direct_reader_(direct_reader),
-      copier_(copier),
-      sender_(sender),
-      proposer_(proposer),
-      owner_reader_(owner_reader),
-      sweeper_(sweeper),
-      writes_(writes),
-      tombstones_(tombstones) {}
-
 void AnswerDispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
   AcceptorRequest request;
   if (!requests_.take(id, request)) return;
@@ -65,8 +41,7 @@ void AnswerDispatcher::on_answer(const AcceptorRequest& request, const acceptor:
   if (is_validated || validator_.is_plausible(request, answer)) {
     return dispatch(request, &answer, false);
   }
-  acceptor::Answer refusal;
-  refusal.kind = acceptor::AnswerKind::kNoFence;
+  const acceptor::Answer refusal{.kind = acceptor::AnswerKind::kNoFence};
   dispatch(request, &refusal, false);
 }
 
@@ -110,9 +85,7 @@ void AnswerDispatcher::dispatch_to_operation(const AcceptorRequest& request,
                                              bool certainly_not_sent) {
   Operation* operation = operations_.find(request.operation);
   if (operation == nullptr || operation->step != request.step) {
-    if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
-      slots_.note_seen(request.slot, answer->fence_term);
-    }
+    slots_.note_if_stale(request.slot, answer);
   } else if (request.about == About::kFetch) {
     proposer_.on_fetch_answer(*operation, request.replica, answer);
   } else if (request.about == About::kLazyInstall) {
@@ -134,9 +107,7 @@ void AnswerDispatcher::on_lazy_install(Operation& operation, uint8_t replica,
     if (operation.is<OwnerReading>()) return owner_reader_.ask(operation, replica);
     return sender_.send(operation, replica);
   }
-  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
-    slots_.note_seen(operation.key->slot, answer->fence_term);
-  }
+  slots_.note_if_stale(operation.key->slot, answer);
   operation.votes[replica].kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
   if (operation.is<OwnerReading>()) return owner_reader_.judge(operation);
   proposer_.judge(operation);

@@ -7,47 +7,11 @@
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class ByzantineValidator;
-class LargeValueCopier;
-class CopyErrorTracker;
-class DirectReader;
-class Operations;
-class OwnerReader;
-class ProposalSender;
-class Proposer;
-class ReplyValidator;
-class Servers;
-class SlotOwnership;
-class Sweeper;
-class WriteTracker;
-class Tombstones;
-
-class AnswerDispatcher {
- public:
-  AnswerDispatcher(const Context& context, Counters& counters, Operations& operations,
-                   AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
-                   CopyErrorTracker& copy_errors, ReplyValidator& validator,
-                   ByzantineValidator& byzantine_validator, DirectReader& direct_reader,
-                   LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
-                   OwnerReader& owner_reader, Sweeper& sweeper, WriteTracker& writes,
-                   Tombstones& tombstones);
-
-  void on_answer(RequestId id, const acceptor::Answer& answer);
-  void on_request_lost(RequestId id, bool certainly_not_sent);
-
- private:
-  void on_answer(const AcceptorRequest& request, const acceptor::Answer& answer, bool is_validated);
-  void on_no_answer(const AcceptorRequest& request, bool certainly_not_sent);
-  void dispatch(const AcceptorRequest& request, const acceptor::Answer* answer,
-                bool certainly_not_sent);
-  void dispatch_to_operation(const AcceptorRequest& request, const acceptor::Answer* answer,
-                             bool certainly_not_sent);
-  /// Repeats the request that a lagging fence refused, if the fence is now raised.
-  void on_lazy_install(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
-
+struct AnswerDispatcherDependencies {
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
@@ -65,6 +29,25 @@ class AnswerDispatcher {
   Sweeper& sweeper_;
   WriteTracker& writes_;
   Tombstones& tombstones_;
+};
+
+class AnswerDispatcher : AnswerDispatcherDependencies {
+ public:
+  explicit AnswerDispatcher(const AnswerDispatcherDependencies& dependencies)
+      : AnswerDispatcherDependencies(dependencies) {}
+
+  void on_answer(RequestId id, const acceptor::Answer& answer);
+  void on_request_lost(RequestId id, bool certainly_not_sent);
+
+ private:
+  void on_answer(const AcceptorRequest& request, const acceptor::Answer& answer, bool is_validated);
+  void on_no_answer(const AcceptorRequest& request, bool certainly_not_sent);
+  void dispatch(const AcceptorRequest& request, const acceptor::Answer* answer,
+                bool certainly_not_sent);
+  void dispatch_to_operation(const AcceptorRequest& request, const acceptor::Answer* answer,
+                             bool certainly_not_sent);
+  /// Repeats the request that a lagging fence refused, if the fence is now raised.
+  void on_lazy_install(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
 };
 
 }  // namespace quorate::quorum

@@ -71,8 +71,8 @@
 namespace quorate::quorum {
 
 class Coordinator final : private Operations::Listener,
-                          private SlotOwnership::Listener,
-                          private OwnerRouter::Listener {
+                          private SlotOwnershipListener,
+                          private OwnerRouterListener {
  public:
   explicit Coordinator(const Options& options);
   ~Coordinator();

@@ -25,26 +25,6 @@
 
 namespace quorate::quorum {
 
-Executor::Executor(const Context& context, Output& output, Counters& counters,
-                   Operations& operations, const Servers& servers, SlotOwnership& slots,
-                   OwnerRouter& router, CopyErrorTracker& copy_errors, Repairer& repairer,
-                   Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits,
-                   Expirer& expirer, Tombstones& tombstones)
-    : context_(context),
-      output_(output),
-      counters_(counters),
-      operations_(operations),
-      servers_(servers),
-      slots_(slots),
-      router_(router),
-      copy_errors_(copy_errors),
-      repairer_(repairer),
-      proposer_(proposer),
-      owner_reader_(owner_reader),
-      lock_waits_(lock_waits),
-      expirer_(expirer),
-      tombstones_(tombstones) {}
-
 void Executor::start(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   operation.attempt = {.term = slots_[slot].term};

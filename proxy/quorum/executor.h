@@ -10,29 +10,32 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/reads/absent_keys.h"
 
 namespace quorate::quorum {
 
-class CopyErrorTracker;
-class LockWaits;
-class Operations;
-class OwnerReader;
-class Proposer;
-class Repairer;
-class OwnerRouter;
-class Servers;
-class SlotOwnership;
-class Expirer;
-class Tombstones;
+struct ExecutorDependencies {
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  const Servers& servers_;
+  SlotOwnership& slots_;
+  OwnerRouter& router_;
+  CopyErrorTracker& copy_errors_;
+  Repairer& repairer_;
+  Proposer& proposer_;
+  OwnerReader& owner_reader_;
+  LockWaits& lock_waits_;
+  Expirer& expirer_;
+  Tombstones& tombstones_;
+};
 
-class Executor {
+class Executor : ExecutorDependencies {
  public:
-  Executor(const Context& context, Output& output, Counters& counters, Operations& operations,
-           const Servers& servers, SlotOwnership& slots, OwnerRouter& router,
-           CopyErrorTracker& copy_errors, Repairer& repairer, Proposer& proposer,
-           OwnerReader& owner_reader, LockWaits& lock_waits, Expirer& expirer,
-           Tombstones& tombstones);
+  explicit Executor(const ExecutorDependencies& dependencies)
+      : ExecutorDependencies(dependencies) {}
 
   /// REQUIRES: the operation is first in its key's queue, and this worker owns the slot.
   void start(Operation& operation);
@@ -64,21 +67,6 @@ class Executor {
   bool is_known_to_have_expired(const Operation& operation) const;
   bool may_be_locked(const Key& key) const;
   void read_torn_key(Operation& operation);
-
-  const Context& context_;
-  Output& output_;
-  Counters& counters_;
-  Operations& operations_;
-  const Servers& servers_;
-  SlotOwnership& slots_;
-  OwnerRouter& router_;
-  CopyErrorTracker& copy_errors_;
-  Repairer& repairer_;
-  Proposer& proposer_;
-  OwnerReader& owner_reader_;
-  LockWaits& lock_waits_;
-  Expirer& expirer_;
-  Tombstones& tombstones_;
 
   AbsentKeys absent_keys_;
 };

@@ -11,15 +11,6 @@
 
 namespace quorate::quorum {
 
-ProposalSender::ProposalSender(const Context& context, Counters& counters,
-                               AcceptorRequests& requests, Servers& servers,
-                               LargeValueCopier& copier)
-    : context_(context),
-      counters_(counters),
-      requests_(requests),
-      servers_(servers),
-      copier_(copier) {}
-
 void ProposalSender::send(Operation& operation, uint8_t replica) {
   const Proposal& proposal = operation.proposal;
   if (proposal.effects == Proposal::Effects::kSent && (proposal.staged & bit_of(replica)) == 0 &&

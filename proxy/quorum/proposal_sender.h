@@ -14,18 +14,23 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class LargeValueCopier;
-class AcceptorRequests;
-class Servers;
+struct ProposalSenderDependencies {
+  const Context& context_;
+  Counters& counters_;
+  AcceptorRequests& requests_;
+  Servers& servers_;
+  LargeValueCopier& copier_;
+};
 
-class ProposalSender {
+class ProposalSender : ProposalSenderDependencies {
  public:
-  ProposalSender(const Context& context, Counters& counters, AcceptorRequests& requests,
-                 Servers& servers, LargeValueCopier& copier);
+  explicit ProposalSender(const ProposalSenderDependencies& dependencies)
+      : ProposalSenderDependencies(dependencies) {}
 
   void send(Operation& operation, uint8_t replica);
   /// Sends the whole state to lagging replicas. REQUIRES: the state is known.
@@ -61,12 +66,6 @@ class ProposalSender {
   uint8_t source_of(const Operation& operation, ReplicaMask holders) const;
   /// Rewrites the dump that came from `source` if another replica runs an older release.
   void fit_state_to_replicas(Operation& operation, uint8_t source) const;
-
-  const Context& context_;
-  Counters& counters_;
-  AcceptorRequests& requests_;
-  Servers& servers_;
-  LargeValueCopier& copier_;
 };
 
 }  // namespace quorate::quorum

@@ -81,19 +81,6 @@ std::string as_one_line(std::string_view error) {
 
 }  // namespace
 
-Proposer::Proposer(const Context& context, Counters& counters, Operations& operations,
-                   Timers& timers, SlotOwnership& slots, ProposalSender& sender, Repairer& repairer,
-                   Executor& executor, WriteTracker& writes)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      slots_(slots),
-      sender_(sender),
-      repairer_(repairer),
-      executor_(executor),
-      writes_(writes) {}
-
 void Proposer::propose_deleted(Operation& operation, Purpose purpose, std::string_view mark) {
   operation.state.form = acceptor::Form::kDeleted;
   operation.state.type = acceptor::Type::kNone;

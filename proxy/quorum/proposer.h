@@ -21,23 +21,27 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Executor;
-class Operations;
-class ProposalSender;
-class Repairer;
-class SlotOwnership;
-class Timers;
-class WriteTracker;
+struct ProposerDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  SlotOwnership& slots_;
+  ProposalSender& sender_;
+  Repairer& repairer_;
+  Executor& executor_;
+  WriteTracker& writes_;
+};
 
-class Proposer {
+class Proposer : ProposerDependencies {
  public:
-  Proposer(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-           SlotOwnership& slots, ProposalSender& sender, Repairer& repairer, Executor& executor,
-           WriteTracker& writes);
+  explicit Proposer(const ProposerDependencies& dependencies)
+      : ProposerDependencies(dependencies) {}
 
   /// `mark` is what the tombstone records (backends/redis/quorum/lock_mark.h).
   void propose_deleted(Operation& operation, Purpose purpose, std::string_view mark = {});
@@ -67,16 +71,6 @@ class Proposer {
   void begin_proposal(Operation& operation, Purpose purpose);
   void on_accepted(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
   void propose_again(Operation& operation);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  SlotOwnership& slots_;
-  ProposalSender& sender_;
-  Repairer& repairer_;
-  Executor& executor_;
-  WriteTracker& writes_;
 };
 
 }  // namespace quorate::quorum

@@ -11,14 +11,6 @@
 
 namespace quorate::quorum {
 
-ReplyValidator::ReplyValidator(const Context& context, Output& output, SlotOwnership& slots,
-                               const SweepState& sweep_state, SuspectServers& suspects)
-    : context_(context),
-      output_(output),
-      slots_(slots),
-      sweep_state_(sweep_state),
-      suspects_(suspects) {}
-
 bool ReplyValidator::is_plausible(const AcceptorRequest& request, const acceptor::Answer& answer) {
   using Kind = acceptor::AnswerKind;
   const About about = request.about;

@@ -17,17 +17,22 @@
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class SlotOwnership;
-class SuspectServers;
-class SweepState;
+struct ReplyValidatorDependencies {
+  const Context& context_;
+  Output& output_;
+  SlotOwnership& slots_;
+  const SweepState& sweep_state_;
+  SuspectServers& suspects_;
+};
 
-class ReplyValidator {
+class ReplyValidator : ReplyValidatorDependencies {
  public:
-  ReplyValidator(const Context& context, Output& output, SlotOwnership& slots,
-                 const SweepState& sweep_state, SuspectServers& suspects);
+  explicit ReplyValidator(const ReplyValidatorDependencies& dependencies)
+      : ReplyValidatorDependencies(dependencies) {}
 
   /// Returns false if the answer must count as a refusal.
   bool is_plausible(const AcceptorRequest& request, const acceptor::Answer& answer);
@@ -43,12 +48,6 @@ class ReplyValidator {
   bool is_possible(uint16_t slot, const base::Version& version, base::Term fence) const;
   /// Checks the other fields of a fence that already holds the requested term.
   void check_installed(const AcceptorRequest& request, const acceptor::Answer& answer);
-
-  const Context& context_;
-  Output& output_;
-  SlotOwnership& slots_;
-  const SweepState& sweep_state_;
-  SuspectServers& suspects_;
 };
 
 }  // namespace quorate::quorum

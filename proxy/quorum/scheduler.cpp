@@ -18,24 +18,6 @@
 
 namespace quorate::quorum {
 
-Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers,
-                     const SlotOwnership& slots, SlotHandover& handover, OwnerRouter& router,
-                     DirectReader& direct_reader, Proposer& proposer, KeyChecker& checker,
-                     OwnerReader& owner_reader, TwoPhaseCommit& transactions,
-                     UnconfirmedTerms& terms)
-    : counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      slots_(slots),
-      handover_(handover),
-      router_(router),
-      direct_reader_(direct_reader),
-      proposer_(proposer),
-      checker_(checker),
-      owner_reader_(owner_reader),
-      transactions_(transactions),
-      terms_(terms) {}
-
 void Scheduler::run_queues() {
   do {
     operations_.visit_woken_keys([this](Key& key) { run_queue(key); });

@@ -7,27 +7,29 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class DirectReader;
-class SlotHandover;
-class KeyChecker;
-class Operations;
-class OwnerReader;
-class Proposer;
-class OwnerRouter;
-class SlotOwnership;
-class Timers;
-class TwoPhaseCommit;
-class UnconfirmedTerms;
+struct SchedulerDependencies {
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  const SlotOwnership& slots_;
+  SlotHandover& handover_;
+  OwnerRouter& router_;
+  DirectReader& direct_reader_;
+  Proposer& proposer_;
+  KeyChecker& checker_;
+  OwnerReader& owner_reader_;
+  TwoPhaseCommit& transactions_;
+  UnconfirmedTerms& terms_;
+};
 
-class Scheduler {
+class Scheduler : SchedulerDependencies {
  public:
-  Scheduler(Counters& counters, Operations& operations, Timers& timers, const SlotOwnership& slots,
-            SlotHandover& handover, OwnerRouter& router, DirectReader& direct_reader,
-            Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader,
-            TwoPhaseCommit& transactions, UnconfirmedTerms& terms);
+  explicit Scheduler(const SchedulerDependencies& dependencies)
+      : SchedulerDependencies(dependencies) {}
 
   /// Advances the queues that have changed. Called after every event.
   void run_queues();
@@ -44,19 +46,6 @@ class Scheduler {
   void on_retry(Operation& operation);
   void on_deadline(Operation& operation);
   void on_proposal_deadline(Operation& operation);
-
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  const SlotOwnership& slots_;
-  SlotHandover& handover_;
-  OwnerRouter& router_;
-  DirectReader& direct_reader_;
-  Proposer& proposer_;
-  KeyChecker& checker_;
-  OwnerReader& owner_reader_;
-  TwoPhaseCommit& transactions_;
-  UnconfirmedTerms& terms_;
 };
 
 }  // namespace quorate::quorum

@@ -10,8 +10,6 @@
 
 namespace quorate::quorum {
 
-Servers::Servers(const Context& context) : context_(context) {}
-
 void Servers::adopt() {
   const auto& backends = context_.table().backends();
   avoided_until_.assign(backends.size(), base::Instant{});

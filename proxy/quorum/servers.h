@@ -15,7 +15,7 @@ namespace quorate::quorum {
 
 class Servers {
  public:
-  explicit Servers(const Context& context);
+  explicit Servers(const Context& context) : context_(context) {}
 
   /// Follows a new table: forgets the servers that were removed.
   void adopt();

@@ -6,9 +6,6 @@
 
 namespace quorate::quorum {
 
-Timers::Timers(const Context& context, Operations& operations)
-    : context_(context), operations_(operations) {}
-
 void Timers::retry_later(Operation& operation) {
   if (operation.is_retry_armed) return;
   operation.is_retry_armed = true;

@@ -28,7 +28,8 @@ enum class Timer : uint8_t {
 
 class Timers {
  public:
-  Timers(const Context& context, Operations& operations);
+  Timers(const Context& context, Operations& operations)
+      : context_(context), operations_(operations) {}
 
   /// REQUIRES: `delay` is the same in all calls for this kind of timer.
   void arm(Timer timer, const Operation& operation, base::Duration delay) {

@@ -312,12 +312,12 @@ class RedisDialect final : public relay::Dialect {
 
   // Quorum pools.
   QuorumDataCommands quorum_commands_{relay_, quorum_driver_, replies_};
-  QuorumTransactions quorum_transactions_{relay_,         quorum_driver_, replies_,
-                                          paused_writes_, local_,         exec_replies_};
-  QuorumScripts quorum_scripts_{relay_,   quorum_driver_,   replies_,
-                                scripts_, quorum_commands_, script_gate_};
-  QuorumBlocking quorum_blocking_{relay_,  key_waiters_, quorum_driver_,
-                                  rounds_, key_search_,  replies_};
+  QuorumTransactions quorum_transactions_{
+      {relay_, quorum_driver_, replies_, paused_writes_, local_, exec_replies_}};
+  QuorumScripts quorum_scripts_{
+      {relay_, quorum_driver_, replies_, scripts_, quorum_commands_, script_gate_}};
+  QuorumBlocking quorum_blocking_{
+      {relay_, key_waiters_, quorum_driver_, rounds_, key_search_, replies_}};
 
   // Rules that name other pools.
   CrossPoolCommands cross_pool_commands_{relay_, quorum_driver_, replies_, databases_};
@@ -355,9 +355,8 @@ class RedisDialect final : public relay::Dialect {
   Router router_{relay_,    replies_,    forwarder_, scripts_,      keyed_,
                  split_,    broadcasts_, admin_,     scans_,        pubsub_,
                  tracking_, blocking_,   local_,     transactions_, script_kills_};
-  QuorumRouter quorum_router_{
-      relay_,          replies_,         quorum_commands_, quorum_transactions_,
-      quorum_scripts_, quorum_blocking_, router_};
+  QuorumRouter quorum_router_{{relay_, replies_, quorum_commands_, quorum_transactions_,
+                               quorum_scripts_, quorum_blocking_, router_}};
   Dispatcher dispatcher_{relay_,  replies_,       databases_,        forwarder_,
                          users_,  paused_writes_, learned_,          replica_reads_,
                          pubsub_, client_,        quorate_,          transactions_,

@@ -21,10 +21,6 @@ bool fits_a_write(acceptor::AnswerKind kind) {
 
 }  // namespace
 
-ByzantineValidator::ByzantineValidator(const Context& context, Operations& operations,
-                                       UnconfirmedTerms& terms, Evidence& evidence)
-    : context_(context), operations_(operations), terms_(terms), evidence_(evidence) {}
-
 acceptor::Answer ByzantineValidator::validate(const AcceptorRequest& request,
                                               acceptor::Answer answer) {
   using Kind = acceptor::AnswerKind;

@@ -12,17 +12,15 @@
 #pragma once
 
 #include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
-
-class Evidence;
-class Operations;
-class UnconfirmedTerms;
 
 class ByzantineValidator {
  public:
   ByzantineValidator(const Context& context, Operations& operations, UnconfirmedTerms& terms,
-                     Evidence& evidence);
+                     Evidence& evidence)
+      : context_(context), operations_(operations), terms_(terms), evidence_(evidence) {}
 
   /// Returns the answer that the other parts may believe. REQUIRES: FaultModel::mac().
   acceptor::Answer validate(const AcceptorRequest& request, acceptor::Answer answer);

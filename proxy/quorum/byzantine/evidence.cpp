@@ -37,17 +37,6 @@ std::string_view rollback_text(bool is_blank) {
 
 }  // namespace
 
-Evidence::Evidence(const Context& context, Servers& servers, const SlotOwnership& slots,
-                   SweepSchedule& schedule, const SweepState& sweep_state,
-                   const WriteTracker& writes, SuspectServers& suspects)
-    : context_(context),
-      servers_(servers),
-      slots_(slots),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      writes_(writes),
-      suspects_(suspects) {}
-
 void Evidence::accuse(cluster::BackendSerial backend, const Key& key, std::string_view what) {
   const ServerDamage damage{backend, key.slot, what,
                             base::printable(key.name, CopyProblems::kTextBytes)};

@@ -11,22 +11,26 @@
 
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
 struct AcceptorRequest;
-class Servers;
-class SlotOwnership;
-class SuspectServers;
-class SweepSchedule;
-class SweepState;
-class WriteTracker;
 
-class Evidence {
+struct EvidenceDependencies {
+  const Context& context_;
+  Servers& servers_;
+  const SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  const SweepState& sweep_state_;
+  const WriteTracker& writes_;
+  SuspectServers& suspects_;
+};
+
+class Evidence : EvidenceDependencies {
  public:
-  Evidence(const Context& context, Servers& servers, const SlotOwnership& slots,
-           SweepSchedule& schedule, const SweepState& sweep_state, const WriteTracker& writes,
-           SuspectServers& suspects);
+  explicit Evidence(const EvidenceDependencies& dependencies)
+      : EvidenceDependencies(dependencies) {}
 
   /// Reports the server, and requests a sweep that repairs it. `what` must be a string literal.
   void accuse(cluster::BackendSerial backend, const Key& key, std::string_view what);
@@ -38,15 +42,6 @@ class Evidence {
   /// The same for an answer that arrives after the operation has gone on. `answer` is valid.
   void find_late_rollback(const Operation& operation, const AcceptorRequest& request,
                           const acceptor::Answer& answer);
-
- private:
-  const Context& context_;
-  Servers& servers_;
-  const SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  const SweepState& sweep_state_;
-  const WriteTracker& writes_;
-  SuspectServers& suspects_;
 };
 
 }  // namespace quorate::quorum

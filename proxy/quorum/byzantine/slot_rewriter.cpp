@@ -6,16 +6,9 @@
 
 namespace quorate::quorum {
 
-SlotRewriter::SlotRewriter(const Context& context, Output& output, AcceptorRequests& requests,
-                           const SlotOwnership& slots, SweepSchedule& schedule,
-                           const SweepState& sweep_state)
-    : context_(context),
-      output_(output),
-      requests_(requests),
-      slots_(slots),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      records_(context.faults().trusts_watermarks() ? 0 : cluster::kSlots) {}
+SlotRewriter::SlotRewriter(const SlotRewriterDependencies& dependencies)
+    : SlotRewriterDependencies(dependencies),
+      records_(context_.faults().trusts_watermarks() ? 0 : cluster::kSlots) {}
 
 void SlotRewriter::begin_pass() {
   if (records_.empty()) return;

@@ -11,17 +11,22 @@
 #include <vector>
 
 #include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class SlotOwnership;
-class SweepSchedule;
-class SweepState;
+struct SlotRewriterDependencies {
+  const Context& context_;
+  Output& output_;
+  AcceptorRequests& requests_;
+  const SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  const SweepState& sweep_state_;
+};
 
-class SlotRewriter {
+class SlotRewriter : SlotRewriterDependencies {
  public:
-  SlotRewriter(const Context& context, Output& output, AcceptorRequests& requests,
-               const SlotOwnership& slots, SweepSchedule& schedule, const SweepState& sweep_state);
+  explicit SlotRewriter(const SlotRewriterDependencies& dependencies);
 
   /// Chooses the slots of the pass that are rewritten.
   void begin_pass();
@@ -45,12 +50,6 @@ class SlotRewriter {
 
   bool awaits_group(uint16_t slot) const;
 
-  const Context& context_;
-  Output& output_;
-  AcceptorRequests& requests_;
-  const SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  const SweepState& sweep_state_;
   std::vector<Record> records_;  // by slot; empty if the servers keep the watermarks
 };
 

@@ -7,10 +7,6 @@
 
 namespace quorate::quorum {
 
-UnconfirmedTerms::UnconfirmedTerms(const Context& context, SlotOwnership& slots,
-                                   SuspectServers& suspects)
-    : context_(context), slots_(slots), suspects_(suspects) {}
-
 bool UnconfirmedTerms::is_believed(uint16_t slot, cluster::BackendSerial backend, base::Term term) {
   const Slot& state = slots_[slot];
   if (term <= std::max(state.seen, state.term) || mutated(Mutation::kBelieveOneStale)) return true;

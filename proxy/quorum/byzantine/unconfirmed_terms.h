@@ -12,16 +12,15 @@
 #include <utility>
 
 #include "proxy/quorum/context.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class SlotOwnership;
-class SuspectServers;
-
 class UnconfirmedTerms {
  public:
-  UnconfirmedTerms(const Context& context, SlotOwnership& slots, SuspectServers& suspects);
+  UnconfirmedTerms(const Context& context, SlotOwnership& slots, SuspectServers& suspects)
+      : context_(context), slots_(slots), suspects_(suspects) {}
 
   /// Returns true if the term that the server reports is known, or confirmed by now.
   bool is_believed(uint16_t slot, cluster::BackendSerial backend, base::Term term);

@@ -15,15 +15,6 @@
 
 namespace quorate::quorum {
 
-Expirer::Expirer(const Context& context, Operations& operations, Timers& timers,
-                 const SlotOwnership& slots, SweepSchedule& schedule, LockWaits& lock_waits)
-    : context_(context),
-      operations_(operations),
-      timers_(timers),
-      slots_(slots),
-      schedule_(schedule),
-      lock_waits_(lock_waits) {}
-
 void Expirer::note_state(const Key& key, bool is_present, int64_t expires_at_ms, bool is_locked) {
   if (is_locked || (is_present && cluster::is_record_key(key.name))) {
     add(key.name, key.hash, after_pause_ms());

@@ -19,19 +19,22 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/gc/expiry_index.h"
 #include "proxy/quorum/key_table.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class LockWaits;
-class Operations;
-class SlotOwnership;
-class SweepSchedule;
-class Timers;
+struct ExpirerDependencies {
+  const Context& context_;
+  Operations& operations_;
+  Timers& timers_;
+  const SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  LockWaits& lock_waits_;
+};
 
-class Expirer {
+class Expirer : ExpirerDependencies {
  public:
-  Expirer(const Context& context, Operations& operations, Timers& timers,
-          const SlotOwnership& slots, SweepSchedule& schedule, LockWaits& lock_waits);
+  explicit Expirer(const ExpirerDependencies& dependencies) : ExpirerDependencies(dependencies) {}
 
   /// Records the key's newest chosen state.
   void note_state(const Key& key, bool is_present, int64_t expires_at_ms, bool is_locked);
@@ -55,13 +58,6 @@ class Expirer {
   base::Duration time_left() const;
   bool has_room(uint32_t checks) const;
   int64_t after_pause_ms() const;
-
-  const Context& context_;
-  Operations& operations_;
-  Timers& timers_;
-  const SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  LockWaits& lock_waits_;
 
   ExpiryIndex index_;
   /// Checks that may start beyond limits::kExpiryChecks. While keys are overdue, each write of a

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "consensus/base/release.h"
-#include "proxy/quorum/bulk_list.h"
+#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
@@ -16,19 +16,6 @@
 #include "proxy/quorum/servers.h"
 
 namespace quorate::quorum {
-
-Tombstones::Tombstones(const Context& context, Counters& counters, Operations& operations,
-                       AcceptorRequests& requests, const Servers& servers, SlotOwnership& slots,
-                       SweepSchedule& schedule, SweepState& sweep_state, const WriteTracker& writes)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      requests_(requests),
-      servers_(servers),
-      slots_(slots),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      writes_(writes) {}
 
 void Tombstones::add(uint16_t slot, std::string_view key, const base::Version& version) {
   if (!context_.faults().trusts_watermarks()) return;
@@ -58,9 +45,8 @@ void Tombstones::on_answer(const AcceptorRequest& request, const acceptor::Answe
   if (is_applied(answer)) {
     counters_.tombstones_dropped += answer->elements;
     drop.acknowledged |= replica;
-  } else if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
-    slots_.note_seen(slot, answer->fence_term);
   }
+  slots_.note_if_stale(slot, answer);
   if (slots_.is_owned(slot) && slots_[slot].term == drop.watermark.term) {
     if (!is_applied(answer)) sweep_state_.note_missed(slot, replica);
     if (drop.incomplete != 0 &&

@@ -28,22 +28,27 @@
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Operations;
-class Servers;
-class SlotOwnership;
-class SweepState;
-class SweepSchedule;
-class WriteTracker;
+struct TombstonesDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  AcceptorRequests& requests_;
+  const Servers& servers_;
+  SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  SweepState& sweep_state_;
+  const WriteTracker& writes_;
+};
 
-class Tombstones {
+class Tombstones : TombstonesDependencies {
  public:
-  Tombstones(const Context& context, Counters& counters, Operations& operations,
-             AcceptorRequests& requests, const Servers& servers, SlotOwnership& slots,
-             SweepSchedule& schedule, SweepState& sweep_state, const WriteTracker& writes);
+  explicit Tombstones(const TombstonesDependencies& dependencies)
+      : TombstonesDependencies(dependencies) {}
 
   /// Records a tombstone that is chosen and not locked.
   void add(uint16_t slot, std::string_view key, const base::Version& version);
@@ -87,16 +92,6 @@ class Tombstones {
   /// Sends the next tombstones of the slot whose turn it is.
   void continue_turn();
   void send(uint32_t id, Drop& drop, uint16_t slot, ReplicaMask replicas, bool only_drops);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  AcceptorRequests& requests_;
-  const Servers& servers_;
-  SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  SweepState& sweep_state_;
-  const WriteTracker& writes_;
 
   std::vector<Queue> queues_;     // by slot; empty until the first tombstone
   base::RingBuffer<Turn> turns_;  // one for each queue with entries

@@ -12,13 +12,12 @@
 
 #include "consensus/base/version.h"
 #include "proxy/quorum/operation.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
 struct AcceptorRequest;
-class SlotOwnership;
-class SweepState;
 
 class WriteTracker {
  public:

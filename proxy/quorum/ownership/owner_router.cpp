@@ -21,20 +21,10 @@ bool is_bound_to_term(const Operation& operation) {
 
 }  // namespace
 
-OwnerRouter::OwnerRouter(const Context& context, Output& output, Counters& counters,
-                         Operations& operations, Timers& timers, Peers& peers, SlotOwnership& slots,
-                         SlotHandover& handover, Listener& listener)
-    : context_(context),
-      output_(output),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      peers_(peers),
-      slots_(slots),
-      handover_(handover),
-      listener_(listener),
+OwnerRouter::OwnerRouter(const OwnerRouterDependencies& dependencies)
+    : OwnerRouterDependencies(dependencies),
       waiting_(cluster::kSlots),
-      last_request_id_(base::Random(context.options().seed).next() >> 16) {}
+      last_request_id_(base::Random(context_.options().seed).next() >> 16) {}
 
 void OwnerRouter::route(Operation& operation) {
   operation.enter<Routing>();
@@ -267,9 +257,7 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
         operations_.answer_unknown(operation);
         return operations_.finish(operation);
       }
-      operation.reply.assign(reply);
-      operations_.answer(operation, end);
-      return operations_.finish(operation);
+      return operations_.end_with(operation, end, reply);
   }
 }
 
@@ -318,9 +306,8 @@ void OwnerRouter::forward(Operation& operation, cluster::SessionId to) {
 }
 
 void OwnerRouter::end_as_not_owner(Operation& operation) {
-  operation.reply = base::to_string(slots_[operation.key->slot].seen);
-  operations_.answer(operation, End::kNotOwner);
-  operations_.finish(operation);
+  const base::Term seen = slots_[operation.key->slot].seen;
+  operations_.end_with(operation, End::kNotOwner, base::to_string(seen));
 }
 
 void OwnerRouter::end_lost_write(Operation& operation) {

@@ -19,29 +19,34 @@
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/ownership/owner_versions.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class SlotHandover;
-class Operations;
-class Peers;
-class SlotOwnership;
-class Timers;
-
-class OwnerRouter {
+class OwnerRouterListener {
  public:
-  class Listener {
-   public:
-    /// The operation is first in its key's queue, and this worker owns the slot.
-    virtual void execute(Operation& operation) = 0;
+  /// The operation is first in its key's queue, and this worker owns the slot.
+  virtual void execute(Operation& operation) = 0;
 
-   protected:
-    ~Listener() = default;
-  };
+ protected:
+  ~OwnerRouterListener() = default;
+};
 
-  OwnerRouter(const Context& context, Output& output, Counters& counters, Operations& operations,
-              Timers& timers, Peers& peers, SlotOwnership& slots, SlotHandover& handover,
-              Listener& listener);
+struct OwnerRouterDependencies {
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  Peers& peers_;
+  SlotOwnership& slots_;
+  SlotHandover& handover_;
+  OwnerRouterListener& listener_;
+};
+
+class OwnerRouter : OwnerRouterDependencies {
+ public:
+  explicit OwnerRouter(const OwnerRouterDependencies& dependencies);
 
   void route(Operation& operation);
   void route_later(Operation& operation);
@@ -73,16 +78,6 @@ class OwnerRouter {
                          std::string_view reply);
   /// Ends the client's write, or starts it again. `record` is the reply of End::kApplied.
   void end_settlement(Operation& operation, End verdict, std::string_view record);
-
-  const Context& context_;
-  Output& output_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  Peers& peers_;
-  SlotOwnership& slots_;
-  SlotHandover& handover_;
-  Listener& listener_;
 
   std::vector<std::vector<OperationRef>> waiting_;  // by slot
   uint32_t forward_stamp_ = 0;

@@ -6,8 +6,6 @@
 
 namespace quorate::quorum {
 
-Peers::Peers(const Context& context) : context_(context) {}
-
 bool Peers::is_reachable(cluster::SessionId session) const {
   if (session == context_.self()) return true;
   return std::ranges::none_of(unreachable_, [&](const Mark& one) {

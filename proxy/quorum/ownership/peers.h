@@ -13,7 +13,7 @@ namespace quorate::quorum {
 
 class Peers {
  public:
-  explicit Peers(const Context& context);
+  explicit Peers(const Context& context) : context_(context) {}
 
   bool is_reachable(cluster::SessionId session) const;
   void mark_unreachable(cluster::SessionId session);

@@ -14,17 +14,8 @@
 
 namespace quorate::quorum {
 
-SlotHandover::SlotHandover(const Context& context, Output& output, const Operations& operations,
-                           const Servers& servers, Peers& peers, SlotOwnership& slots,
-                           const TwoPhaseCommit& transactions)
-    : context_(context),
-      output_(output),
-      operations_(operations),
-      servers_(servers),
-      peers_(peers),
-      slots_(slots),
-      transactions_(transactions),
-      backoffs_(cluster::kSlots) {}
+SlotHandover::SlotHandover(const SlotHandoverDependencies& dependencies)
+    : SlotHandoverDependencies(dependencies), backoffs_(cluster::kSlots) {}
 
 void SlotHandover::on_slot_owned(uint16_t slot) {
   Backoff& backoff = backoffs_[slot];

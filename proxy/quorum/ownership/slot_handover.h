@@ -12,20 +12,23 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/ownership/drain_stage.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class Operations;
-class Peers;
-class Servers;
-class SlotOwnership;
-class TwoPhaseCommit;
+struct SlotHandoverDependencies {
+  const Context& context_;
+  Output& output_;
+  const Operations& operations_;
+  const Servers& servers_;
+  Peers& peers_;
+  SlotOwnership& slots_;
+  const TwoPhaseCommit& transactions_;
+};
 
-class SlotHandover {
+class SlotHandover : SlotHandoverDependencies {
  public:
-  SlotHandover(const Context& context, Output& output, const Operations& operations,
-               const Servers& servers, Peers& peers, SlotOwnership& slots,
-               const TwoPhaseCommit& transactions);
+  explicit SlotHandover(const SlotHandoverDependencies& dependencies);
 
   void on_slot_owned(uint16_t slot);
   /// Ends the installs that the new drain stage forbids, and begins those that the former stage
@@ -51,14 +54,6 @@ class SlotHandover {
 
   void claim(uint16_t slot);
   bool is_busy(uint16_t slot) const;
-
-  const Context& context_;
-  Output& output_;
-  const Operations& operations_;
-  const Servers& servers_;
-  Peers& peers_;
-  SlotOwnership& slots_;
-  const TwoPhaseCommit& transactions_;
 
   std::vector<Backoff> backoffs_;  // by slot
   base::Instant slot_requests_at_ = base::kNever;

@@ -41,15 +41,10 @@ bool may_own(const cluster::ReplicaTable& table, cluster::SessionId id) {
 
 }  // namespace
 
-SlotOwnership::SlotOwnership(const Context& context, Output& output, Counters& counters,
-                             AcceptorRequests& requests, Listener& listener)
-    : context_(context),
-      output_(output),
-      counters_(counters),
-      requests_(requests),
-      listener_(listener),
+SlotOwnership::SlotOwnership(const SlotOwnershipDependencies& dependencies)
+    : SlotOwnershipDependencies(dependencies),
       slots_(cluster::kSlots),
-      random_(context.options().seed) {}
+      random_(context_.options().seed) {}
 
 void SlotOwnership::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
   if (before == nullptr || is_new_session ||
@@ -203,9 +198,7 @@ void SlotOwnership::on_install_answer(const AcceptorRequest& request,
                                       const acceptor::Answer* answer) {
   const uint16_t slot = request.slot;
   Slot& state = slots_[slot];
-  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
-    note_seen(slot, answer->fence_term);
-  }
+  note_if_stale(slot, answer);
   if (state.stage != Slot::Stage::kInstalling || state.term != request.term) return;
   const ReplicaSet set(context_.table(), slot);
   const ReplicaMask bit = set.mask_of(request.backend);

@@ -48,20 +48,27 @@ struct Slot {
   base::Instant installing_since{};
 };
 
-class SlotOwnership {
+class SlotOwnershipListener {
  public:
-  class Listener {
-   public:
-    /// Called for every new term, even if this worker owned the slot before.
-    virtual void on_slot_owned(uint16_t slot) = 0;
-    virtual void on_slot_lost(uint16_t slot) = 0;
+  /// Called for every new term, even if this worker owned the slot before.
+  virtual void on_slot_owned(uint16_t slot) = 0;
+  virtual void on_slot_lost(uint16_t slot) = 0;
 
-   protected:
-    ~Listener() = default;
-  };
+ protected:
+  ~SlotOwnershipListener() = default;
+};
 
-  SlotOwnership(const Context& context, Output& output, Counters& counters,
-                AcceptorRequests& requests, Listener& listener);
+struct SlotOwnershipDependencies {
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  AcceptorRequests& requests_;
+  SlotOwnershipListener& listener_;
+};
+
+class SlotOwnership : SlotOwnershipDependencies {
+ public:
+  explicit SlotOwnership(const SlotOwnershipDependencies& dependencies);
 
   /// Takes and gives up slots according to a new table. `before` is nullptr for the first table.
   void adopt(const cluster::ReplicaTable* before, bool is_new_session);
@@ -99,6 +106,11 @@ class SlotOwnership {
   void presume_owner(uint16_t slot, cluster::SessionId owner) { slots_[slot].owner = owner; }
   /// Records a term that a server has reported. A higher term ends this worker's term.
   void note_seen(uint16_t slot, base::Term term);
+  /// The same for the term of a STALE. `answer` may be nullptr.
+  void note_if_stale(uint16_t slot, const acceptor::Answer* answer) {
+    if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale)
+      note_seen(slot, answer->fence_term);
+  }
   /// Records a term that a proxy has reported. A term of an unknown configuration only redirects
   /// commands: if such a term were stored and wrong, it would block the slot for ever.
   void note_seen_by_peer(uint16_t slot, base::Term term);
@@ -131,12 +143,6 @@ class SlotOwnership {
   /// Returns true if the group has recorded this worker, which neither holds nor takes the slot.
   bool is_unheld(uint16_t slot) const;
   void check_ownership();
-
-  const Context& context_;
-  Output& output_;
-  Counters& counters_;
-  AcceptorRequests& requests_;
-  Listener& listener_;
 
   std::vector<Slot> slots_;
   std::vector<uint16_t> installing_;

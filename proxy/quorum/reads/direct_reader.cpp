@@ -18,18 +18,6 @@
 
 namespace quorate::quorum {
 
-DirectReader::DirectReader(const Context& context, Counters& counters, Operations& operations,
-                           Timers& timers, AcceptorRequests& requests, Servers& servers,
-                           SlotOwnership& slots, OwnerRouter& router)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      requests_(requests),
-      servers_(servers),
-      slots_(slots),
-      router_(router) {}
-
 void DirectReader::start(Operation& operation) {
   operation.enter<Reading>().round.asked_at = context_.now();
   operation.set.assign(context_.table(), operation.key->slot);

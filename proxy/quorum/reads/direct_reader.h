@@ -11,22 +11,26 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Operations;
-class AcceptorRequests;
-class OwnerRouter;
-class Servers;
-class SlotOwnership;
-class Timers;
+struct DirectReaderDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  AcceptorRequests& requests_;
+  Servers& servers_;
+  SlotOwnership& slots_;
+  OwnerRouter& router_;
+};
 
-class DirectReader {
+class DirectReader : DirectReaderDependencies {
  public:
-  DirectReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-               AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
-               OwnerRouter& router);
+  explicit DirectReader(const DirectReaderDependencies& dependencies)
+      : DirectReaderDependencies(dependencies) {}
 
   static bool can_read(const Operation& operation) {
     const Origin origin = operation.caller.origin;
@@ -43,15 +47,6 @@ class DirectReader {
   void judge(Operation& operation);
   void conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing);
   void leave_to_owner(Operation& operation);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  AcceptorRequests& requests_;
-  Servers& servers_;
-  SlotOwnership& slots_;
-  OwnerRouter& router_;
 };
 
 }  // namespace quorate::quorum

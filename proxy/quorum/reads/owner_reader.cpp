@@ -24,25 +24,6 @@
 
 namespace quorate::quorum {
 
-OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations& operations,
-                         Timers& timers, AcceptorRequests& requests, Servers& servers,
-                         SlotOwnership& slots, Proposer& proposer, Reconciler& reconciler,
-                         KeyChecker& checker, Executor& executor, LockWaits& lock_waits,
-                         Evidence& evidence)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      requests_(requests),
-      servers_(servers),
-      slots_(slots),
-      proposer_(proposer),
-      reconciler_(reconciler),
-      checker_(checker),
-      executor_(executor),
-      lock_waits_(lock_waits),
-      evidence_(evidence) {}
-
 void OwnerReader::start(Operation& operation, int preferred) {
   const Acknowledged acknowledged = evidence_.acknowledged_for(operation);
   OwnerReading& reading = operation.enter<OwnerReading>();

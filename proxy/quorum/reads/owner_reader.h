@@ -11,28 +11,31 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Evidence;
-class Executor;
-class KeyChecker;
-class LockWaits;
-class Operations;
-class Proposer;
-class Reconciler;
-class AcceptorRequests;
-class Servers;
-class SlotOwnership;
-class Timers;
+struct OwnerReaderDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  AcceptorRequests& requests_;
+  Servers& servers_;
+  SlotOwnership& slots_;
+  Proposer& proposer_;
+  Reconciler& reconciler_;
+  KeyChecker& checker_;
+  Executor& executor_;
+  LockWaits& lock_waits_;
+  Evidence& evidence_;
+};
 
-class OwnerReader {
+class OwnerReader : OwnerReaderDependencies {
  public:
-  OwnerReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-              AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
-              Proposer& proposer, Reconciler& reconciler, KeyChecker& checker, Executor& executor,
-              LockWaits& lock_waits, Evidence& evidence);
+  explicit OwnerReader(const OwnerReaderDependencies& dependencies)
+      : OwnerReaderDependencies(dependencies) {}
 
   /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
   void start(Operation& operation, int preferred = -1);
@@ -53,20 +56,6 @@ class OwnerReader {
   void judge_for_withdrawal(Operation& operation);
   void on_torn_read(Operation& operation, uint8_t replica);
   void conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  AcceptorRequests& requests_;
-  Servers& servers_;
-  SlotOwnership& slots_;
-  Proposer& proposer_;
-  Reconciler& reconciler_;
-  KeyChecker& checker_;
-  Executor& executor_;
-  LockWaits& lock_waits_;
-  Evidence& evidence_;
 };
 
 }  // namespace quorate::quorum

@@ -35,21 +35,6 @@ Vote vote_of(const wire::RespElement& element) {
 
 }  // namespace
 
-BulkChecker::BulkChecker(const Context& context, Counters& counters, AcceptorRequests& requests,
-                         Servers& servers, SweepSchedule& schedule, SweepState& sweep_state,
-                         CheckQueue& checks, Expirer& expirer, Tombstones& tombstones,
-                         CopyErrorTracker& copy_errors)
-    : context_(context),
-      counters_(counters),
-      requests_(requests),
-      servers_(servers),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      checks_(checks),
-      expirer_(expirer),
-      tombstones_(tombstones),
-      copy_errors_(copy_errors) {}
-
 bool BulkChecker::has_room() const {
   return waiting_.size() + checks_.size() < size_t{limits::kSweepBatches} * schedule_.batch_size();
 }

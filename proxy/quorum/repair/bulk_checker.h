@@ -21,28 +21,31 @@
 #include <vector>
 
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 #include "proxy/quorum/vote.h"
 
 namespace quorate::quorum {
 
-class CheckQueue;
-class CopyErrorTracker;
-class Expirer;
-class Servers;
-class SweepSchedule;
-class SweepState;
-class Tombstones;
+struct BulkCheckerDependencies {
+  const Context& context_;
+  Counters& counters_;
+  AcceptorRequests& requests_;
+  Servers& servers_;
+  SweepSchedule& schedule_;
+  SweepState& sweep_state_;
+  CheckQueue& checks_;
+  Expirer& expirer_;
+  Tombstones& tombstones_;
+  CopyErrorTracker& copy_errors_;
+};
 
-class BulkChecker {
+class BulkChecker : BulkCheckerDependencies {
  public:
-  BulkChecker(const Context& context, Counters& counters, AcceptorRequests& requests,
-              Servers& servers, SweepSchedule& schedule, SweepState& sweep_state,
-              CheckQueue& checks, Expirer& expirer, Tombstones& tombstones,
-              CopyErrorTracker& copy_errors);
+  explicit BulkChecker(const BulkCheckerDependencies& dependencies)
+      : BulkCheckerDependencies(dependencies) {}
 
   void add(std::string_view key) { waiting_.emplace_back(key); }
   /// Returns false if so many keys wait that no more should be listed.
@@ -95,17 +98,6 @@ class BulkChecker {
   void on_copies(const Request& request, std::string_view results);
   void conclude(Entry& entry);
   void leave_to_check(Entry& entry);
-
-  const Context& context_;
-  Counters& counters_;
-  AcceptorRequests& requests_;
-  Servers& servers_;
-  SweepSchedule& schedule_;
-  SweepState& sweep_state_;
-  CheckQueue& checks_;
-  Expirer& expirer_;
-  Tombstones& tombstones_;
-  CopyErrorTracker& copy_errors_;
 
   std::deque<std::string> waiting_;
   std::vector<std::weak_ptr<Batch>> batches_;  // a batch ends with its last request

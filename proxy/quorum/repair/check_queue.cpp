@@ -11,10 +11,6 @@
 
 namespace quorate::quorum {
 
-CheckQueue::CheckQueue(const Context& context, Operations& operations, SweepSchedule& schedule,
-                       SweepState& sweep_state)
-    : context_(context), operations_(operations), schedule_(schedule), sweep_state_(sweep_state) {}
-
 bool CheckQueue::advance(bool is_copying) {
   if (!is_copying && !postponed_.empty()) {  // one key at a time, because it may start a copy
     waiting_.push_front(std::move(postponed_.front()));

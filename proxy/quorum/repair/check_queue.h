@@ -10,17 +10,18 @@
 #include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
-
-class Operations;
-class SweepSchedule;
-class SweepState;
 
 class CheckQueue {
  public:
   CheckQueue(const Context& context, Operations& operations, SweepSchedule& schedule,
-             SweepState& sweep_state);
+             SweepState& sweep_state)
+      : context_(context),
+        operations_(operations),
+        schedule_(schedule),
+        sweep_state_(sweep_state) {}
 
   void add(std::string key) { waiting_.push_back(std::move(key)); }
   size_t size() const { return waiting_.size(); }

@@ -10,15 +10,6 @@
 
 namespace quorate::quorum {
 
-CopyErrorTracker::CopyErrorTracker(const Context& context, Counters& counters,
-                                   Operations& operations, Servers& servers,
-                                   const SweepState& sweep_state)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      servers_(servers),
-      sweep_state_(sweep_state) {}
-
 void CopyErrorTracker::note_error(const AcceptorRequest& request, std::string_view error) {
   if (request.about == About::kScan) {
     // A scan covers all slots of the pass. Record the failure under any slot of this backend.

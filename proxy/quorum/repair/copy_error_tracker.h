@@ -10,19 +10,24 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/repair/copy_problems.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Operations;
-class Servers;
-class SweepState;
+struct CopyErrorTrackerDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Servers& servers_;
+  const SweepState& sweep_state_;
+};
 
-class CopyErrorTracker {
+class CopyErrorTracker : CopyErrorTrackerDependencies {
  public:
-  CopyErrorTracker(const Context& context, Counters& counters, Operations& operations,
-                   Servers& servers, const SweepState& sweep_state);
+  explicit CopyErrorTracker(const CopyErrorTrackerDependencies& dependencies)
+      : CopyErrorTrackerDependencies(dependencies) {}
 
   /// Handles an error answer, which may be late. `error` is empty if the connection has ended.
   void note_error(const AcceptorRequest& request, std::string_view error);
@@ -40,12 +45,6 @@ class CopyErrorTracker {
   CopyReport report() const { return problems_.report(); }
 
  private:
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Servers& servers_;
-  const SweepState& sweep_state_;
-
   CopyProblems problems_;
 };
 

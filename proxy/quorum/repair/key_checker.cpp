@@ -24,31 +24,6 @@
 
 namespace quorate::quorum {
 
-KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& operations,
-                       Timers& timers, const Servers& servers, const SlotOwnership& slots,
-                       OwnerRouter& router, const SweepState& sweep_state, CheckQueue& checks,
-                       Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
-                       Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors,
-                       Expirer& expirer, AcceptorRequests& requests, SlotRewriter& rewriter)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      servers_(servers),
-      slots_(slots),
-      router_(router),
-      sweep_state_(sweep_state),
-      checks_(checks),
-      tombstones_(tombstones),
-      copier_(copier),
-      proposer_(proposer),
-      reconciler_(reconciler),
-      lock_waits_(lock_waits),
-      copy_errors_(copy_errors),
-      expirer_(expirer),
-      requests_(requests),
-      rewriter_(rewriter) {}
-
 void KeyChecker::start(Operation& operation) {
   if (!sweep_state_.in_pass(operation.key->slot)) return operations_.finish(operation);
   router_.run_here(operation);

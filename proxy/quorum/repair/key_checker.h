@@ -9,45 +9,12 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class LargeValueCopier;
-class CopyErrorTracker;
-class LockWaits;
-class Operations;
-class Proposer;
-class Reconciler;
-class OwnerRouter;
-class CheckQueue;
-class Servers;
-class SlotOwnership;
-class SweepState;
-class Timers;
-class Tombstones;
-class Expirer;
-class AcceptorRequests;
-class SlotRewriter;
-
-class KeyChecker {
- public:
-  KeyChecker(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-             const Servers& servers, const SlotOwnership& slots, OwnerRouter& router,
-             const SweepState& sweep_state, CheckQueue& checks, Tombstones& tombstones,
-             const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
-             LockWaits& lock_waits, CopyErrorTracker& copy_errors, Expirer& expirer,
-             AcceptorRequests& requests, SlotRewriter& rewriter);
-
-  void start(Operation& operation);
-  /// Decides the next step after a vote has changed.
-  void judge(Operation& operation);
-
- private:
-  /// Removes a single forged state. Its server might refuse to overwrite a false version.
-  void purge_forged(const Operation& operation);
-  void conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync);
-
+struct KeyCheckerDependencies {
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
@@ -66,6 +33,21 @@ class KeyChecker {
   Expirer& expirer_;
   AcceptorRequests& requests_;
   SlotRewriter& rewriter_;
+};
+
+class KeyChecker : KeyCheckerDependencies {
+ public:
+  explicit KeyChecker(const KeyCheckerDependencies& dependencies)
+      : KeyCheckerDependencies(dependencies) {}
+
+  void start(Operation& operation);
+  /// Decides the next step after a vote has changed.
+  void judge(Operation& operation);
+
+ private:
+  /// Removes a single forged state. Its server might refuse to overwrite a false version.
+  void purge_forged(const Operation& operation);
+  void conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync);
 };
 
 }  // namespace quorate::quorum

@@ -13,17 +13,6 @@
 
 namespace quorate::quorum {
 
-LargeValueCopier::LargeValueCopier(const Context& context, Counters& counters,
-                                   Operations& operations, AcceptorRequests& requests,
-                                   SlotOwnership& slots, CheckQueue& checks, Proposer& proposer)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      requests_(requests),
-      slots_(slots),
-      checks_(checks),
-      proposer_(proposer) {}
-
 void LargeValueCopier::send(Operation& operation, uint8_t replica) {
   Proposal& proposal = operation.proposal;
   if ((proposal.staged & 1u << replica) != 0) return ask_adopt(operation, replica);

@@ -24,20 +24,25 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class Operations;
-class Proposer;
-class CheckQueue;
-class SlotOwnership;
+struct LargeValueCopierDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  AcceptorRequests& requests_;
+  SlotOwnership& slots_;
+  CheckQueue& checks_;
+  Proposer& proposer_;
+};
 
-class LargeValueCopier {
+class LargeValueCopier : LargeValueCopierDependencies {
  public:
-  LargeValueCopier(const Context& context, Counters& counters, Operations& operations,
-                   AcceptorRequests& requests, SlotOwnership& slots, CheckQueue& checks,
-                   Proposer& proposer);
+  explicit LargeValueCopier(const LargeValueCopierDependencies& dependencies)
+      : LargeValueCopierDependencies(dependencies) {}
 
   /// Queues a copy of the proposed state to this replica, or lets it adopt the parts that it has.
   void send(Operation& operation, uint8_t replica);
@@ -79,14 +84,6 @@ class LargeValueCopier {
   /// Deletes the staged parts by starting an empty copy with a higher number.
   void drop_staged(ReplicaMask receivers);
   void end_copy();
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  AcceptorRequests& requests_;
-  SlotOwnership& slots_;
-  CheckQueue& checks_;
-  Proposer& proposer_;
 
   Copy copy_;
   std::deque<OperationRef> waiting_;

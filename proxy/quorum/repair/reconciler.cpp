@@ -20,18 +20,6 @@
 
 namespace quorate::quorum {
 
-Reconciler::Reconciler(const Context& context, Counters& counters, Operations& operations,
-                       Timers& timers, const Servers& servers, CopyErrorTracker& copy_errors,
-                       SuspectServers& suspects, Proposer& proposer)
-    : context_(context),
-      counters_(counters),
-      operations_(operations),
-      timers_(timers),
-      servers_(servers),
-      copy_errors_(copy_errors),
-      suspects_(suspects),
-      proposer_(proposer) {}
-
 bool Reconciler::awaits_tiebreaker(const Operation& operation) const {
   // MACs and the group's watermarks leave nothing to dispute, and the last replica may never
   // answer.

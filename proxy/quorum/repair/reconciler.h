@@ -19,22 +19,26 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class CopyErrorTracker;
-class Operations;
-class Proposer;
-class Servers;
-class SuspectServers;
-class Timers;
+struct ReconcilerDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  const Servers& servers_;
+  CopyErrorTracker& copy_errors_;
+  SuspectServers& suspects_;
+  Proposer& proposer_;
+};
 
-class Reconciler {
+class Reconciler : ReconcilerDependencies {
  public:
-  Reconciler(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-             const Servers& servers, CopyErrorTracker& copy_errors, SuspectServers& suspects,
-             Proposer& proposer);
+  explicit Reconciler(const ReconcilerDependencies& dependencies)
+      : ReconcilerDependencies(dependencies) {}
 
   /// Returns true if replicas dispute a value, and a replica that can decide may still answer.
   bool awaits_tiebreaker(const Operation& operation) const;
@@ -47,15 +51,6 @@ class Reconciler {
   /// Returns true if reconciling can go on. The torn replicas then count as blank.
   bool pass_over_torn(Operation& operation);
   void wait_for_whole_copy(Operation& operation, ReplicaMask torn);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  const Servers& servers_;
-  CopyErrorTracker& copy_errors_;
-  SuspectServers& suspects_;
-  Proposer& proposer_;
 };
 
 }  // namespace quorate::quorum

@@ -13,17 +13,6 @@
 
 namespace quorate::quorum {
 
-Repairer::Repairer(Operations& operations, const SlotOwnership& slots, CheckQueue& checks,
-                   const LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
-                   OwnerReader& owner_reader)
-    : operations_(operations),
-      slots_(slots),
-      checks_(checks),
-      copier_(copier),
-      sender_(sender),
-      proposer_(proposer),
-      owner_reader_(owner_reader) {}
-
 void Repairer::start(Operation& operation, ReplicaMask lagging) {
   Proposal& proposal = operation.proposal;
   if (lagging == 0 || slots_.is_term_over(operation)) return end(operation);

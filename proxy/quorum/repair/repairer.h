@@ -3,23 +3,25 @@
 #pragma once
 
 #include "proxy/quorum/operation.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-class LargeValueCopier;
-class Operations;
-class OwnerReader;
-class ProposalSender;
-class Proposer;
-class CheckQueue;
-class SlotOwnership;
+struct RepairerDependencies {
+  Operations& operations_;
+  const SlotOwnership& slots_;
+  CheckQueue& checks_;
+  const LargeValueCopier& copier_;
+  ProposalSender& sender_;
+  Proposer& proposer_;
+  OwnerReader& owner_reader_;
+};
 
-class Repairer {
+class Repairer : RepairerDependencies {
  public:
-  Repairer(Operations& operations, const SlotOwnership& slots, CheckQueue& checks,
-           const LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
-           OwnerReader& owner_reader);
+  explicit Repairer(const RepairerDependencies& dependencies)
+      : RepairerDependencies(dependencies) {}
 
   /// Repairs the lagging replicas, if there are any. Then finishes the operation, or lets a sweep
   /// read the key again. REQUIRES: the proposal is chosen.
@@ -30,14 +32,6 @@ class Repairer {
 
  private:
   void end(Operation& operation);
-
-  Operations& operations_;
-  const SlotOwnership& slots_;
-  CheckQueue& checks_;
-  const LargeValueCopier& copier_;
-  ProposalSender& sender_;
-  Proposer& proposer_;
-  OwnerReader& owner_reader_;
 };
 
 }  // namespace quorate::quorum

@@ -28,18 +28,8 @@ bool may_be_written(std::string_view key) {
 
 }  // namespace
 
-SweepScanner::SweepScanner(const Context& context, Counters& counters, AcceptorRequests& requests,
-                           SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
-                           BulkChecker& bulk, CheckQueue& checks)
-    : context_(context),
-      counters_(counters),
-      requests_(requests),
-      slots_(slots),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      bulk_(bulk),
-      checks_(checks),
-      random_(~context.options().seed) {}
+SweepScanner::SweepScanner(const SweepScannerDependencies& dependencies)
+    : SweepScannerDependencies(dependencies), random_(~context_.options().seed) {}
 
 void SweepScanner::begin_pass() {
   seed_ = random_.next();

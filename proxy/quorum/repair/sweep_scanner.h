@@ -18,23 +18,26 @@
 #include "consensus/base/random.h"
 #include "consensus/base/time.h"
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class BulkChecker;
-class CheckQueue;
-class SlotOwnership;
-class SweepState;
-class SweepSchedule;
+struct SweepScannerDependencies {
+  const Context& context_;
+  Counters& counters_;
+  AcceptorRequests& requests_;
+  SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  SweepState& sweep_state_;
+  BulkChecker& bulk_;
+  CheckQueue& checks_;
+};
 
-class SweepScanner {
+class SweepScanner : SweepScannerDependencies {
  public:
-  SweepScanner(const Context& context, Counters& counters, AcceptorRequests& requests,
-               SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
-               BulkChecker& bulk, CheckQueue& checks);
+  explicit SweepScanner(const SweepScannerDependencies& dependencies);
 
   void begin_pass();
   /// Returns true once all scans have ended and all keys are checked. Otherwise starts more work.
@@ -72,15 +75,6 @@ class SweepScanner {
   void on_fences(Scan& scan, std::string_view fences);
   void on_names(Scan& scan, const acceptor::Answer& answer);
   void add_to_purge(Scan& scan, uint16_t slot, std::string_view key, BulkList& keys);
-
-  const Context& context_;
-  Counters& counters_;
-  AcceptorRequests& requests_;
-  SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  SweepState& sweep_state_;
-  BulkChecker& bulk_;
-  CheckQueue& checks_;
 
   std::vector<Scan> scans_;
   base::Instant began_{};

@@ -7,8 +7,6 @@
 
 namespace quorate::quorum {
 
-SweepSchedule::SweepSchedule(const Context& context) : context_(context) {}
-
 void SweepSchedule::want_pass(base::Instant at) {
   next_full_ = std::min(next_full_, at);
   wake_for_next_pass();

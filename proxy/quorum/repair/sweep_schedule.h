@@ -13,7 +13,7 @@ namespace quorate::quorum {
 
 class SweepSchedule {
  public:
-  explicit SweepSchedule(const Context& context);
+  explicit SweepSchedule(const Context& context) : context_(context) {}
 
   /// Requests a full pass at `at`, or after the current rest if that ends later.
   void want_pass(base::Instant at);

@@ -10,13 +10,10 @@
 #include "consensus/base/version.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
-
-class Servers;
-class SweepSchedule;
-class WriteTracker;
 
 struct SlotSweep {
   bool is_in_pass = false;

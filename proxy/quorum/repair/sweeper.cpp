@@ -15,26 +15,6 @@
 
 namespace quorate::quorum {
 
-Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
-                 const WriteTracker& writes, SlotOwnership& slots, SweepSchedule& schedule,
-                 SweepState& sweep_state, CopyErrorTracker& copy_errors, SweepScanner& scanner,
-                 BulkChecker& bulk, AcceptorRequests& requests, const LargeValueCopier& copier,
-                 SlotRewriter& rewriter, UnconfirmedTerms& terms)
-    : context_(context),
-      output_(output),
-      counters_(counters),
-      writes_(writes),
-      slots_(slots),
-      schedule_(schedule),
-      sweep_state_(sweep_state),
-      copy_errors_(copy_errors),
-      scanner_(scanner),
-      bulk_(bulk),
-      requests_(requests),
-      copier_(copier),
-      rewriter_(rewriter),
-      terms_(terms) {}
-
 void Sweeper::on_time() {
   if (schedule_.next_deadline() > context_.now()) return;
   schedule_.clear_deadline();
@@ -54,9 +34,7 @@ void Sweeper::on_answer(const AcceptorRequest& request, const acceptor::Answer* 
   if (request.about == About::kBulk) return bulk_.on_answer(request, answer);
   if (request.about == About::kPurge) return scanner_.on_purge_answer(request, answer);
   --watermarks_;
-  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
-    slots_.note_seen(request.slot, answer->fence_term);
-  }
+  slots_.note_if_stale(request.slot, answer);
   sweep_state_.note_watermark_answer(request.slot, request.backend, is_applied(answer));
   schedule_.wake_now();
 }

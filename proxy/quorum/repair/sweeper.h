@@ -13,27 +13,30 @@
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
 
-class LargeValueCopier;
-class CopyErrorTracker;
-class WriteTracker;
-class SweepScanner;
-class SlotOwnership;
-class SweepState;
-class SweepSchedule;
-class BulkChecker;
-class SlotRewriter;
-class UnconfirmedTerms;
+struct SweeperDependencies {
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  const WriteTracker& writes_;
+  SlotOwnership& slots_;
+  SweepSchedule& schedule_;
+  SweepState& sweep_state_;
+  CopyErrorTracker& copy_errors_;
+  SweepScanner& scanner_;
+  BulkChecker& bulk_;
+  AcceptorRequests& requests_;
+  const LargeValueCopier& copier_;
+  SlotRewriter& rewriter_;
+  UnconfirmedTerms& terms_;
+};
 
-class Sweeper {
+class Sweeper : SweeperDependencies {
  public:
-  Sweeper(const Context& context, Output& output, Counters& counters, const WriteTracker& writes,
-          SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
-          CopyErrorTracker& copy_errors, SweepScanner& scanner, BulkChecker& bulk,
-          AcceptorRequests& requests, const LargeValueCopier& copier, SlotRewriter& rewriter,
-          UnconfirmedTerms& terms);
+  explicit Sweeper(const SweeperDependencies& dependencies) : SweeperDependencies(dependencies) {}
 
   void on_time();
   /// Handles the answer to a kScan, kBulk, kPurge or kWatermark. A pass awaits all its answers.
@@ -52,21 +55,6 @@ class Sweeper {
   /// Asks the group to end the move of each slot whose new replicas have all keys, and to
   /// raise the watermarks of the rewritten slots.
   void report_to_group();
-
-  const Context& context_;
-  Output& output_;
-  Counters& counters_;
-  const WriteTracker& writes_;
-  SlotOwnership& slots_;
-  SweepSchedule& schedule_;
-  SweepState& sweep_state_;
-  CopyErrorTracker& copy_errors_;
-  SweepScanner& scanner_;
-  BulkChecker& bulk_;
-  AcceptorRequests& requests_;
-  const LargeValueCopier& copier_;
-  SlotRewriter& rewriter_;
-  UnconfirmedTerms& terms_;
 
   Stage stage_ = Stage::kResting;
   size_t next_slot_ = 0;     // kWatermarks: an index into the slots of the pass

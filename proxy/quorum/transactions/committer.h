@@ -26,17 +26,20 @@
 
 namespace quorate::quorum {
 
-class Committer {
+struct CommitterDependencies {
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  Steps& steps_;
+  RecordKeyTable& record_keys_;
+  AttemptListener& listener_;
+};
+
+class Committer : CommitterDependencies {
  public:
-  Committer(const Context& context, Output& output, Counters& counters, Operations& operations,
-            Steps& steps, RecordKeyTable& record_keys, AttemptListener& listener)
-      : context_(context),
-        output_(output),
-        counters_(counters),
-        operations_(operations),
-        steps_(steps),
-        record_keys_(record_keys),
-        listener_(listener) {}
+  explicit Committer(const CommitterDependencies& dependencies)
+      : CommitterDependencies(dependencies) {}
 
   void commit(Prepared prepared);
   void on_result(const StepResult& result);
@@ -70,14 +73,6 @@ class Committer {
   void advance(uint64_t number);
   /// Replies to the client if it still waits. An empty `reply` means that the results are lost.
   void answer(const Open& open, std::string_view reply);
-
-  const Context& context_;
-  Output& output_;
-  Counters& counters_;
-  Operations& operations_;
-  Steps& steps_;
-  RecordKeyTable& record_keys_;
-  AttemptListener& listener_;
 
   std::map<uint64_t, Open> open_;
 };

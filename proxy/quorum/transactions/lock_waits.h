@@ -9,24 +9,25 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/transactions/steps.h"
 
 namespace quorate::quorum {
 
-class OwnerRouter;
-class SlotOwnership;
+struct LockWaitsDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  const SlotOwnership& slots_;
+  OwnerRouter& router_;
+  Steps& steps_;
+};
 
-class LockWaits {
+class LockWaits : LockWaitsDependencies {
  public:
-  LockWaits(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-            const SlotOwnership& slots, OwnerRouter& router, Steps& steps)
-      : context_(context),
-        counters_(counters),
-        operations_(operations),
-        timers_(timers),
-        slots_(slots),
-        router_(router),
-        steps_(steps) {}
+  explicit LockWaits(const LockWaitsDependencies& dependencies)
+      : LockWaitsDependencies(dependencies) {}
 
   /// Returns true if the operation now waits until the lock of `holder` has ended.
   bool blocks(Operation& operation, const TransactionId& holder);
@@ -37,15 +38,6 @@ class LockWaits {
   void ask_about(std::string_view key, const TransactionId& holder);
   /// Lets the transaction coordinator finish and release the record, if `key` holds one.
   void ask_about_record(std::string_view key);
-
- private:
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  Timers& timers_;
-  const SlotOwnership& slots_;
-  OwnerRouter& router_;
-  Steps& steps_;
 };
 
 }  // namespace quorate::quorum

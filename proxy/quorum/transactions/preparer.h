@@ -19,28 +19,28 @@
 #include "consensus/base/time.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/transactions/attempt_listener.h"
 #include "proxy/quorum/transactions/committer.h"
 #include "proxy/quorum/transactions/steps.h"
 
 namespace quorate::quorum {
 
-class RecordKeyTable;
-class Servers;
+struct PreparerDependencies {
+  const Context& context_;
+  Output& output_;
+  const Servers& servers_;
+  Steps& steps_;
+  ReplyBudget& reply_budget_;
+  RecordKeyTable& record_keys_;
+  Committer& committer_;
+  AttemptListener& listener_;
+};
 
-class Preparer {
+class Preparer : PreparerDependencies {
  public:
-  Preparer(const Context& context, Output& output, const Servers& servers, Steps& steps,
-           ReplyBudget& reply_budget, RecordKeyTable& record_keys, Committer& committer,
-           AttemptListener& listener)
-      : context_(context),
-        output_(output),
-        servers_(servers),
-        steps_(steps),
-        reply_budget_(reply_budget),
-        record_keys_(record_keys),
-        committer_(committer),
-        listener_(listener) {}
+  explicit Preparer(const PreparerDependencies& dependencies)
+      : PreparerDependencies(dependencies) {}
 
   /// Returns the number of the attempt. With a zero `id` it is a snapshot, which locks nothing.
   /// After `failures` earlier attempts it locks all keys, so that writers cannot starve it.
@@ -73,15 +73,6 @@ class Preparer {
   void conclude(uint64_t number);
   void give_up(uint64_t number);
   void end(uint64_t number, End end, std::string_view reply);
-
-  const Context& context_;
-  Output& output_;
-  const Servers& servers_;
-  Steps& steps_;
-  ReplyBudget& reply_budget_;
-  RecordKeyTable& record_keys_;
-  Committer& committer_;
-  AttemptListener& listener_;
 
   std::map<uint64_t, Attempt> attempts_;
   std::map<uint64_t, size_t> steps_left_;

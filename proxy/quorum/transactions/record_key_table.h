@@ -27,11 +27,10 @@
 #include "consensus/base/version.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/limits.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/transactions/steps.h"
 
 namespace quorate::quorum {
-
-class SlotOwnership;
 
 /// A record key under one term of the transaction coordinator. RecordKeyTable ignores calls with a
 /// term that has ended.

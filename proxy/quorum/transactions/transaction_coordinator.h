@@ -21,29 +21,26 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/parts.h"
 #include "proxy/quorum/transactions/attempt_listener.h"
 #include "proxy/quorum/transactions/key_queues.h"
 
 namespace quorate::quorum {
 
-class RecordKeyTable;
-class Operations;
-class Preparer;
-class OwnerRouter;
-class SlotOwnership;
+struct TransactionCoordinatorDependencies {
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  const SlotOwnership& slots_;
+  OwnerRouter& router_;
+  RecordKeyTable& record_keys_;
+  Preparer& preparer_;
+};
 
-class TransactionCoordinator final : public AttemptListener {
+class TransactionCoordinator final : TransactionCoordinatorDependencies, public AttemptListener {
  public:
-  TransactionCoordinator(const Context& context, Counters& counters, Operations& operations,
-                         const SlotOwnership& slots, OwnerRouter& router,
-                         RecordKeyTable& record_keys, Preparer& preparer)
-      : context_(context),
-        counters_(counters),
-        operations_(operations),
-        slots_(slots),
-        router_(router),
-        record_keys_(record_keys),
-        preparer_(preparer) {}
+  explicit TransactionCoordinator(const TransactionCoordinatorDependencies& dependencies)
+      : TransactionCoordinatorDependencies(dependencies) {}
 
   /// Starts the command at the proxy that has received it: as a snapshot, or by routing it.
   void start(Operation& command);
@@ -79,14 +76,6 @@ class TransactionCoordinator final : public AttemptListener {
   void leave_queues(Command& command);
   /// Returns the command's operation.
   Operation& remove(Command& command);
-
-  const Context& context_;
-  Counters& counters_;
-  Operations& operations_;
-  const SlotOwnership& slots_;
-  OwnerRouter& router_;
-  RecordKeyTable& record_keys_;
-  Preparer& preparer_;
 
   std::map<uint32_t, Command> commands_;  // by the index of the operation
   KeyQueues queues_;

@@ -12,11 +12,11 @@ TwoPhaseCommit::TwoPhaseCommit(const Context& context, Output& output, Counters&
       steps_(context, operations, timers),
       reply_budget_(context.options().value_bytes),
       record_keys_(context, slots, steps_),
-      lock_waits_(context, counters, operations, timers, slots, router, steps_),
-      coordinator_(context, counters, operations, slots, router, record_keys_, preparer_),
-      committer_(context, output, counters, operations, steps_, record_keys_, coordinator_),
-      preparer_(context, output, servers, steps_, reply_budget_, record_keys_, committer_,
-                coordinator_) {}
+      lock_waits_({context, counters, operations, timers, slots, router, steps_}),
+      coordinator_({context, counters, operations, slots, router, record_keys_, preparer_}),
+      committer_({context, output, counters, operations, steps_, record_keys_, coordinator_}),
+      preparer_({context, output, servers, steps_, reply_budget_, record_keys_, committer_,
+                 coordinator_}) {}
 
 bool TwoPhaseCommit::execute(Operation& operation) {
   const Step& step = operation.command.step();

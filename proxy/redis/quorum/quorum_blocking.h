@@ -29,16 +29,19 @@
 
 namespace quorate::redis {
 
-class QuorumBlocking {
+struct QuorumBlockingDependencies {
+  Core& relay_;
+  KeyWaiters& waiters_;
+  QuorumDriver& quorum_driver_;
+  BlockingRounds& rounds_;
+  KeySearch& search_;
+  OwnReplies& replies_;
+};
+
+class QuorumBlocking : QuorumBlockingDependencies {
  public:
-  QuorumBlocking(Core& relay, KeyWaiters& waiters, QuorumDriver& quorum_driver,
-                 BlockingRounds& rounds, KeySearch& search, OwnReplies& replies)
-      : relay_(relay),
-        waiters_(waiters),
-        quorum_driver_(quorum_driver),
-        rounds_(rounds),
-        search_(search),
-        replies_(replies) {}
+  explicit QuorumBlocking(const QuorumBlockingDependencies& dependencies)
+      : QuorumBlockingDependencies(dependencies) {}
 
   DispatchResult block(const Command& command);
   /// Starts the next try of session.blocked if it is due, or ends the command.
@@ -58,12 +61,6 @@ class QuorumBlocking {
   /// Returns false if the client is still there. Otherwise ends the command and closes the session.
   bool end_if_left(Session& session);
 
-  Core& relay_;
-  KeyWaiters& waiters_;
-  QuorumDriver& quorum_driver_;
-  BlockingRounds& rounds_;
-  KeySearch& search_;
-  OwnReplies& replies_;
   QuorumCommand quorum_command_;  // reused for each command
 };
 

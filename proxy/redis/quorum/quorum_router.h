@@ -13,22 +13,7 @@
 
 namespace quorate::redis {
 
-class QuorumRouter {
- public:
-  QuorumRouter(Core& relay, OwnReplies& replies, QuorumDataCommands& quorum_commands,
-               QuorumTransactions& quorum_transactions, QuorumScripts& quorum_scripts,
-               QuorumBlocking& quorum_blocking, Router& router)
-      : relay_(relay),
-        replies_(replies),
-        quorum_commands_(quorum_commands),
-        quorum_transactions_(quorum_transactions),
-        quorum_scripts_(quorum_scripts),
-        quorum_blocking_(quorum_blocking),
-        router_(router) {}
-
-  DispatchResult route(const Command& command);
-
- private:
+struct QuorumRouterDependencies {
   Core& relay_;
   OwnReplies& replies_;
   QuorumDataCommands& quorum_commands_;
@@ -36,6 +21,14 @@ class QuorumRouter {
   QuorumScripts& quorum_scripts_;
   QuorumBlocking& quorum_blocking_;
   Router& router_;
+};
+
+class QuorumRouter : QuorumRouterDependencies {
+ public:
+  explicit QuorumRouter(const QuorumRouterDependencies& dependencies)
+      : QuorumRouterDependencies(dependencies) {}
+
+  DispatchResult route(const Command& command);
 };
 
 }  // namespace quorate::redis

@@ -16,16 +16,19 @@
 
 namespace quorate::redis {
 
-class QuorumScripts final : private session::ReplyHandler {
+struct QuorumScriptsDependencies {
+  Core& relay_;
+  QuorumDriver& quorum_driver_;
+  OwnReplies& replies_;
+  Scripts& scripts_;
+  QuorumDataCommands& quorum_commands_;
+  ScriptGate& gate_;
+};
+
+class QuorumScripts final : QuorumScriptsDependencies, private session::ReplyHandler {
  public:
-  QuorumScripts(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies, Scripts& scripts,
-                QuorumDataCommands& quorum_commands, ScriptGate& gate)
-      : relay_(relay),
-        quorum_driver_(quorum_driver),
-        replies_(replies),
-        scripts_(scripts),
-        quorum_commands_(quorum_commands),
-        gate_(gate) {}
+  explicit QuorumScripts(const QuorumScriptsDependencies& dependencies)
+      : QuorumScriptsDependencies(dependencies) {}
 
   /// Returns nothing if the command is not a script command of this class. Otherwise runs the
   /// command.
@@ -43,12 +46,6 @@ class QuorumScripts final : private session::ReplyHandler {
     return "-ERR the script was executed, but the proxy has no room for its reply\r\n";
   }
 
-  Core& relay_;
-  QuorumDriver& quorum_driver_;
-  OwnReplies& replies_;
-  Scripts& scripts_;
-  QuorumDataCommands& quorum_commands_;
-  ScriptGate& gate_;
   QuorumCommand quorum_command_;  // reused for each command
   std::string text_;              // scratch buffer
 };

@@ -18,16 +18,19 @@
 
 namespace quorate::redis {
 
-class QuorumTransactions {
+struct QuorumTransactionsDependencies {
+  Core& relay_;
+  QuorumDriver& quorum_driver_;
+  OwnReplies& replies_;
+  PausedWrites& paused_writes_;
+  LocalCommands& local_;
+  ExecReplies& exec_replies_;
+};
+
+class QuorumTransactions : QuorumTransactionsDependencies {
  public:
-  QuorumTransactions(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies,
-                     PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies)
-      : relay_(relay),
-        quorum_driver_(quorum_driver),
-        replies_(replies),
-        paused_writes_(paused_writes),
-        local_(local),
-        exec_replies_(exec_replies) {}
+  explicit QuorumTransactions(const QuorumTransactionsDependencies& dependencies)
+      : QuorumTransactionsDependencies(dependencies) {}
 
   /// Returns nothing if the command is no part of a transaction. Otherwise runs or queues the
   /// command.
@@ -43,13 +46,6 @@ class QuorumTransactions {
   DispatchResult exec(Session& session);
   /// Submits a transaction whose reply the proxy must complete. EXEC is then dispatched again.
   DispatchResult exec_with_own(Session& session);
-
-  Core& relay_;
-  QuorumDriver& quorum_driver_;
-  OwnReplies& replies_;
-  PausedWrites& paused_writes_;
-  LocalCommands& local_;
-  ExecReplies& exec_replies_;
 };
 
 }  // namespace quorate::redis

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "proxy/quorum/bulk_list.h"
+#include "proxy/quorum/acceptor_requests.h"
 #include "tests/simulation/quorum/world.h"
 
 namespace quorate::quorum_simulation {
