@@ -13,59 +13,7 @@ constexpr std::string_view kNotServed =
 
 }  // namespace
 
-Coordinator::Coordinator(const Options& options)
-    : context_(options),
-      operations_(context_, output_, counters_, *this),
-      timers_(context_, operations_),
-      requests_(context_, output_, writes_),
-      servers_(context_),
-      peers_(context_),
-      slots_({context_, output_, counters_, requests_, *this}),
-      handover_({context_, output_, operations_, servers_, peers_, slots_, transactions_}),
-      router_(
-          {context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this}),
-      transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
-      schedule_(context_),
-      sweep_state_(context_, servers_, slots_, schedule_),
-      copy_errors_({context_, counters_, operations_, servers_, sweep_state_}),
-      validator_({context_, output_, slots_, sweep_state_, suspects_}),
-      writes_(slots_, sweep_state_),
-      tombstones_({context_, counters_, operations_, requests_, servers_, slots_, schedule_,
-                   sweep_state_, writes_}),
-      expirer_({context_, operations_, timers_, slots_, schedule_, transactions_.lock_waits()}),
-      checks_(context_, operations_, schedule_, sweep_state_),
-      bulk_({context_, counters_, requests_, servers_, schedule_, sweep_state_, checks_, expirer_,
-             tombstones_, copy_errors_}),
-      scanner_({context_, counters_, requests_, slots_, schedule_, sweep_state_, bulk_, checks_}),
-      terms_(context_, slots_, suspects_),
-      evidence_({context_, servers_, slots_, schedule_, sweep_state_, writes_, suspects_}),
-      byzantine_validator_(context_, operations_, terms_, evidence_),
-      rewriter_({context_, output_, requests_, slots_, schedule_, sweep_state_}),
-      direct_reader_(
-          {context_, counters_, operations_, timers_, requests_, servers_, slots_, router_}),
-      copier_({context_, counters_, operations_, requests_, slots_, checks_, proposer_}),
-      sender_({context_, counters_, requests_, servers_, copier_}),
-      repairer_({operations_, slots_, checks_, copier_, sender_, proposer_, owner_reader_}),
-      proposer_({context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_,
-                 writes_}),
-      reconciler_({context_, counters_, operations_, timers_, servers_, copy_errors_, suspects_,
-                   proposer_}),
-      checker_({context_, counters_, operations_, timers_, servers_, slots_, router_, sweep_state_,
-                checks_, tombstones_, copier_, proposer_, reconciler_, transactions_.lock_waits(),
-                copy_errors_, expirer_, requests_, rewriter_}),
-      owner_reader_({context_, counters_, operations_, timers_, requests_, servers_, slots_,
-                     proposer_, reconciler_, checker_, executor_, transactions_.lock_waits(),
-                     evidence_}),
-      executor_({context_, output_, counters_, operations_, servers_, slots_, router_, copy_errors_,
-                 repairer_, proposer_, owner_reader_, transactions_.lock_waits(), expirer_,
-                 tombstones_}),
-      sweeper_({context_, output_, counters_, writes_, slots_, schedule_, sweep_state_,
-                copy_errors_, scanner_, bulk_, requests_, copier_, rewriter_, terms_}),
-      scheduler_({counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
-                  proposer_, checker_, owner_reader_, transactions_, terms_}),
-      dispatcher_({context_, counters_, operations_, requests_, servers_, slots_, copy_errors_,
-                   validator_, byzantine_validator_, direct_reader_, copier_, sender_, proposer_,
-                   owner_reader_, sweeper_, writes_, tombstones_}) {
+Coordinator::Coordinator(const Options& options) : context_(options) {
   ASSERT(options.workers > 0 && options.worker < options.workers);
 }
 

@@ -155,54 +155,74 @@ class Coordinator final : private Operations::Listener,
   Counters counters_;
 
   // Ownership and routing. These parts reach the parts below only through their listeners.
-  Operations operations_;
-  Timers timers_;
-  AcceptorRequests requests_;
-  Servers servers_;
-  Peers peers_;
-  SlotOwnership slots_;
-  SlotHandover handover_;
-  OwnerRouter router_;
+  Operations operations_{context_, output_, counters_, *this};
+  Timers timers_{context_, operations_};
+  AcceptorRequests requests_{context_, output_, writes_};
+  Servers servers_{context_};
+  Peers peers_{context_};
+  SlotOwnership slots_{{context_, output_, counters_, requests_, *this}};
+  SlotHandover handover_{{context_, output_, operations_, servers_, peers_, slots_, transactions_}};
+  OwnerRouter router_{
+      {context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this}};
 
   // Commands of several keys. Their steps are operations like all others.
-  TwoPhaseCommit transactions_;
+  TwoPhaseCommit transactions_{context_, output_,  counters_, operations_,
+                               timers_,  servers_, slots_,    router_};
 
   // The condition of the replicas.
-  SweepSchedule schedule_;
-  SweepState sweep_state_;
-  CopyErrorTracker copy_errors_;
+  SweepSchedule schedule_{context_};
+  SweepState sweep_state_{context_, servers_, slots_, schedule_};
+  CopyErrorTracker copy_errors_{{context_, counters_, operations_, servers_, sweep_state_}};
   SuspectServers suspects_;
-  ReplyValidator validator_;
+  ReplyValidator validator_{{context_, output_, slots_, sweep_state_, suspects_}};
 
   // Garbage collection, and the keys of a sweep.
-  WriteTracker writes_;
-  Tombstones tombstones_;
-  Expirer expirer_;
-  CheckQueue checks_;
-  BulkChecker bulk_;
-  SweepScanner scanner_;
+  WriteTracker writes_{slots_, sweep_state_};
+  Tombstones tombstones_{{context_, counters_, operations_, requests_, servers_, slots_, schedule_,
+                          sweep_state_, writes_}};
+  Expirer expirer_{{context_, operations_, timers_, slots_, schedule_, transactions_.lock_waits()}};
+  CheckQueue checks_{context_, operations_, schedule_, sweep_state_};
+  BulkChecker bulk_{{context_, counters_, requests_, servers_, schedule_, sweep_state_, checks_,
+                     expirer_, tombstones_, copy_errors_}};
+  SweepScanner scanner_{
+      {context_, counters_, requests_, slots_, schedule_, sweep_state_, bulk_, checks_}};
 
   // These parts rest unless the pool is byzantine.
-  UnconfirmedTerms terms_;
-  Evidence evidence_;
-  ByzantineValidator byzantine_validator_;
-  SlotRewriter rewriter_;
+  UnconfirmedTerms terms_{context_, slots_, suspects_};
+  Evidence evidence_{{context_, servers_, slots_, schedule_, sweep_state_, writes_, suspects_}};
+  ByzantineValidator byzantine_validator_{context_, operations_, terms_, evidence_};
+  SlotRewriter rewriter_{{context_, output_, requests_, slots_, schedule_, sweep_state_}};
 
   // The steps of an operation. They pass the operation to each other (executor.h).
-  DirectReader direct_reader_;
-  LargeValueCopier copier_;
-  ProposalSender sender_;
-  Repairer repairer_;
-  Proposer proposer_;
-  Reconciler reconciler_;
-  KeyChecker checker_;
-  OwnerReader owner_reader_;
-  Executor executor_;
+  DirectReader direct_reader_{
+      {context_, counters_, operations_, timers_, requests_, servers_, slots_, router_}};
+  LargeValueCopier copier_{
+      {context_, counters_, operations_, requests_, slots_, checks_, proposer_}};
+  ProposalSender sender_{{context_, counters_, requests_, servers_, copier_}};
+  Repairer repairer_{{operations_, slots_, checks_, copier_, sender_, proposer_, owner_reader_}};
+  Proposer proposer_{
+      {context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_, writes_}};
+  Reconciler reconciler_{
+      {context_, counters_, operations_, timers_, servers_, copy_errors_, suspects_, proposer_}};
+  KeyChecker checker_{{context_, counters_, operations_, timers_, servers_, slots_, router_,
+                       sweep_state_, checks_, tombstones_, copier_, proposer_, reconciler_,
+                       transactions_.lock_waits(), copy_errors_, expirer_, requests_, rewriter_}};
+  OwnerReader owner_reader_{{context_, counters_, operations_, timers_, requests_, servers_, slots_,
+                             proposer_, reconciler_, checker_, executor_,
+                             transactions_.lock_waits(), evidence_}};
+  Executor executor_{{context_, output_, counters_, operations_, servers_, slots_, router_,
+                      copy_errors_, repairer_, proposer_, owner_reader_, transactions_.lock_waits(),
+                      expirer_, tombstones_}};
 
   // The parts that turn time and answers into steps.
-  Sweeper sweeper_;
-  Scheduler scheduler_;
-  AnswerDispatcher dispatcher_;
+  Sweeper sweeper_{{context_, output_, counters_, writes_, slots_, schedule_, sweep_state_,
+                    copy_errors_, scanner_, bulk_, requests_, copier_, rewriter_, terms_}};
+  Scheduler scheduler_{{counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
+                        proposer_, checker_, owner_reader_, transactions_, terms_}};
+  AnswerDispatcher dispatcher_{{context_, counters_, operations_, requests_, servers_, slots_,
+                                copy_errors_, validator_, byzantine_validator_, direct_reader_,
+                                copier_, sender_, proposer_, owner_reader_, sweeper_, writes_,
+                                tombstones_}};
 };
 
 }  // namespace quorate::quorum

@@ -5,7 +5,6 @@
 
 #include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/write_plan.h"
-#include "consensus/base/version.h"
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/key_table.h"

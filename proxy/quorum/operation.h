@@ -164,18 +164,10 @@ struct Operation {
   }
 
   ReplicaMask voted(Vote::Kind kind) const {
-    unsigned mask = 0;
-    for (uint8_t i = 0; i < set.count; ++i) {
-      if (votes[i].kind == kind) mask |= 1u << i;
-    }
-    return static_cast<ReplicaMask>(mask);
+    return set.where([&](uint8_t i) { return votes[i].kind == kind; });
   }
   ReplicaMask outstanding() const {
-    unsigned mask = 0;
-    for (uint8_t i = 0; i < set.count; ++i) {
-      if (votes[i].is_outstanding) mask |= 1u << i;
-    }
-    return static_cast<ReplicaMask>(mask);
+    return set.where([&](uint8_t i) { return votes[i].is_outstanding; });
   }
   /// Returns the replicas that need the whole state or a new version before they can accept.
   ReplicaMask behind() const {

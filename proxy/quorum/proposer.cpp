@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <bit>
 #include <string>
-#include <string_view>
 
 #include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/script_effects.h"
@@ -40,15 +39,11 @@ ReplicaMask full_quorum(const Operation& operation) {
   const Proposal& proposal = operation.proposal;
   if (proposal.is_repeated || proposal.copied_to != 0 || operation.attempt.damage.torn != 0)
     return 0;
-  unsigned full = full_replicas(operation);
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if (operation.votes[i].may_have_accepted && !mutated(Mutation::kWithdrawThoughMissing)) {
-      full &= ~(1u << i);
-    }
-  }
-  return operation.set.is_read_quorum(static_cast<ReplicaMask>(full))
-             ? static_cast<ReplicaMask>(full)
-             : 0;
+  const ReplicaMask in_doubt = operation.set.where([&](uint8_t i) {
+    return operation.votes[i].may_have_accepted && !mutated(Mutation::kWithdrawThoughMissing);
+  });
+  const auto full = static_cast<ReplicaMask>(full_replicas(operation) & ~in_doubt);
+  return operation.set.is_read_quorum(full) ? full : ReplicaMask{};
 }
 
 /// Returns false if the proposal only repeats an earlier state under a new version. The answers

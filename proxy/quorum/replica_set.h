@@ -40,6 +40,15 @@ struct ReplicaSet {
   ReplicaSet(const cluster::ReplicaTable& table, uint16_t slot) { assign(table, slot); }
 
   ReplicaMask all() const { return static_cast<ReplicaMask>((1u << count) - 1); }
+  /// Returns the replicas for whose index `test` returns true.
+  template <class Test>
+  ReplicaMask where(Test test) const {
+    unsigned mask = 0;
+    for (uint8_t i = 0; i < count; ++i) {
+      if (test(i)) mask |= 1u << i;
+    }
+    return static_cast<ReplicaMask>(mask);
+  }
   /// Returns the backend's bit, or 0 if the backend is not in the set.
   ReplicaMask mask_of(cluster::BackendSerial backend) const {
     for (uint8_t i = 0; i < count; ++i) {

@@ -60,11 +60,7 @@ bool Servers::seems_without_quorum(uint16_t slot) const {
 }
 
 ReplicaMask Servers::silent_of(const ReplicaSet& set) const {
-  ReplicaMask silent = 0;
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (silent_since_.contains(set.replicas[i].serial)) silent |= bit_of(i);
-  }
-  return silent;
+  return set.where([&](uint8_t i) { return silent_since_.contains(set.replicas[i].serial); });
 }
 
 uint32_t Servers::release_of(const ReplicaSet::Replica& replica) const {

@@ -21,7 +21,6 @@
 // A differential test compares the scripts with the simulator's model.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>

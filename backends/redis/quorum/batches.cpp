@@ -2,7 +2,6 @@
 #include "backends/redis/quorum/batches.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <functional>
 #include <utility>

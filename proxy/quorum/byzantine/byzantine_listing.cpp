@@ -52,7 +52,7 @@ size_t bytes_of_name(std::string_view name) { return sizeof(std::string) + name.
 
 ByzantineListing::ByzantineListing(Wanted wanted,
                                    std::shared_ptr<const cluster::ReplicaTable> table)
-    : wanted_(std::move(wanted)), now_(std::move(table)) {
+    : AbstractListing(std::move(wanted), std::move(table)) {
   ASSERT(wanted_.kind != Kind::kRandomKey);
   if (first_bucket_ < kBuckets) {
     begin();

@@ -26,7 +26,6 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/wire/glob.h"
 #include "proxy/quorum/reads/listing.h"
 
 namespace quorate::quorum {
@@ -38,12 +37,10 @@ class ByzantineListing final : public AbstractListing {
   /// REQUIRES: `wanted` is no kRandomKey.
   ByzantineListing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table);
 
-  void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) override { now_ = table; }
   void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) override;
   void on_type(uint32_t tag, std::string_view reply) override;
 
   size_t remembered() const override;
-  size_t held_bytes() const override { return held_bytes_; }
   void give_up() override;
 
   bool is_done() const override { return stage_ == Stage::kDone; }
@@ -74,19 +71,14 @@ class ByzantineListing final : public AbstractListing {
   void begin_next_page();
   void end(std::string_view error);
 
-  const Wanted wanted_;
   std::shared_ptr<const cluster::ReplicaTable> table_;  // when the servers began their lists
-  std::shared_ptr<const cluster::ReplicaTable> now_;
   Stage stage_ = Stage::kListing;
-  std::string error_;
   uint32_t attempts_ = 0;
   uint32_t earlier_attempts_ = 0;  // kFlush: those of the earlier pages
   std::vector<Server> servers_;    // by BackendIndex
   uint64_t first_bucket_ = wanted_.cursor;
   uint32_t end_bucket_ = kBuckets;
   std::array<Names, kBuckets> buckets_;
-  wire::GlobBudget glob_;
-  size_t held_bytes_ = 0;
 
   struct Candidate {
     std::string name;

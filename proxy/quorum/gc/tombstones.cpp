@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "consensus/base/release.h"
-#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"

@@ -1,7 +1,5 @@
 #include "proxy/quorum/ownership/slot_handover.h"
 
-#include <algorithm>
-
 #include "consensus/cluster/record_keys.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/limits.h"

@@ -13,17 +13,13 @@ namespace quorate::quorum {
 namespace {
 
 bool same_replicas(const ReplicaSet& a, const ReplicaSet& b) {
-  if (a.configuration != b.configuration || a.count != b.count || a.current != b.current ||
-      a.next != b.next || a.needed != b.needed || a.needed_next != b.needed_next) {
-    return false;
-  }
-  for (uint8_t i = 0; i < a.count; ++i) {
-    if (a.replicas[i].serial != b.replicas[i].serial ||
-        a.replicas[i].incarnation != b.replicas[i].incarnation) {
-      return false;
-    }
-  }
-  return true;
+  const auto differs = [&](uint8_t i) {
+    return a.replicas[i].serial != b.replicas[i].serial ||
+           a.replicas[i].incarnation != b.replicas[i].incarnation;
+  };
+  return a.configuration == b.configuration && a.count == b.count && a.current == b.current &&
+         a.next == b.next && a.needed == b.needed && a.needed_next == b.needed_next &&
+         a.where(differs) == 0;
 }
 
 /// Like operator==, but skips the unused entries. Each new table is compared slot by slot.

@@ -1,7 +1,5 @@
 #include "proxy/quorum/reads/agreement.h"
 
-#include <algorithm>
-
 #include "consensus/base/version.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/reads/newest.h"

@@ -6,7 +6,6 @@
 #include "backends/redis/quorum/command_reply.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"

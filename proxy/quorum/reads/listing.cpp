@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "backends/redis/quorum/lock_mark.h"
-#include "backends/wire/glob.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/text.h"
@@ -108,9 +107,8 @@ std::optional<std::string> Listing::parse(std::span<const std::string_view> argu
 
 Listing::Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table,
                  const Answers& answers, int64_t now_ms, uint64_t seed)
-    : wanted_(std::move(wanted)),
-      table_(std::move(table)),
-      now_(table_),
+    : AbstractListing(std::move(wanted), std::move(table)),
+      table_(now_),
       layout_(layout_of(*table_)),
       now_ms_(now_ms),
       random_(seed) {

@@ -73,7 +73,7 @@ class AbstractListing {
   virtual ~AbstractListing() = default;
 
   /// Notes the pool's current table.
-  virtual void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) = 0;
+  void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) { now_ = table; }
   /// Returns the requests that the caller must send now.
   std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
   /// `answer` is nullptr if the request was lost.
@@ -85,7 +85,7 @@ class AbstractListing {
   /// Returns the number of keys that the listing holds in memory.
   virtual size_t remembered() const = 0;
   /// Returns the approximate size of these keys.
-  virtual size_t held_bytes() const = 0;
+  size_t held_bytes() const { return held_bytes_; }
   /// Ends the listing with an error, because the worker's listings hold too many keys.
   virtual void give_up() = 0;
 
@@ -97,6 +97,14 @@ class AbstractListing {
   static constexpr std::string_view kNoMemoryForFlush =
       "TRYAGAIN the proxy has no memory for the names of the keys";
 
+  AbstractListing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table)
+      : wanted_(std::move(wanted)), now_(std::move(table)) {}
+
+  const Wanted wanted_;
+  std::shared_ptr<const cluster::ReplicaTable> now_;
+  std::string error_;
+  size_t held_bytes_ = 0;
+  wire::GlobBudget glob_;
   std::vector<Asked> asked_;
   std::vector<Unconfirmed> unconfirmed_;
 };
@@ -115,12 +123,10 @@ class Listing final : public AbstractListing {
   Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table, const Answers& answers,
           int64_t now_ms, uint64_t seed);
 
-  void adopt(const std::shared_ptr<const cluster::ReplicaTable>& table) override { now_ = table; }
   void on_answer(uint32_t tag, const redis::acceptor::Answer* answer) override;
   void on_type(uint32_t tag, std::string_view reply) override;
 
   size_t remembered() const override { return known_.size(); }
-  size_t held_bytes() const override { return held_bytes_; }
   void give_up() override;
 
   bool is_done() const override { return is_done_; }
@@ -152,14 +158,11 @@ class Listing final : public AbstractListing {
   cluster::BackendIndex server_from(size_t index) const;
   uint64_t cursor() const;
 
-  const Wanted wanted_;
   std::shared_ptr<const cluster::ReplicaTable> table_;  // when the scan began
-  std::shared_ptr<const cluster::ReplicaTable> now_;
-  uint64_t layout_;  ///< layout_of(*table_)
+  uint64_t layout_;                                     ///< layout_of(*table_)
   const int64_t now_ms_;
   base::Random random_;
   bool is_done_ = false;
-  std::string error_;
   cluster::BackendIndex server_ = kNone;  // the current server; kNone after the last server
   cluster::BackendIndex passed_over_ = kNone;
   std::string place_ = "0";
@@ -181,8 +184,6 @@ class Listing final : public AbstractListing {
   void append_scan_reply(std::string& out) const;
 
   std::vector<Listed> listed_;  // kScan, kRandomKey
-  size_t held_bytes_ = 0;
-  wire::GlobBudget glob_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::map<std::string, Known> known_;  // kKeys, kSize
 };

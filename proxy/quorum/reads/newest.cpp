@@ -25,12 +25,9 @@ bool contradicts(const Vote& other, const Vote& held) {
 /// Returns the replicas that have been read and whose vote passes `test(vote, held)`.
 ReplicaMask readers_that(bool (*test)(const Vote&, const Vote&), const Vote& held,
                          const Operation& operation) {
-  unsigned mask = 0;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const Vote& vote = operation.votes[i];
-    if (vote.kind == Vote::Kind::kRead && test(vote, held)) mask |= 1u << i;
-  }
-  return static_cast<ReplicaMask>(mask);
+  return operation.set.where([&](uint8_t i) {
+    return operation.votes[i].kind == Vote::Kind::kRead && test(operation.votes[i], held);
+  });
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 #include <bit>
 #include <utility>
 
-#include "backends/redis/quorum/lock_mark.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/cluster/record_keys.h"
 #include "proxy/quorum/gc/expirer.h"
@@ -98,11 +97,7 @@ void BulkChecker::begin_batch() {
 }
 
 ReplicaMask BulkChecker::answering_of(const ReplicaSet& set) const {
-  ReplicaMask answering = 0;
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (!sweep_state_.has_failed(set.replicas[i].serial)) answering |= bit_of(i);
-  }
-  return answering;
+  return set.where([&](uint8_t i) { return !sweep_state_.has_failed(set.replicas[i].serial); });
 }
 
 BulkList& BulkChecker::add_item(Requests& requests, Entry& entry, uint8_t replica) {

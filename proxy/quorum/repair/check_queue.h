@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <deque>
 #include <string>
-#include <string_view>
 
 #include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/context.h"

@@ -31,12 +31,9 @@ void KeyChecker::start(Operation& operation) {
 
 void KeyChecker::judge(Operation& operation) {
   if (slots_.is_term_over(operation)) return operations_.finish(operation);
-  unsigned awaited = 0;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const bool is_awaited =
-        operation.votes[i].is_outstanding && !servers_.is_avoided(operation.set.replicas[i]);
-    if (is_awaited) awaited |= 1u << i;
-  }
+  const ReplicaMask awaited = operation.set.where([&](uint8_t i) {
+    return operation.votes[i].is_outstanding && !servers_.is_avoided(operation.set.replicas[i]);
+  });
   const ReplicaMask read = operation.voted(Vote::Kind::kRead);
   const bool is_enough = operation.set.is_read_quorum(read);
   if (awaited != 0 && operation.as<OwnerReading>().waits_for_slow) {

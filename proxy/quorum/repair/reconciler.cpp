@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstdint>
 
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/version.h"
@@ -58,14 +57,11 @@ void Reconciler::reconcile(Operation& operation) {
     operation.state.payload = wire::text_of_bulk(operation.read_reply).value_or("");
     return proposer_.propose_full(operation, Purpose::kReconcile);
   }
-  unsigned behind = 0;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const Vote& other = operation.votes[i];
-    if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
-  }
+  const ReplicaMask behind = operation.set.where([&](uint8_t i) {
+    return operation.votes[i].kind == Vote::Kind::kRead && !hold_the_same(operation.votes[i], vote);
+  });
   operation.state.recorded = mark;
-  proposer_.propose_rewrite(operation, vote.version, static_cast<ReplicaMask>(behind),
-                            Purpose::kReconcile);
+  proposer_.propose_rewrite(operation, vote.version, behind, Purpose::kReconcile);
 }
 
 std::string Reconciler::mark_to_keep(const Operation& operation, uint8_t newest) const {
@@ -91,10 +87,9 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     if (vote.kind != Vote::Kind::kRead || is_torn(i)) continue;
     newest_whole = std::max(newest_whole, vote.effective_version());
   }
-  ReplicaMask ahead = 0;  // torn replicas that are newer than every whole copy
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (is_torn(i) && operation.votes[i].version > newest_whole) ahead |= bit_of(i);
-  }
+  // The torn replicas that are newer than every whole copy.
+  const ReplicaMask ahead =
+      set.where([&](uint8_t i) { return is_torn(i) && operation.votes[i].version > newest_whole; });
   const bool may_be_elsewhere =
       read != set.all() ||
       std::ranges::any_of(context_.table().slot(operation.key->slot).replica_set.all(),

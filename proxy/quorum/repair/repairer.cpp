@@ -2,7 +2,6 @@
 
 #include <cstdint>
 
-#include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposal_sender.h"

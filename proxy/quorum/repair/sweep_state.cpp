@@ -166,15 +166,12 @@ bool SweepState::is_urgent(uint16_t slot) const {
 }
 
 ReplicaMask SweepState::new_replicas_of(const ReplicaSet& set) const {
-  auto new_replicas = static_cast<ReplicaMask>(set.next & ~set.current);
-  for (uint8_t i = 0; i < set.count; ++i) {
-    // A draining backend is not awaited, so an operator can remove a backend that cannot be filled.
-    if (context_.table().backends()[set.replicas[i].index].state ==
-        cluster::BackendState::kDraining) {
-      new_replicas = static_cast<ReplicaMask>(new_replicas & ~(1u << i));
-    }
-  }
-  return new_replicas;
+  // A draining backend is not awaited, so an operator can remove a backend that cannot be filled.
+  const ReplicaMask draining = set.where([&](uint8_t i) {
+    return context_.table().backends()[set.replicas[i].index].state ==
+           cluster::BackendState::kDraining;
+  });
+  return static_cast<ReplicaMask>(set.next & ~set.current & ~draining);
 }
 
 }  // namespace quorate::quorum

@@ -3,7 +3,6 @@
 #include <cstdint>
 
 #include "backends/redis/quorum/command_reply.h"
-#include "backends/redis/quorum/write_plan.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/quorum/mutation.h"

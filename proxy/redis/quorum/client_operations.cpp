@@ -1,7 +1,5 @@
 #include "proxy/redis/quorum/client_operations.h"
 
-#include <optional>
-
 #include "backends/redis/quorum/command_reply.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"

@@ -1,7 +1,5 @@
 #include "proxy/redis/quorum/operation_budget.h"
 
-#include <algorithm>
-
 #include "consensus/base/error.h"
 
 namespace quorate::redis {

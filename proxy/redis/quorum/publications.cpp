@@ -3,7 +3,6 @@
 #include "backends/redis/quorum/script_effects.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/quorum/limits.h"
-#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {

@@ -1,8 +1,6 @@
 #include "proxy/redis/quorum/quorum_scripts.h"
 
 #include <memory>
-#include <span>
-#include <string>
 #include <string_view>
 #include <utility>
 

@@ -4,7 +4,6 @@
 
 #include "backends/link/error_replies.h"
 #include "backends/wire/known_forms.h"
-#include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/redis/quorum/command_reply.h"
 #include "proxy/redis/pushes/replica_broadcasts.h"
 
 namespace quorate::redis {
