@@ -24,6 +24,16 @@ std::string_view Info::operator[](std::string_view name) const {
 
 uint64_t Info::number(std::string_view name) const { return info_number((*this)[name]); }
 
+std::map<uint32_t, uint64_t> Info::databases() const {
+  std::map<uint32_t, uint64_t> found;
+  for (const auto& [name, value] : fields_) {  // db0:keys=2,expires=0,avg_ttl=0
+    if (!name.starts_with("db")) continue;
+    const auto database = base::parse_integer<uint32_t>(name.substr(2));
+    if (database) found[*database] = info_number(info_attribute(value, "keys"));
+  }
+  return found;
+}
+
 uint64_t Info::keys() const {
   uint64_t sum = 0;
   for (const auto& [name, value] : fields_) {

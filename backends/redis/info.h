@@ -28,6 +28,8 @@ class Info {
   const Fields& fields() const { return fields_; }
   /// Returns the values of all fields with the name "module".
   const std::vector<std::string_view>& modules() const { return modules_; }
+  /// Returns the databases that have keys, each with their number.
+  std::map<uint32_t, uint64_t> databases() const;
   /// Returns the number of keys in all databases.
   uint64_t keys() const;
 

@@ -143,19 +143,19 @@ std::optional<std::vector<std::string>> unknown_writes_in(std::string_view reply
   return unknown;
 }
 
-bool is_unknown(std::string_view reply) { return reply.starts_with("-ERR unknown"); }
+bool is_unknown(std::string_view reply) { return wire::is_error(reply, "ERR unknown"); }
 bool is_refused(std::string_view reply) {
-  return is_unknown(reply) || reply.starts_with("-NOPERM");
+  return is_unknown(reply) || wire::is_error(reply, "NOPERM");
 }
 
 std::string error_in(std::string_view reply) {
-  return without_arguments(reply.substr(1, reply.find('\r') - 1));
+  return without_arguments(wire::tree_of(reply).summary());
 }
 
 }  // namespace
 
 std::optional<std::string> refusal_of_trial(std::string_view reply) {
-  if (reply.starts_with('+')) return std::nullopt;
+  if (wire::tree_of(reply).is_ok()) return std::nullopt;
   return "refuses MULTI (" + error_in(reply) + ")";
 }
 
@@ -184,7 +184,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
-    if (is_quorum(mode) && reply.starts_with("-NOREPLICAS"))
+    if (is_quorum(mode) && wire::is_error(reply, "NOREPLICAS"))
       found.refusal = base::text_of(base::ErrorKind::kNeedsReplicas);
     if (!(requirements[i].purpose == kForExpiry ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
@@ -239,7 +239,7 @@ std::optional<std::string> read_list_trial(const Pipeline& commands,
   for (size_t i = 0; i < commands.count(); ++i) {
     const std::string& name = commands.names[i];
     is_for_leases = is_for_leases && name != "HELLO";
-    if (is_for_leases ? !is_refused(replies[i]) : !replies[i].starts_with('-')) continue;
+    if (is_for_leases ? !is_refused(replies[i]) : !wire::is_error(replies[i])) continue;
     return "refuses " +
            (name == "CLIENT"  ? "CLIENT TRACKING"
             : name == "HELLO" ? "HELLO 3"

@@ -137,16 +137,15 @@ CommandResult read_command_result(const failover::ServerCommand& command, const 
     if (!parsed.ok()) return {};
     const wire::RespTree& reply = parsed.value();
     const std::string& name = commands.names[at];
-    if (reply.kind == wire::RespTree::Kind::kError)
-      return refusal_of(command, name, std::string(reply.text));
+    if (reply.is_error()) return refusal_of(command, name, reply.text);
     if (name == "MULTI") first_queued = at + 1;
     if (name != "EXEC") continue;
     if (reply.kind == wire::RespTree::Kind::kNil) return {CommandEnd::kOvertaken};
     if (reply.elements.size() != at - first_queued) return {};
     for (size_t queued = 0; queued < reply.elements.size(); ++queued) {
       const wire::RespTree& result = reply.elements[queued];
-      if (result.kind != wire::RespTree::Kind::kError) continue;
-      return refusal_of(command, commands.names[first_queued + queued], std::string(result.text));
+      if (!result.is_error()) continue;
+      return refusal_of(command, commands.names[first_queued + queued], result.text);
     }
     break;
   }

@@ -17,7 +17,7 @@
 namespace quorate::redis {
 namespace {
 
-using Fields = std::map<std::string_view, std::string_view>;
+using Fields = std::map<std::string_view, std::string>;
 using ReplyKind = wire::RespTree::Kind;
 
 // Redis 6.2 takes only one section in INFO, and only one name in CONFIG GET.
@@ -143,19 +143,13 @@ class PollReader {
 
   std::string_view next_bytes() { return replies_[next_++]; }
 
-  wire::RespTree next() {
-    auto reply = wire::parse_resp_tree(next_bytes());
-    if (reply.ok()) return std::move(reply).value();
-    return {.kind = ReplyKind::kError, .text = "the reply is not RESP2"};
-  }
+  wire::RespTree next() { return wire::tree_of(next_bytes()); }
 
   /// Returns nullopt for an error.
   std::optional<wire::RespTree> next_accepted() {
     wire::RespTree reply = next();
-    if (reply.kind != ReplyKind::kError) return reply;
-    if (!reply.text.starts_with("LOADING") && !reply.text.starts_with("MASTERDOWN")) {
-      complain(reply.text);
-    }
+    if (!reply.is_error()) return reply;
+    if (!reply.is_error("LOADING") && !reply.is_error("MASTERDOWN")) complain(reply.text);
     return std::nullopt;
   }
 
@@ -193,13 +187,13 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply) {
 }
 
 bool is_transient_error(std::string_view reply) {
-  return reply.starts_with("-BUSY ") || reply.starts_with("-LOADING ") ||
-         reply.starts_with("-MASTERDOWN ");
+  return wire::is_error(reply, "BUSY ") || wire::is_error(reply, "LOADING ") ||
+         wire::is_error(reply, "MASTERDOWN ");
 }
 
 void ask_for_migration_fence(Pipeline& commands) { commands.add({"eXISTS", kMigrationFenceKey}); }
 
-bool has_migration_fence(std::string_view reply) { return reply == ":1\r\n"; }
+bool has_migration_fence(std::string_view reply) { return wire::tree_of(reply).integer == 1; }
 
 Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
@@ -231,7 +225,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   }
   failover::ServerState& server_state = seen.server_state;
   const wire::RespTree view = reader.next();
-  server_state.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
+  server_state.hides_view = view.is_error() && !view.is_error("WRONGTYPE");
   if (view.kind == ReplyKind::kText) {
     server_state.mark = cluster::parse_mark(view.text).value_or(cluster::DataMark());
   }
@@ -240,10 +234,11 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   seen.has_migration_fence = has_migration_fence(reader.next_bytes());
   if (poll.publishes) reader.next_accepted();
 
-  Info info;
-  for (size_t section = 0; section < kSections.size(); ++section) {
-    const wire::RespTree reply = reader.next();
-    if (reply.kind == ReplyKind::kError) return base::Failure{describe_error("INFO", reply.text)};
+  std::array<wire::RespTree, kSections.size()> sections;
+  Info info;  // points into `sections`
+  for (wire::RespTree& reply : sections) {
+    reply = reader.next();
+    if (reply.is_error()) return base::Failure{describe_error("INFO", reply.text)};
     info.add(reply.text);
   }
   // A server whose list of databases is missing must not be taken for an empty one.

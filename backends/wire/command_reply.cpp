@@ -39,11 +39,8 @@ const RespTree* element(const RespTree& tree, size_t index, RespTree::Kind kind)
 
 /// Returns the value after `name` in a flattened map, or nullptr.
 const RespTree* value_of(const RespTree& map, std::string_view name, RespTree::Kind kind) {
-  for (size_t i = 0; i + 1 < map.elements.size(); i += 2) {
-    const RespTree& key = map.elements[i];
-    if (key.kind == RespTree::Kind::kText && key.text == name) return element(map, i + 1, kind);
-  }
-  return nullptr;
+  const RespTree* value = map.find(name);
+  return value != nullptr && value->kind == kind ? value : nullptr;
 }
 
 std::optional<int32_t> number_of(const RespTree& map, std::string_view name, int64_t lowest) {
@@ -164,14 +161,15 @@ bool is_usable(const KeySpec& spec, bool has_movable_keys) {
 
 class DynamicCommandSpec::Builder {
  public:
-  explicit Builder(std::string_view reply)
-      : built_(new DynamicCommandSpec()) {  // make_unique cannot call the private constructor
-    built_->reply_ = reply;
-  }
+  Builder()
+      : built_(new DynamicCommandSpec()) {}  // make_unique cannot call the private constructor
 
-  base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> build();
+  base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> build(
+      std::string_view reply);
 
  private:
+  /// Returns a copy of `text` that outlives the tree.
+  std::string_view keep(std::string_view text) { return built_->texts_.emplace_back(text); }
   bool read_command(const RespTree& answer, CommandSpec& spec);
   void read_key_specs(const RespTree& answer, CommandSpec& spec);
   bool read_subcommands(const RespTree& answer);
@@ -180,8 +178,8 @@ class DynamicCommandSpec::Builder {
 };
 
 base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError>
-DynamicCommandSpec::Builder::build() {
-  const auto parsed = parse_resp_tree(built_->reply_);
+DynamicCommandSpec::Builder::build(std::string_view reply) {
+  const auto parsed = parse_resp_tree(reply);
   if (!parsed.ok()) {
     return base::Failure{parsed.error() == RespTreeError::kIncomplete
                              ? CommandReplyError::kIncomplete
@@ -207,7 +205,7 @@ bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSp
   if (name == nullptr || arity == nullptr || flags == nullptr) return false;
   if (answer.elements.size() < kMinElements || name->text.empty()) return false;
   if (arity->integer < -kMaxPosition || arity->integer > kMaxPosition) return false;
-  spec.name = name->text;
+  spec.name = keep(name->text);
   spec.arity = static_cast<int32_t>(arity->integer);
   spec.flags = flags_of<CommandFlag>(*flags);
   const RespTree* categories = element(answer, kCategories, RespTree::Kind::kArray);
@@ -232,6 +230,9 @@ void DynamicCommandSpec::Builder::read_key_specs(const RespTree& answer, Command
   spec.asks_server = !are_usable || key_specs.size() > KeyWalk::kMaxSpecs ||
                      (has_movable_keys && key_specs.empty());
   if (spec.asks_server) key_specs.clear();
+  for (KeySpec& one : key_specs) {
+    if (!one.begin.keyword.empty()) one.begin.keyword = keep(one.begin.keyword);
+  }
   spec.first_key_spec = key_specs.data();
   spec.key_spec_count = static_cast<uint16_t>(key_specs.size());
   if (key_specs.size() == 1) spec.single_key = key_specs[0].fixed_position();
@@ -253,7 +254,7 @@ bool DynamicCommandSpec::Builder::read_subcommands(const RespTree& answer) {
 base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> parse_command_info(
     std::string_view reply) {
   if (reply.size() > kMaxCommandReply) return base::Failure{CommandReplyError::kMalformed};
-  return DynamicCommandSpec::Builder(reply).build();
+  return DynamicCommandSpec::Builder().build(reply);
 }
 
 }  // namespace quorate::wire

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -44,7 +45,7 @@ class DynamicCommandSpec {
  private:
   DynamicCommandSpec() = default;
 
-  std::string reply_;  ///< names and keywords point into this string
+  std::list<std::string> texts_;  ///< names and keywords point into these strings
   std::vector<std::vector<KeySpec>> key_specs_;
   std::vector<CommandSpec> subcommands_;
   CommandSpec spec_;

@@ -1,7 +1,9 @@
 #include "backends/wire/resp_tree.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <utility>
 
 #include "consensus/base/text.h"
 
@@ -9,7 +11,7 @@ namespace quorate::wire {
 namespace {
 
 constexpr int kMaxDepth = 10;
-/// An element of three bytes takes 56 in the tree.
+/// An element of three bytes takes 72 in the tree.
 constexpr int64_t kMaxElements = 1 << 20;
 
 class Reader {
@@ -69,6 +71,7 @@ bool Reader::read(RespTree& tree, int depth) {
       if (!integer) return fail(RespTreeError::kMalformed);
       tree.kind = RespTree::Kind::kInteger;
       tree.integer = *integer;
+      tree.text = rest;
       return true;
     }
     case '$': return read_bulk(tree, rest);
@@ -85,6 +88,7 @@ bool Reader::read_bulk(RespTree& tree, std::string_view length_text) {
   const size_t available = bytes_.size() - position_;
   if (available < size || available - size < 2) return fail(RespTreeError::kIncomplete);
   tree.kind = RespTree::Kind::kText;
+  tree.is_bulk = true;
   tree.text = bytes_.substr(position_, size);
   if (bytes_.substr(position_ + size, 2) != "\r\n") return fail(RespTreeError::kMalformed);
   position_ += size + 2;
@@ -106,12 +110,43 @@ bool Reader::read_array(RespTree& tree, std::string_view count_text, int depth) 
 
 }  // namespace
 
+const RespTree* RespTree::find(std::string_view name) const {
+  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
+    if (elements[i].text == name) return &elements[i + 1];
+  }
+  return nullptr;
+}
+
+std::string_view RespTree::text_of(std::string_view name) const {
+  const RespTree* value = find(name);
+  return value != nullptr ? std::string_view(value->text) : std::string_view();
+}
+
+std::string RespTree::summary() const {
+  constexpr size_t kLongest = 200;
+  if (kind == Kind::kNil) return "$-1";
+  if (is_bulk) return "$" + std::to_string(text.size());
+  if (kind == Kind::kArray) return "*" + std::to_string(elements.size());
+  std::string line = is_error() ? "" : is_text() ? "+" : ":";
+  return line.append(text, 0, std::min(text.find_first_of("\r\n"), kLongest));
+}
+
 base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes) {
   Reader reader(bytes);
   RespTree tree;
   if (!reader.read(tree, 0)) return base::Failure{reader.error()};
   if (!reader.at_end()) return base::Failure{RespTreeError::kMalformed};
   return tree;
+}
+
+RespTree tree_of(std::string_view reply) {
+  auto tree = parse_resp_tree(reply);
+  if (tree) return std::move(tree).value();
+  return {.kind = RespTree::Kind::kError, .text = "the reply is not RESP2"};
+}
+
+bool is_error(std::string_view reply, std::string_view start) {
+  return reply.starts_with('-') && reply.substr(1).starts_with(start);
 }
 
 }  // namespace quorate::wire

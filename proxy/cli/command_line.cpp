@@ -11,7 +11,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/backup_options.h"
 #include "proxy/cli/drill/drill_options.h"
-#include "proxy/cli/init/init_options.h"
+#include "proxy/cli/init/init_command.h"
 #include "proxy/cli/kubernetes/kubernetes_commands.h"
 #include "proxy/cli/manual/manual_commands.h"
 #include "proxy/cli/options/change_options.h"

@@ -39,9 +39,13 @@ base::Result<config::Address, std::string> listener_endpoint(config::Address add
                        " has no TLS, but the command has options for TLS"};
 }
 
-std::string with_tls_advice(const std::string& problem, const std::string& prefix) {
-  if (!base::tells_of(problem, base::ErrorKind::kTlsCertificate)) return problem;
-  return fmt::format("{0} (see --{1}cacert, --{1}sni, --{1}cert and --{1}key)", problem, prefix);
+std::string tls_advice(const std::string& prefix) {
+  return fmt::format(" (see --{0}cacert, --{0}sni, --{0}cert and --{0}key)", prefix);
+}
+
+std::string with_tls_advice(const std::string& problem) {
+  return base::tells_of(problem, base::ErrorKind::kTlsCertificate) ? problem + tls_advice()
+                                                                   : problem;
 }
 
 }  // namespace quorate::cli

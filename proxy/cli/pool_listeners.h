@@ -25,8 +25,9 @@ std::vector<PoolListener> listeners_of(const admin::PoolReply& pool, bool is_her
 /// machine is an error.
 base::Result<config::Address, std::string> listener_endpoint(config::Address address, bool has_tls);
 
-/// Returns `problem`, with the options that may help if it is about a certificate. For `prefix`,
-/// see tls_flags.h.
-std::string with_tls_advice(const std::string& problem, const std::string& prefix = {});
+/// Returns the words that follow a problem with a certificate. For `prefix`, see tls_flags.h.
+std::string tls_advice(const std::string& prefix = {});
+/// Returns `problem`, with tls_advice() if it is about a certificate.
+std::string with_tls_advice(const std::string& problem);
 
 }  // namespace quorate::cli

@@ -28,7 +28,6 @@ struct AsyncClient::Connection {
   std::string unsent;
   std::deque<Question> questions;
   OnBytes on_reply;
-  OnBytes on_bytes;
   std::string unread;
   std::string reply;  // the pieces of the current reply
   Replies replies;    // the replies to the first question
@@ -81,10 +80,6 @@ void AsyncClient::ask(ConnectionId id, std::string_view requests, size_t count,
 
 void AsyncClient::listen(ConnectionId id, OnBytes on_reply) {
   if (Connection* connection = find(id)) connection->on_reply = std::move(on_reply);
-}
-
-void AsyncClient::listen_to_bytes(ConnectionId id, OnBytes on_bytes) {
-  if (Connection* connection = find(id)) connection->on_bytes = std::move(on_bytes);
 }
 
 void AsyncClient::set_max_bytes(ConnectionId id, size_t bytes) {
@@ -175,10 +170,6 @@ void AsyncClient::on_read(io::Stream& stream, const char* bytes, size_t count) {
   connection.unread.clear();
   connection.framer.begin_bytes(input.data(), input.data() + input.size());
   while (is_open(connection.id)) {
-    if (connection.on_bytes && connection.questions.empty()) {
-      if (!connection.framer.unread().empty()) connection.on_bytes(connection.framer.unread());
-      return;
-    }
     link::ReplyPiece piece;
     const link::ReadResult result = connection.framer.scan_piece(piece, false);
     if (result == link::ReadResult::kPiece) {

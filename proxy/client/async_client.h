@@ -57,8 +57,6 @@ class AsyncClient final : private io::Stream::Listener {
   /// `on_reply` gets each reply that answers no request, such as a message of a subscription.
   /// Without listen(), such a reply fails the connection.
   void listen(ConnectionId id, OnBytes on_reply);
-  /// `on_bytes` gets all bytes behind the last reply that was asked for, as they arrive.
-  void listen_to_bytes(ConnectionId id, OnBytes on_bytes);
   /// The connection fails if the replies to one ask() exceed `bytes` (kMaxConnectionBytes).
   void set_max_bytes(ConnectionId id, size_t bytes);
   /// The connection fails `timeout` from now.

@@ -114,9 +114,42 @@ std::string BlockingClient::receive_bytes(size_t max) {
   return ok() ? take(max) : std::string();
 }
 
-std::string BlockingClient::ask(std::initializer_list<std::string_view> command) {
-  send(redis_command(command));
-  return receive();
+wire::RespTree BlockingClient::ask(const std::vector<std::string_view>& command) {
+  std::string request;
+  wire::append_command(request, command);
+  send(request);
+  return receive_tree();
+}
+
+wire::RespTree BlockingClient::receive_tree() {
+  const std::string reply = receive();
+  return ok() ? wire::tree_of(reply) : wire::RespTree{.kind = wire::RespTree::Kind::kError};
+}
+
+std::string BlockingClient::exchange(std::string_view request) {
+  constexpr int kMaxStatistics = 1000;
+  send(request);
+  std::string line = receive();
+  std::string reply = line;
+  // The value and "END" are two more lines.
+  for (int lines = 0; lines < 2 && reply.starts_with("VALUE "); ++lines) reply += receive();
+  for (int lines = 0; lines < kMaxStatistics && line.starts_with("STAT "); ++lines) {
+    line = receive();
+    reply += line;
+  }
+  return reply;
+}
+
+std::vector<std::string> BlockingClient::exchange(const redis::Pipeline& commands) {
+  send(commands.bytes);
+  std::vector<std::string> replies(commands.count());
+  for (std::string& reply : replies) reply = receive();
+  return replies;
+}
+
+BlockingClient log_in(const config::BackendSettings& server, config::Protocol protocol,
+                      base::Duration timeout) {
+  return {server.address, protocol, {.user = server.user, .password = server.password}, timeout};
 }
 
 std::string redis_command(std::initializer_list<std::string_view> words) {

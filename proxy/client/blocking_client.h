@@ -11,8 +11,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/link/greeting.h"
+#include "backends/redis/pipeline.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/error.h"
 #include "consensus/base/limits.h"
 #include "proxy/client/blocking_faults.h"
@@ -51,9 +54,19 @@ class BlockingClient {
   /// A longer reply is a failure. The default is 64 MiB.
   void set_max_reply_bytes(size_t bytes) { max_reply_bytes_ = bytes; }
 
+  /// Sends a Redis command and returns receive_tree().
+  wire::RespTree ask(const std::vector<std::string_view>& command);
+  /// Returns the next reply of Redis. After a failure, that is an error without a text.
+  wire::RespTree receive_tree();
+  /// Sends a request, and returns the bytes of its reply, for a parser in backends/. A reply of
+  /// memcached may be a list of statistics, or a value without line ends.
+  std::string exchange(std::string_view request);
+  /// Does the same for several commands at once.
+  std::vector<std::string> exchange(const redis::Pipeline& commands);
+
   void send(std::string_view bytes);
-  /// Returns the next RESP reply, or the next line of a memcached with its line end. This function
-  /// and those below return an empty text after a failure.
+  /// Returns the next RESP reply, or the next line of a memcached with its line end. All bytes
+  /// that this class returns are empty after a failure.
   std::string receive();
   /// Returns the next reply as `framer` delimits it.
   std::string receive(const Framer& framer);
@@ -61,8 +74,6 @@ class BlockingClient {
   std::string receive(const Framer& framer, base::Instant deadline);
   /// Returns at least one and at most `max` of the next bytes, for a caller that streams.
   std::string receive_bytes(size_t max);
-  /// Sends a Redis command and returns receive().
-  std::string ask(std::initializer_list<std::string_view> command);
 
   /// Returns true if bytes behind the last reply were read from the socket.
   bool has_buffered_input() const { return taken_ < input_.size(); }
@@ -85,6 +96,9 @@ class BlockingClient {
   size_t taken_ = 0;  // bytes of input_ that were returned
 };
 
+/// Returns a connection with the handshake and the login of `server`, in database 0.
+BlockingClient log_in(const config::BackendSettings& server, config::Protocol protocol,
+                      base::Duration timeout);
 /// Returns the bytes of a Redis command.
 std::string redis_command(std::initializer_list<std::string_view> words);
 /// Returns the request with which an application logs in: AUTH, or the "set" of memcached's text

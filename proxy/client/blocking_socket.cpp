@@ -13,19 +13,15 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <functional>
 #include <memory>
 #include <system_error>
 #include <utility>
 
-#include "proxy/client/blocking_tls.h"
+#include "backends/tls/handshake.h"
+#include "backends/tls/records.h"
+#include "backends/tls/tally.h"
 
 namespace quorate::client {
-
-timeval timeval_of(base::Duration duration) {
-  const auto microseconds = std::chrono::duration_cast<std::chrono::microseconds>(duration).count();
-  return {microseconds / 1'000'000, microseconds % 1'000'000};
-}
 
 namespace {
 
@@ -39,11 +35,14 @@ base::Error reason(int error, base::Duration timeout) {
   return {.text = std::generic_category().message(error)};
 }
 
+base::Error connection_closed() { return {base::ErrorKind::kClosed, "the connection was closed"}; }
+
 /// Returns a connected descriptor, or -errno.
 int connect_to(int family, const sockaddr* address, socklen_t size, base::Duration timeout) {
   const int descriptor = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return -errno;
-  const timeval limit = timeval_of(timeout);
+  const auto microseconds = std::chrono::duration_cast<std::chrono::microseconds>(timeout).count();
+  const timeval limit{microseconds / 1'000'000, microseconds % 1'000'000};
   ::setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   ::setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   if (::connect(descriptor, address, size) == 0) return descriptor;
@@ -89,12 +88,34 @@ std::string numeric_host(int descriptor, auto get_name) {
 
 }  // namespace
 
+/// TLS has the same handshake and records as that of a Stream.
+struct BlockingSocket::Tls {
+  explicit Tls(tls::Handshake& handshake) : records(handshake.keys()), peer(handshake.peer()) {}
+
+  /// Adds the content of the socket's bytes to `plain`.
+  void open(std::string_view bytes) {
+    const size_t before = plain.size();
+    plain.resize(before + bytes.size() + tls::kMaxRecordBytes);
+    plain.resize(before + records.open(bytes, plain.data() + before));
+  }
+
+  /// Says why no more bytes will arrive.
+  std::optional<base::Error> end() const {
+    if (records.failure() != nullptr)
+      return base::error_of(base::ErrorKind::kTls, {records.failure()->why});
+    if (records.has_ended()) return connection_closed();
+    return std::nullopt;
+  }
+
+  tls::Records records;
+  tls::Peer peer;
+  std::string plain;  ///< the bytes that have arrived, and were not taken yet
+};
+
 base::Error no_answer_within(base::Duration timeout) {
   const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
   return base::error_of(base::ErrorKind::kNoAnswerWithin, {std::to_string(limit)});
 }
-
-base::Error connection_closed() { return {base::ErrorKind::kClosed, "the connection was closed"}; }
 
 base::Result<BlockingSocket, base::Error> BlockingSocket::connect(const config::Address& address,
                                                                   base::Duration timeout,
@@ -113,13 +134,35 @@ base::Result<BlockingSocket, base::Error> BlockingSocket::connect(const config::
   // The first request follows the last bytes of the handshake, and must not wait for their ACK.
   const int on = 1;
   ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  auto secured = std::make_unique<BlockingTls>();
-  auto problem = secured->shake_hands(address.tls, party, address.host,
-                                      std::bind_front(&BlockingSocket::send_below, &socket),
-                                      std::bind_front(&BlockingSocket::receive_below, &socket));
-  if (problem) return Failure{std::move(*problem)};
-  socket.tls_ = std::move(secured);
+  if (auto problem = socket.shake_hands(address, party)) return Failure{std::move(*problem)};
   return socket;
+}
+
+std::optional<base::Error> BlockingSocket::shake_hands(const config::Address& address,
+                                                       tls::Party party) {
+  using Outcome = tls::Handshake::Outcome;
+  tls::Handshake handshake(address.tls, party, address.host);
+  for (Outcome outcome = Outcome::kGoesOn; outcome != Outcome::kDone;) {
+    std::optional<base::Error> problem;
+    if (handshake.can_step()) {
+      outcome = handshake.step();
+      problem = send_below(handshake.take_output());
+    } else {
+      std::string bytes;
+      problem = receive_below(bytes);
+      handshake.add_input(bytes);
+    }
+    if (outcome == Outcome::kFailed) {
+      tls::Tally::of_process().add_failure(party, handshake.failure(), address.host);
+      return base::error_of(base::ErrorKind::kTls, {handshake.failure().why});
+    }
+    if (problem)
+      return base::error_of(base::ErrorKind::kTls, {problem->text + " in the handshake"});
+  }
+  tls::Tally::of_process().add_handshake(party, false);
+  tls_ = std::make_unique<Tls>(handshake);
+  tls_->open(handshake.input());
+  return std::nullopt;
 }
 
 BlockingSocket::BlockingSocket(int descriptor, base::Duration timeout)
@@ -132,15 +175,13 @@ BlockingSocket::BlockingSocket(BlockingSocket&& other) noexcept
 
 BlockingSocket::~BlockingSocket() {
   if (tls_ != nullptr) {
-    tls_->send_close_notify([this](std::string_view alert) {
-      ::send(descriptor_, alert.data(), alert.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-      return std::nullopt;
-    });
+    char alert[tls::Records::kCloseNotifyBytes];
+    ::send(descriptor_, alert, tls_->records.seal_close_notify(alert), MSG_NOSIGNAL | MSG_DONTWAIT);
   }
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
-const tls::Peer* BlockingSocket::peer() const { return tls_ != nullptr ? &tls_->peer() : nullptr; }
+const tls::Peer* BlockingSocket::peer() const { return tls_ != nullptr ? &tls_->peer : nullptr; }
 
 std::string BlockingSocket::peer_ip() const { return numeric_host(descriptor_, ::getpeername); }
 
@@ -152,7 +193,7 @@ bool BlockingSocket::ends_on_this_host() const {
 
 bool BlockingSocket::has_input() const {
   if (tls_ == nullptr) return has_input_below();
-  while (tls_->plain().empty() && !tls_->end()) {
+  while (tls_->plain.empty() && !tls_->end()) {
     if (!has_input_below()) return false;
     if (receive_records()) break;
   }
@@ -166,9 +207,16 @@ bool BlockingSocket::has_input_below() const {
 
 std::optional<base::Error> BlockingSocket::send(std::string_view bytes) {
   if (tls_ == nullptr) return send_below(bytes);
-  auto problem = tls_->seal(bytes, std::bind_front(&BlockingSocket::send_below, this));
-  // A server that refuses our certificate sends an alert, and closes.
-  return problem && has_input() && tls_->end() ? tls_->end() : problem;
+  const auto out = std::make_unique_for_overwrite<char[]>(tls::Records::kSealedBytes);
+  const iovec piece{const_cast<char*>(bytes.data()), bytes.size()};
+  for (size_t done = 0; done < bytes.size();) {
+    const auto [taken, size] = tls_->records.seal({&piece, 1}, done, out.get());
+    // A server that refuses our certificate sends an alert, and closes.
+    if (auto problem = send_below({out.get(), size}))
+      return has_input() && tls_->end() ? tls_->end() : problem;
+    done += taken;
+  }
+  return std::nullopt;
 }
 
 std::optional<base::Error> BlockingSocket::send_below(std::string_view bytes) const {
@@ -189,7 +237,7 @@ std::optional<base::Error> BlockingSocket::receive_records() const {
 }
 
 std::optional<base::Error> BlockingSocket::await_plain(size_t size) {
-  while (tls_->plain().size() < size) {
+  while (tls_->plain.size() < size) {
     auto problem = tls_->end();
     if (!problem) problem = receive_records();
     if (problem) return problem;
@@ -200,8 +248,8 @@ std::optional<base::Error> BlockingSocket::await_plain(size_t size) {
 std::optional<base::Error> BlockingSocket::receive(size_t size, std::string& bytes) {
   if (tls_ != nullptr) {
     auto problem = await_plain(size);
-    bytes.assign(tls_->plain(), 0, size);
-    tls_->plain().erase(0, size);
+    bytes.assign(tls_->plain, 0, size);
+    tls_->plain.erase(0, size);
     return problem;
   }
   bytes.resize(size);
@@ -219,8 +267,8 @@ std::optional<base::Error> BlockingSocket::receive(size_t size, std::string& byt
 std::optional<base::Error> BlockingSocket::receive_more(std::string& bytes) {
   if (tls_ == nullptr) return receive_below(bytes);
   auto problem = await_plain(1);
-  bytes += tls_->plain();
-  tls_->plain().clear();
+  bytes += tls_->plain;
+  tls_->plain.clear();
   return problem;
 }
 

@@ -2,8 +2,6 @@
 // exit. The socket must not be used on an event loop.
 #pragma once
 
-#include <sys/time.h>
-
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -18,13 +16,8 @@
 
 namespace quorate::client {
 
-class BlockingTls;
-
-timeval timeval_of(base::Duration duration);
 /// Returns an error of the kind kNoAnswerWithin, such as "no answer within 500ms".
 base::Error no_answer_within(base::Duration timeout);
-/// Returns an error of the kind kClosed.
-base::Error connection_closed();
 
 class BlockingSocket {
  public:
@@ -58,7 +51,10 @@ class BlockingSocket {
   std::optional<base::Error> receive_line(size_t max, std::string& line);
 
  private:
+  struct Tls;
+
   BlockingSocket(int descriptor, base::Duration timeout);
+  std::optional<base::Error> shake_hands(const config::Address& address, tls::Party party);
   /// These three work below TLS.
   std::optional<base::Error> send_below(std::string_view bytes) const;
   std::optional<base::Error> receive_below(std::string& bytes) const;
@@ -70,7 +66,7 @@ class BlockingSocket {
 
   int descriptor_;
   base::Duration timeout_;
-  std::unique_ptr<BlockingTls> tls_;
+  std::unique_ptr<Tls> tls_;
 };
 
 }  // namespace quorate::client

@@ -2,9 +2,6 @@
 // none can forget its TLS.
 #pragma once
 
-#include <string>
-#include <string_view>
-
 #include "backends/io/dialer.h"
 #include "backends/tls/choice.h"
 #include "consensus/base/error.h"

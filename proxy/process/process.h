@@ -150,8 +150,8 @@ class Process {
   control::ShardService shards_;
   drill::DrillService drills_;
   control::ChangeApi changes_;
-  control::MigrationDriver migrations_{&loop_,    phase_,        settings_,
-                                       topology_, facts_.memory, mailbox_};
+  control::MigrationDriver migrations_{{phase_, settings_, topology_, facts_.memory, mailbox_},
+                                       &loop_};
   AdminPages pages_;
   AuditLog audit_log_{settings_, facts_, topology_, timeline_};
   AdminCommands commands_;

@@ -53,7 +53,9 @@ void* add_text(const redisReadTask* task, char* text, size_t size) {
   if (!rest.substr(size).starts_with("\r\n")) return nullptr;  // hiredis skips any two bytes
   const auto kind =
       task->type == REDIS_REPLY_ERROR ? RespTree::Kind::kError : RespTree::Kind::kText;
-  return add_node(task, {.kind = kind, .text = rest.substr(0, size)});
+  return add_node(
+      task,
+      {.kind = kind, .is_bulk = task->type == REDIS_REPLY_STRING, .text = std::string(text, size)});
 }
 
 }  // namespace
@@ -69,7 +71,8 @@ std::optional<RespTree> parse_with_hiredis(std::string_view bytes) {
     return add_node(task, {.kind = RespTree::Kind::kArray});
   };
   functions.createInteger = [](const redisReadTask* task, auto value) -> void* {
-    return add_node(task, {.kind = RespTree::Kind::kInteger, .integer = value});
+    return add_node(
+        task, {.kind = RespTree::Kind::kInteger, .integer = value, .text = std::to_string(value)});
   };
   functions.createNil = [](const redisReadTask* task) -> void* { return add_node(task, {}); };
   const Reader reader = reader_of(bytes, &functions);

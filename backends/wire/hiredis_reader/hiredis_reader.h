@@ -18,8 +18,7 @@ namespace quorate::wire {
 /// Returns the size of the first reply in `bytes`, 0 if it is incomplete, or hiredis' error.
 base::Result<size_t, std::string> hiredis_reply_size(std::string_view bytes);
 
-/// Returns nullopt unless `bytes` is exactly one reply of at most 2^20 elements. The tree points
-/// into `bytes`.
+/// Returns nullopt unless `bytes` is exactly one reply of at most 2^20 elements.
 std::optional<RespTree> parse_with_hiredis(std::string_view bytes);
 
 }  // namespace quorate::wire

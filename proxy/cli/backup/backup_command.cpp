@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <new>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -16,13 +15,13 @@
 #include "backends/memcached/own_requests.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
+#include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_list.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/repeated_keys.h"
-#include "proxy/cli/backup/stop_signals.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -31,11 +30,11 @@ namespace {
 
 class Backup {
  public:
-  Backup(const Options& options, Progress& progress, RetryPolicy& retry_policy)
-      : options_(options),
-        progress_(progress),
-        retry_policy_(retry_policy),
-        pool_(open_pool(options, retry_policy)) {
+  explicit Backup(CommandRun& command)
+      : options_(command.options),
+        progress_(command.progress),
+        retry_policy_(command.retry_policy),
+        pool_(open_pool(options_, retry_policy_)) {
     // Without QUORATE RAW, the read of a key that has just gone would take a lease.
     pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty();
     begin_archive();
@@ -124,9 +123,8 @@ class Backup {
 
   void save_records() {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
-    uint64_t expected = 0;
-    for (const auto& size : keyspace.sizes()) expected += size.second;
-    if (options_.pattern.glob) expected = 0;  // unknown
+    const uint64_t size = keyspace.size();
+    const uint64_t expected = options_.pattern.glob ? 0 : size;  // 0 is unknown
     progress_.begin("saving", expected);
     if (pool_.endpoint.is_quorum) return save_quorum_pool(keyspace, expected);
     KeyReader reader(pool_.endpoint, retry_policy_);
@@ -261,22 +259,15 @@ class Backup {
 }  // namespace
 
 int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
-  Progress progress(err, options.is_terminal);
-  const StopSignals signals;
-  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
+  CommandRun run(options, err);
   std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
-  try {
-    const std::string report = Backup(options, progress, retry_policy).run();
-    progress.clear();
+  run.aftermath = "no backup was written";
+  return run.attempt([&] {
+    const std::string report = Backup(run).run();
+    run.progress.clear();
     out << report;
     return kExitOk;
-  } catch (const Error& error) {
-    progress.note(fmt::format("quorate: {}\nno backup was written", error.what()));
-    return error.exit_code();
-  } catch (const std::bad_alloc&) {
-    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, "no backup was written"));
-    return kExitFailed;
-  }
+  });
 }
 
 }  // namespace quorate::backup

@@ -6,19 +6,18 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <new>
 #include <ostream>
 #include <random>
 #include <string>
 
 #include "consensus/base/format.h"
 #include "consensus/cluster/topology.h"
+#include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/mirror.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
-#include "proxy/cli/backup/stop_signals.h"
 #include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/drill/canary/endpoint_url.h"
 #include "proxy/cli/pool_listeners.h"
@@ -38,8 +37,7 @@ Endpoint source_of(const Options& options) {
       .password = password_of(options.source_login, "QUORATE_SOURCE_PASSWORD"),
       .login_advice =
           "log in with --source-user, and --source-password-file or QUORATE_SOURCE_PASSWORD",
-      .with_tls_advice =
-          [](const std::string& why) { return cli::with_tls_advice(why, kSourcePrefix); },
+      .tls_advice = cli::tls_advice(kSourcePrefix),
       .max_value_bytes = max_value_bytes()};
   bool has_tls = options.source_tls != cli::TlsFlags();
   if (options.source.starts_with("unix:")) {
@@ -159,53 +157,51 @@ void require_equal(const Comparison& comparison, const std::string& source) {
 }  // namespace
 
 int run_import(const Options& options, std::ostream& out, std::ostream& err) {
-  Progress progress(err, options.is_terminal);
-  StopSignals signals;
-  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
+  CommandRun run(options, err);
   const auto report = [&](const std::string& line) {
-    progress.clear();
+    run.progress.clear();
     out << line << "\n" << std::flush;
   };
-  std::string aftermath = "nothing was copied";
-  try {
+  run.aftermath = "nothing was copied";
+  return run.attempt([&] {
     Endpoint source = source_of(options);
-    const PoolAccess pool = open_pool(options, retry_policy);
+    const PoolAccess pool = open_pool(options, run.retry_policy);
     if (pool.endpoint.is_memcached) throw Error("pool " + pool.name + " speaks memcached");
     if (pool.entrance != pool.name) {
       throw Error("pool " + pool.name + " has no `listen`; import into pool " + pool.entrance);
     }
     source.run_id = examine_source(source, pool);
-    Mirror mirror(source, pool, options, progress, retry_policy);
+    Mirror mirror(source, pool, options, run.progress, run.retry_policy);
     const bool has_keys = mirror.pool_has_keys();
     if (has_keys && !options.replaces) {
       throw Error("pool " + pool.name + " has keys" + options.pattern.suffix() +
                   "; --replace overwrites them, and deletes those that the source lacks");
     }
-    require_other_data(source, pool, retry_policy);
+    require_other_data(source, pool, run.retry_policy);
 
-    aftermath = "the pool has only a part of the keys; import again with --replace";
+    run.aftermath = "the pool has only a part of the keys; import again with --replace";
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}",
                        keys_text(count) + options.pattern.suffix(), source.name, pool.name));
     if (mirror.leased() != 0) report(leased_keys_line(mirror.leased()));
-    aftermath = "the pool may lack the last changes; import again with --replace";
+    run.aftermath = "the pool may lack the last changes; import again with --replace";
     // A replica may still have the old value of a key whose change the pool has reported. A
     // byzantine pool reports no changes.
     if (!options.is_once && !options.skips_comparison && !pool.reads_replicas &&
         !pool.endpoint.is_byzantine) {
       mirror.compare_in_advance();
     }
-    if (!options.is_once) follow_until_the_end(mirror, progress, signals);
+    if (!options.is_once) follow_until_the_end(mirror, run.progress, run.signals);
     mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",
                        base::format_date_ms(mirror.current_as_of_ms())));
 
-    aftermath = "the copy is not confirmed; import again with --replace";
+    run.aftermath = "the copy is not confirmed; import again with --replace";
     // The comparison finds the writes that were lost before it.
     const PoolAccess before = options.skips_comparison ? pool : find_pool(options);
     const Comparison comparison = mirror.compare(!options.skips_comparison);
     require_equal(comparison, source.name);
-    require_no_lost_writes(before, options, retry_policy);
+    require_no_lost_writes(before, options, run.retry_policy);
     require_all_backends(find_pool(options));
     const std::string compared =
         comparison.compared
@@ -218,13 +214,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
                              compared + options.pattern.suffix(), pool.name, source.name,
                              has_leases ? ", but for lease_prefixes" : ""));
     return kExitOk;
-  } catch (const Error& error) {
-    progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));
-    return error.exit_code();
-  } catch (const std::bad_alloc&) {
-    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
-    return kExitFailed;
-  }
+  });
 }
 
 }  // namespace quorate::backup

@@ -30,7 +30,6 @@ using keys::named_key;
 using keys::parse_item;
 using keys::printable;
 using keys::Record;
-using keys::Reply;
 using keys::RetryPolicy;
 using keys::Server;
 using keys::TransientError;

@@ -89,16 +89,16 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   const admin::PoolReply& pool = pool_named(status.pools, options.pool);
   const admin::PoolReply& entrance = entrance_of(status.pools, pool);
   PoolAccess access{.name = pool.name, .protocol = pool.protocol.name};
-  access.endpoint = {
-      .name = "pool " + access.name,
-      .address = listener_of(entrance, options.admin),
-      .user = options.login.user,
-      .password = password_of(options.login, "QUORATE_PASSWORD"),
-      .login_advice = "log in with --user, and --password-file or QUORATE_PASSWORD",
-      .with_tls_advice = [](const std::string& why) { return cli::with_tls_advice(why); },
-      .max_value_bytes = max_value_bytes(),
-      .is_memcached = access.protocol == "memcached",
-      .is_quorum = pool.replication.has_value()};
+  access.endpoint = {.name = "pool " + access.name,
+                     .address = listener_of(entrance, options.admin),
+                     .user = options.login.user,
+                     .password = password_of(options.login, "QUORATE_PASSWORD"),
+                     .login_advice = "log in with --user, and --password-file or QUORATE_PASSWORD",
+                     .tls_advice = cli::tls_advice(),
+                     .max_value_bytes = max_value_bytes(),
+                     .is_pool = true,
+                     .is_memcached = access.protocol == "memcached",
+                     .is_quorum = pool.replication.has_value()};
   access.entrance = entrance.name;
   for (const admin::PrefixReply& rule : entrance.prefixes) {
     access.rules[rule.prefix] = rule.pool.empty() ? access.entrance : rule.pool;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
 #include <ostream>
 
 #include "consensus/base/format.h"
@@ -54,8 +53,6 @@ double Progress::seconds() const {
 
 std::string keys_text(uint64_t count) { return base::counted(count, "key"); }
 
-int64_t unix_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
-}
+int64_t unix_ms() { return common::wall_now() / std::chrono::milliseconds(1); }
 
 }  // namespace quorate::backup

@@ -16,12 +16,12 @@
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_list.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
-#include "proxy/cli/backup/stop_signals.h"
 #include "proxy/client/keys/rewriter.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/control/changes/operator_request.h"
@@ -54,8 +54,10 @@ struct ReencryptionResult {
 
 class Reencryption {
  public:
-  Reencryption(const Options& options, Progress& progress, RetryPolicy& retry_policy)
-      : options_(options), progress_(progress), retry_policy_(retry_policy) {}
+  explicit Reencryption(CommandRun& command)
+      : options_(command.options),
+        progress_(command.progress),
+        retry_policy_(command.retry_policy) {}
 
   /// Throws unless every listed value has its present form, and the cluster knows that.
   void run() {
@@ -153,9 +155,7 @@ class Reencryption {
 
   void pass_strings(keys::Rewriter& rewriter, const char* verb) {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
-    uint64_t expected = 0;
-    for (const auto& size : keyspace.sizes()) expected += size.second;
-    progress_.begin(verb, expected);
+    progress_.begin(verb, keyspace.size());
     for (const uint32_t databases = keyspace.count_databases(); database_ < databases;
          ++database_) {
       keyspace.scan(database_, [&](Words& keys) {
@@ -222,10 +222,8 @@ class Reencryption {
 }  // namespace
 
 int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err) {
-  Progress progress(err, options.is_terminal);
-  const StopSignals signals;
-  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
-  Reencryption reencryption(options, progress, retry_policy);
+  CommandRun run(options, err);
+  Reencryption reencryption(run);
   std::string problem;
   int code = kExitFailed;
   try {
@@ -237,13 +235,13 @@ int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err) 
   } catch (const std::bad_alloc&) {
     problem = kOutOfMemory;
   }
-  progress.clear();
+  run.progress.clear();
   reencryption.report(problem, out);
   if (code == kExitOk) return code;
   out.flush();
-  progress.note("quorate: " + problem);
+  run.progress.note("quorate: " + problem);
   if (code != kExitUsage)
-    progress.note("values may be left in a former form: keep all keys and prefixes for now");
+    run.progress.note("values may be left in a former form: keep all keys and prefixes for now");
   return code;
 }
 

@@ -1,14 +1,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <new>
+#include <map>
 #include <ostream>
 #include <span>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -17,14 +19,13 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
+#include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
 #include "proxy/cli/backup/repeated_keys.h"
-#include "proxy/cli/backup/restore_comparison.h"
-#include "proxy/cli/backup/stop_signals.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -34,16 +35,162 @@ namespace {
 constexpr size_t kKeysPerWrite = 500;
 constexpr uint64_t kBytesPerWrite = uint64_t{1} << 20;
 
+/// Returns the latest expiry that may have passed at a server. memcached counts whole seconds.
+int64_t latest_passed_expiry_ms() { return unix_ms() + 2000; }
+
+/// Reads the keys of a restore back, as a client sees them, and compares them with the file. It
+/// runs after the last write, because each write may evict an earlier key.
+class RestoreComparison {
+ public:
+  struct Expected {
+    Record record;
+    bool is_kept = false;  ///< the pool had the key before, so it may have any value
+  };
+  struct Counts {
+    uint64_t written = 0;
+    uint64_t kept = 0;
+    uint64_t expired = 0;
+  };
+
+  /// `saved` are the policies under which the file has stored values. If the pool reads from
+  /// replicas, they get `retry_for` to catch up. REQUIRES: the references outlive this object.
+  RestoreComparison(const PoolAccess& pool, const cluster::KeyPolicies& saved,
+                    base::Duration retry_for, RetryPolicy& retry_policy)
+      : pool_(pool),
+        saved_(saved),
+        wait_left_(pool.reads_replicas ? retry_for : base::Duration()),
+        reader_(pool.endpoint, retry_policy),
+        store_(pool.endpoint, retry_policy) {}
+
+  /// Returns the form in which compare() takes a key. An item's flags are its second command.
+  static Record record_of(Record record) { return record; }
+  static Record record_of(Item item);
+  /// REQUIRES: no key comes twice.
+  void compare(uint32_t database, const std::vector<Expected>& keys);
+  /// Throws an Error that names the first keys, if any is missing or differs.
+  Counts require_equal() const;
+  /// Returns true if a value could not be compared byte by byte: it is encrypted, or of a module.
+  bool has_opaque_values() const { return has_opaque_values_; }
+
+ private:
+  void read(uint32_t database, const Words& keys, const KeyReader::Sink& sink);
+  /// Counts the key and returns true, unless it is missing or differs.
+  bool accept(const Expected& expected, const Record& found);
+  bool has_value(const Record& wanted, const Record& found);
+
+  const PoolAccess& pool_;
+  const cluster::KeyPolicies& saved_;
+  base::Duration wait_left_;
+  KeyReader reader_;
+  ItemStore store_;
+  codec::ValueCodec codec_;
+  Counts counts_;
+  uint64_t different_ = 0;
+  std::string named_;  // a line for each of the first keys that differ
+  bool has_opaque_values_ = false;
+};
+
+Record RestoreComparison::record_of(Item item) {
+  return {item.key,
+          {{"SET", item.key, std::move(item.value)}, {std::to_string(item.flags)}},
+          item.expires_s == 0 ? -1 : item.expires_s * 1000};
+}
+
+void RestoreComparison::compare(uint32_t database, const std::vector<Expected>& keys) {
+  constexpr std::chrono::milliseconds kPause{100};
+  constexpr uint64_t kMaxNamed = 5;
+  std::map<std::string_view, const Expected*> left;
+  for (const Expected& one : keys) left[one.record.key] = &one;
+  while (!left.empty()) {
+    const bool is_last = wait_left_ < kPause;
+    Words names;
+    names.reserve(left.size());
+    for (const auto& one : left) names.emplace_back(one.first);
+    read(database, names, [&](const std::vector<Record>& records) {
+      for (const Record& found : records) {
+        if (accept(*left.at(found.key), found)) {
+          left.erase(found.key);
+        } else if (is_last && ++different_ <= kMaxNamed) {
+          named_ += fmt::format("\n  {}{} {}", named_key(found.key),
+                                database == 0 ? "" : fmt::format(" in database {}", database),
+                                found.exists() ? "differs" : "is missing");
+        }
+      }
+    });
+    if (is_last || left.empty()) return;
+    std::this_thread::sleep_for(kPause);
+    wait_left_ -= kPause;
+  }
+}
+
+RestoreComparison::Counts RestoreComparison::require_equal() const {
+  if (different_ == 0) return counts_;
+  throw Error(
+      fmt::format("pool {} differs from the file in {}. Does the pool evict keys, has it failed "
+                  "over, or do clients change these keys?{}",
+                  pool_.name, keys_text(different_), named_));
+}
+
+void RestoreComparison::read(uint32_t database, const Words& keys, const KeyReader::Sink& sink) {
+  if (!pool_.endpoint.is_memcached) return reader_.read(database, keys, sink);
+  for (size_t begin = 0; begin < keys.size(); begin += ItemStore::kKeysAtOnce) {
+    const Words some(keys.data() + begin,
+                     keys.data() + std::min(keys.size(), begin + ItemStore::kKeysAtOnce));
+    std::vector<Record> records;
+    records.reserve(some.size());
+    for (const std::string& key : some) records.push_back({key});
+    store_.read(some, [&](const Item& item) {
+      *std::ranges::find(records, item.key, &Record::key) = record_of(item);
+    });
+    sink(records);
+  }
+}
+
+bool RestoreComparison::accept(const Expected& expected, const Record& found) {
+  const Record& wanted = expected.record;
+  if (!found.exists()) {
+    if (!keys::has_expired(wanted, latest_passed_expiry_ms())) return false;
+    ++counts_.expired;
+  } else if (expected.is_kept) {
+    ++counts_.kept;
+  } else {
+    // A memcached tells an expiry by its own clock, which does not follow the machine's.
+    const int64_t slack_ms = pool_.endpoint.is_memcached ? INT64_MAX : reader_.slack_ms();
+    if (!keys::expire_alike(wanted.expires_ms, found.expires_ms, slack_ms)) return false;
+    if (!has_value(wanted, found)) return false;
+    ++counts_.written;
+  }
+  return true;
+}
+
+bool RestoreComparison::has_value(const Record& wanted, const Record& found) {
+  if (!wanted.is_string() || !found.is_string()) {
+    if (wanted.commands[0][0] == "RESTORE") has_opaque_values_ = true;
+    return are_alike(wanted, found, INT64_MAX) ||
+           keys::have_same_lasting_fields(wanted, found, latest_passed_expiry_ms());
+  }
+  if (pool_.endpoint.is_memcached && wanted.commands[1] != found.commands[1]) return false;
+  const std::string& stored = wanted.commands[0][2];
+  const std::string& value = found.commands[0][2];
+  if (!saved_.of(wanted.key) || !codec::format_of(stored)) return stored == value;
+  if (codec::key_id_of(stored)) {  // only the proxies have the key
+    has_opaque_values_ = true;
+    return stored.size() == value.size() + codec::kMaxOverhead;
+  }
+  const auto decoded = codec_.decode(false, {}, wanted.key, stored);
+  return decoded.ok() && decoded.value() == value;
+}
+
 class Restore {
  public:
-  Restore(const Options& options, Progress& progress, RetryPolicy& retry_policy)
-      : options_(options),
-        progress_(progress),
-        retry_policy_(retry_policy),
-        archive_(options.file, retry_policy),
-        pool_(open_pool(options, retry_policy)),
+  explicit Restore(CommandRun& run)
+      : options_(run.options),
+        progress_(run.progress),
+        retry_policy_(run.retry_policy),
+        archive_(options_.file, retry_policy_),
+        pool_(open_pool(options_, retry_policy_)),
         saved_(policies_in(archive_.label().policies.value_or(admin::PoliciesReply()))),
-        keyspace_(endpoint(), retry_policy) {}
+        keyspace_(endpoint(), retry_policy_) {}
 
   /// Returns a line about the file. Throws if the pool cannot take the file. Writes nothing.
   std::string examine() {
@@ -356,32 +503,24 @@ class Restore {
 }  // namespace
 
 int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
-  Progress progress(err, options.is_terminal);
-  const StopSignals signals;
-  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
-  const char* aftermath = "nothing was written";
-  try {
-    Restore restore(options, progress, retry_policy);
+  CommandRun run(options, err);
+  run.aftermath = "nothing was written";
+  return run.attempt([&] {
+    Restore restore(run);
     out << restore.examine() << std::flush;
     if (options.is_dry_run) return kExitOk;
-    aftermath =
+    run.aftermath =
         "the pool has only a part of the backup, and the last keys may be incomplete; restore "
         "again with --replace";
     restore.write();
-    aftermath =
+    run.aftermath =
         "the restore is not confirmed; --replace writes every key again, also over the changes of "
         "clients";
     const std::string report = restore.confirm();
-    progress.clear();
+    run.progress.clear();
     out << report;
     return restore.has_damaged_values() ? kExitFailed : kExitOk;
-  } catch (const Error& error) {
-    progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));
-    return error.exit_code();
-  } catch (const std::bad_alloc&) {
-    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
-    return kExitFailed;
-  }
+  });
 }
 
 }  // namespace quorate::backup

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "consensus/base/format.h"
+#include "proxy/cli/table.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
 #include "proxy/config/login.h"
@@ -19,7 +20,6 @@
 #include "proxy/control/discovery/io/lookup.h"
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
-#include "proxy/control/inspection/io/shard_inspection.h"
 
 namespace quorate::cli {
 namespace {
@@ -175,35 +175,13 @@ using Row = std::vector<std::string>;
 
 // Text from a server goes to a terminal, so control characters are replaced.
 Row row_of(const BackendCheck& check) {
-  const auto or_dash = [](const std::string& text) {
-    return text.empty() ? "-" : config::printable(text);
-  };
   const bool hidden = check.backend.secrets.contains("address");
   return {check.pool->name,
           hidden ? "(secret)" : config::printable(check.backend.address.text()),
-          or_dash(check.found.version),
-          or_dash(check.found.role),
-          or_dash(check.found.eviction_policy),
+          cell_of(config::printable(check.found.version)),
+          cell_of(config::printable(check.found.role)),
+          cell_of(config::printable(check.found.eviction_policy)),
           check.found.ok() ? "ok" : config::printable(check.found.problem)};
-}
-
-void write_table(const std::vector<Row>& rows, std::ostream& out) {
-  std::vector<size_t> widths(rows.front().size());
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) {
-      const bool last = i + 1 == row.size();
-      out << row[i] << (last ? "\n" : std::string(widths[i] - row[i].size() + 2, ' '));
-    }
-  }
-}
-
-void write_lines(const std::vector<Row>& rows, std::ostream& out) {
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) out << row[i] << (i + 1 == row.size() ? '\n' : '\t');
-  }
 }
 
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
@@ -214,14 +192,14 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   std::vector<BackendCheck> named = checks_behind(checks);
   inspect_all(named);
   checks.insert(checks.end(), named.begin(), named.end());
-  std::vector<Row> rows;
-  if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
   const bool has_tls = std::ranges::any_of(checks, [](const BackendCheck& check) {
     return static_cast<bool>(check.backend.address.tls);
   });
-  if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
+  Row heading = {"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"};
+  if (has_tls) heading.insert(heading.end() - 1, "TLS");
+  Table table(std::move(heading));
   for (const BackendCheck& check : checks) {
-    Row& row = rows.emplace_back(row_of(check));
+    Row row = row_of(check);
     if (!check.found.note.empty()) {
       err << options.file << ": note: " << row[1] << " " << config::printable(check.found.note)
           << "\n";
@@ -229,8 +207,9 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     // Programs find the state in the sixth field, with or without TLS.
     if (has_tls)
       row.insert(row.end() - (options.table ? 1 : 0), control::tls_text(check.found.peer));
+    table.add(std::move(row));
   }
-  (options.table ? write_table : write_lines)(rows, out);
+  table.write(options.table ? OutputForm::kTable : OutputForm::kLines, out);
   const bool all_ok = std::all_of(checks.begin(), checks.end(),
                                   [](const BackendCheck& check) { return check.found.ok(); });
   if (!all_ok) return kExitFailed;

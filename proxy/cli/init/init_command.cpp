@@ -10,34 +10,51 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <cstdlib>
 #include <cstring>
 #include <filesystem>
-#include <istream>
+#include <iostream>
 #include <map>
-#include <ostream>
+#include <memory>
+
+#include <CLI/CLI.hpp>
 
 #include "backends/codec/keyring.h"
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
-#include "consensus/failover/admission.h"
 #include "consensus/raft/configuration.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/init/init_files.h"
 #include "proxy/cli/init/survey.h"
 #include "proxy/cli/table.h"
+#include "proxy/cli/tls_flags.h"
 #include "proxy/common/descriptor.h"
 #include "proxy/config/address.h"
 #include "proxy/config/load.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/inspection/io/shard_inspection.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/random_hex.h"
 
 namespace quorate::cli {
 
 namespace {
+
+struct InitOptions {
+  std::vector<std::string> addresses;
+  std::optional<config::Consistency> consistency;
+  std::vector<std::string> proxies;  ///< "host" or "host:port"
+  std::string pool = "main";
+  std::string listen;
+  std::string admin;
+  std::string folder = ".";
+  std::string sentinel_name;
+  std::string user;
+  std::vector<std::string> password_files;
+  TlsFlags tls;
+  bool dry_run = false;
+  bool may_ask = false;  ///< standard input is a terminal
+};
 
 /// Returns 32 random bytes in base64.
 std::string random_key() {
@@ -83,17 +100,14 @@ std::string role_text(const SurveyedServer& server) {
 std::vector<control::Inspection> inspect_new_pool(const config::PoolSettings& pool) {
   std::vector<control::Inspection> found;
   for (const config::BackendSettings& backend : pool.backends) {
-    control::Inspection& one = found.emplace_back(
-        pool.discovery == config::Discovery::kNone ? control::inspect_server(pool, backend)
-                                                   : control::inspect_seed(pool, backend.address));
+    control::Inspection& one =
+        found.emplace_back(pool.discovery == config::Discovery::kNone
+                               ? control::inspect_server(pool, backend, /*accepts_sentinel=*/true)
+                               : control::inspect_seed(pool, backend.address));
     if (one.ok() && one.servers != found.front().servers && found.front().ok() &&
         pool.discovery == config::Discovery::kCluster) {
       one.problem = "names other nodes than " + pool.backends.front().address.text();
     }
-    auto& seen = one.shard.seen;
-    if (!seen || !seen->has_sentinel) continue;
-    if (one.problem == failover::refusal_for_role(*seen)) one.problem.clear();
-    seen->has_sentinel = false;
   }
   if (pool.protocol != config::Protocol::kRedis || !pool.has_shards()) return found;
   std::map<std::string, std::vector<control::Inspection*>> shards;
@@ -379,8 +393,7 @@ class InitCall {
   std::vector<NewFile> files_;
 };
 
-}  // namespace
-
+/// Returns the exit code.
 int run_init(const InitOptions& options, std::istream& in, std::ostream& out, std::ostream& err) {
   try {
     InitCall(options, in, out, err).run();
@@ -390,6 +403,55 @@ int run_init(const InitOptions& options, std::istream& in, std::ostream& out, st
     err << "quorate: " << config::printable(error.what()) << "\nnothing was written\n";
     return error.exit_code();
   }
+}
+
+}  // namespace
+
+void add_init_command(CLI::App& app, int& result) {
+  using enum config::Consistency;
+  const auto options = std::make_shared<InitOptions>();
+  auto* init = app.add_subcommand("init", "look at running servers, and write a configuration");
+  init->add_option("address", options->addresses,
+                   "Redis or memcached servers, Sentinels, or nodes of a\n"
+                   "Redis Cluster: host:port or unix:/path")
+      ->required();
+  init->add_option_function<std::string>(
+          "--consistency",
+          [options](const std::string& word) {
+            for (const config::Consistency one : {kNone, kAsync, kAll, kQuorum, kByzantine}) {
+              if (word == to_string(one)) options->consistency = one;
+            }
+          },
+          "the mode (default: proposed from the servers)")
+      ->check(CLI::IsMember({"none", "async", "all", "quorum", "byzantine"}));
+  const auto add = [init](const char* name, const char* shape, auto& value, const char* what) {
+    return init->add_option(name, value, what)->option_text(shape)->allow_extra_args(false);
+  };
+  add("--proxy", "HOST[:PORT]", options->proxies,
+      "a proxy's host, and its port for the other proxies; name three\n"
+      "for production (default: one proxy on this host)")
+      ->delimiter(',');
+  add("-p,--pool", "NAME", options->pool, "the pool's name (default: main)");
+  add("--listen", "ADDRESS", options->listen,
+      "where clients connect (default: loopback, from port 6380\nor 11311 on)");
+  add("--admin-listen", "ADDRESS", options->admin,
+      "the admin port (default: loopback, from port 9180 on)");
+  add("--dir", "FOLDER", options->folder, "where to write the files (default: .)");
+  add("--sentinel-name", "NAME", options->sentinel_name,
+      "the primary, if the Sentinels monitor several");
+  add("--user", "NAME", options->user, "the ACL user at the servers");
+  add("--password-file", "FILE", options->password_files,
+      "a password of the servers or Sentinels; may be repeated\n"
+      "(default: QUORATE_PASSWORD, REDISCLI_AUTH, or a question)");
+  init->add_flag("--dry-run", options->dry_run, "print the configuration, and write nothing");
+  const CLI::Option* yes =
+      init->add_flag("-y,--yes")->description("never ask; fail if an answer is missing");
+  add_tls_flags(*init, options->tls, "", "the servers");
+  init->footer("The command changes no server, and overwrites no file.");
+  init->callback([options, yes, &result] {
+    options->may_ask = yes->count() == 0 && ::isatty(STDIN_FILENO) != 0;
+    result = run_init(*options, std::cin, std::cout, std::cerr);
+  });
 }
 
 }  // namespace quorate::cli

@@ -4,41 +4,24 @@
 // and only an empty server, or a copy of the primary, becomes a replica.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/base/result.h"
 #include "proxy/config/login.h"
+#include "proxy/control/inspection/server_facts.h"
 
 namespace quorate::cli {
 
-enum class ServerKind : uint8_t { kRedis, kSentinel, kClusterNode, kMemcached };
+using control::MonitoredPrimary;
+using control::ServerKind;
 
-/// A primary that a Sentinel monitors.
-struct MonitoredPrimary {
-  std::string name;
-  std::string address;
-  uint64_t sentinels = 0;
-};
-
-struct SurveyedServer {
+struct SurveyedServer : control::ServerFacts {
   config::Address address{};
-  ServerKind kind = ServerKind::kRedis;
   config::Login login{};
-  std::string version{};
-  std::string run_id{};
-  uint64_t keys = 0;  ///< in all databases
-  bool is_replica = false;
-  std::string source{};                 ///< the address of a replica's primary
-  std::string replid{};                 ///< a replica has that of its primary
-  std::vector<std::string> replicas{};  ///< the addresses of the connected ones
-  uint16_t tcp_port = 0;
-  bool evicts = false;  ///< it may evict any key, as a cache does
   bool has_sentinel = false;
   std::string marked{};  ///< whose data the mark of a cluster names; empty without a mark
-  std::vector<MonitoredPrimary> monitored{};
 };
 
 struct Proposal {

@@ -43,8 +43,7 @@ std::string ask_own_server(const ServerOptions& options, const std::string& requ
   client::BlockingClient server(address.value(),
                                 is_redis ? config::Protocol::kRedis : config::Protocol::kMemcached,
                                 {.user = "", .password = password != nullptr ? password : ""}, 2s);
-  server.send(request);
-  const std::string reply = server.receive();
+  const std::string reply = server.exchange(request);
   return server.ok() ? reply : server.problem();
 }
 
@@ -107,7 +106,7 @@ class Agent {
         options_.memcached.empty()
             ? client::redis_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
             : "refresh_certs\r\n");
-    if (reply == "+OK\r\n" || reply == "OK\r\n") {
+    if (wire::tree_of(reply).is_ok() || reply == "OK\r\n") {
       loaded_certificate_ = content.value();
       err_ << "the server has loaded " << options_.certificate << "\n";
     } else if (reply != last_reply_) {
@@ -126,9 +125,8 @@ class Agent {
     bool is_set = true;
     for (const char* name : {"maxmemory-policy", "maxmemory"}) {
       const std::string value = last_value_in(redis_config_, name);
-      is_set = is_set &&
-               ask_own_server(options_, client::redis_command({"CONFIG", "SET", name, value})) ==
-                   "+OK\r\n";
+      const std::string request = client::redis_command({"CONFIG", "SET", name, value});
+      is_set = is_set && wire::tree_of(ask_own_server(options_, request)).is_ok();
     }
     if (is_set) --repeats_left_;
   }

@@ -43,12 +43,6 @@ void wait_for_turn(base::Instant& due, base::Duration interval) {
   std::this_thread::sleep_for(due - now);
 }
 
-/// Returns the number in a reply such as "$2\r\n17\r\n", or 0.
-uint64_t version_in(std::string_view reply) {
-  reply.remove_prefix(reply.find('\n') + 1);
-  return base::parse_integer<uint64_t>(reply.substr(0, reply.find('\r'))).value_or(0);
-}
-
 }  // namespace
 
 CacheAside::CacheAside(const LocalCluster& local_cluster, std::string_view prefix)
@@ -82,11 +76,12 @@ void CacheAside::run_reader(size_t number) {
 void CacheAside::read(size_t turn, base::Duration query_time) {
   const std::shared_ptr<Row> row = hot_row();
   const uint64_t acknowledged = row->acknowledged;
-  const std::string reply = ask(turn, {"GET", row->key});
-  const bool is_miss = reply == "$-1\r\n";
+  const wire::RespTree reply = ask(turn, {"GET", row->key});
+  const bool is_miss = reply.kind == wire::RespTree::Kind::kNil;
   count(&CacheCounts::reads);
-  if (!is_miss && !reply.empty()) {
-    if (version_in(reply) < acknowledged) count(&CacheCounts::stale_reads);
+  if (reply.is_text()) {
+    if (base::parse_integer<uint64_t>(reply.text).value_or(0) < acknowledged)
+      count(&CacheCounts::stale_reads);
     return;
   }
   count(&CacheCounts::queries);
@@ -112,22 +107,22 @@ void CacheAside::run_writer() {
 
 void CacheAside::write(Row& row, size_t turn) {
   const uint64_t version = ++row.version;
-  while (ask(turn++, {"DEL", row.key}).empty()) {
+  while (ask(turn++, {"DEL", row.key}).is_error()) {
     if (stops_) return;
     std::this_thread::sleep_for(kDeleteRetryInterval);
   }
   row.acknowledged = version;
 }
 
-std::string CacheAside::ask(size_t turn, std::initializer_list<std::string_view> command) {
+wire::RespTree CacheAside::ask(size_t turn, std::initializer_list<std::string_view> command) {
   for (const config::Address& proxy : connections_.by_health(proxies_, turn)) {
     auto replies = connections_.ask(proxy, {client::redis_command(command)});
     if (!replies.ok()) continue;  // nothing was sent
-    if (!replies.value().problem.empty() || replies.value().all[0].starts_with('-')) break;
-    return std::move(replies.value().all[0]);
+    if (!replies.value().problem.empty() || wire::is_error(replies.value().all[0])) break;
+    return wire::tree_of(replies.value().all[0]);
   }
   count(&CacheCounts::errors);
-  return {};
+  return {.kind = wire::RespTree::Kind::kError};
 }
 
 std::shared_ptr<CacheAside::Row> CacheAside::add_row() {

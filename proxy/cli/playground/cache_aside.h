@@ -17,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "backends/wire/resp_tree.h"
 #include "proxy/cli/drill/canary/connections.h"
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
@@ -45,8 +46,8 @@ class CacheAside {
   void read(size_t turn, base::Duration query_time);
   void run_writer();
   void write(Row& row, size_t turn);
-  /// Returns the reply of a proxy, or "" after a failure. `turn` chooses among the proxies.
-  std::string ask(size_t turn, std::initializer_list<std::string_view> command);
+  /// Returns the reply of a proxy, or an error after a failure. `turn` chooses among the proxies.
+  wire::RespTree ask(size_t turn, std::initializer_list<std::string_view> command);
   /// Replaces the hot row by a new one.
   std::shared_ptr<Row> add_row();
   std::shared_ptr<Row> hot_row() const;

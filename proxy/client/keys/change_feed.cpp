@@ -77,23 +77,23 @@ void ChangeFeed::subscribe() {
 
 bool ChangeFeed::receive() {
   if (side_ == Side::kPool) {
-    Reply push = server_.require(server_.receive(), "CLIENT TRACKING");
-    if (push.kind == Reply::Kind::kText) return true;
-    if (push.at(0).text == "invalidate") take_names(push.at(1));
+    RespTree push = server_.require(server_.receive(), "CLIENT TRACKING");
+    if (push.is_text()) return true;
+    if (element(push, 0).text == "invalidate") take_names(element(push, 1));
     return false;
   }
-  Reply message = server_.require(server_.receive(), "PING");
-  if (message.at(0).text != "message") return message.at(0).text == "pong";
-  take_names(message.at(2));
+  RespTree message = server_.require(server_.receive(), "PING");
+  if (element(message, 0).text != "message") return element(message, 0).text == "pong";
+  take_names(element(message, 2));
   return false;
 }
 
-void ChangeFeed::take_names(Reply& names) {
-  if (names.kind == Reply::Kind::kNil) {
+void ChangeFeed::take_names(RespTree& names) {
+  if (names.kind == RespTree::Kind::kNil) {
     open_gap(side_ == Side::kSource ? "the source was flushed"
                                     : "the pool was flushed, or its servers have changed");
   }
-  for (Reply& name : names.elements) add(std::move(name.text));
+  for (RespTree& name : names.elements) add(std::move(name.text));
 }
 
 void ChangeFeed::open_gap(std::string reason) {

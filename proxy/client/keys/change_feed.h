@@ -59,7 +59,7 @@ class ChangeFeed {
   void subscribe();
   /// Returns true for the reply that catch_up() waits for.
   bool receive();
-  void take_names(Reply& names);
+  void take_names(RespTree& names);
   void open_gap(std::string reason);
   void lose_connection();
 

@@ -14,13 +14,12 @@ std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words k
     wire::append_command(requests, {"TYPE", key});
     wire::append_command(requests, {"MEMORY", "USAGE", key, "SAMPLES", is_exact ? "0" : "5"});
   }
-  const std::vector<Reply> replies = server.ask_all(database, requests, 2 * keys.size());
+  const std::vector<RespTree> replies = server.ask_all(database, requests, 2 * keys.size());
   std::vector<KeyFacts> facts;
   facts.reserve(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
-    const Reply& type = replies[2 * i];
-    const Reply& usage = replies[2 * i + 1];
-    const int64_t bytes = usage.kind == Reply::Kind::kText ? usage.number() : 0;
+    const RespTree& type = replies[2 * i];
+    const int64_t bytes = replies[2 * i + 1].integer;
     facts.push_back({std::move(keys[i]), type.text != "none", type.text == "stream",
                      type.text == "hash",
                      static_cast<uint64_t>(std::clamp<int64_t>(bytes, 0, int64_t{1} << 48))});
@@ -35,14 +34,14 @@ std::vector<Record> dump_records(Keyspace& server, uint32_t database,
     wire::append_command(requests, {"DUMP", one.key});
     wire::append_command(requests, {has_exact_expiry ? "PEXPIRETIME" : "PTTL", one.key});
   }
-  std::vector<Reply> replies = server.ask_all(database, requests, 2 * keys.size());
+  std::vector<RespTree> replies = server.ask_all(database, requests, 2 * keys.size());
   std::vector<Record> records;
   records.reserve(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
     Record& record = records.emplace_back(Record{keys[i].key});
-    Reply& dump = replies[2 * i];
-    const int64_t expiry = replies[2 * i + 1].number();
-    if (dump.kind != Reply::Kind::kText || expiry < -1) continue;
+    RespTree& dump = replies[2 * i];
+    const int64_t expiry = number_in(replies[2 * i + 1]);
+    if (!dump.is_text() || expiry < -1) continue;
     // To RESTORE, 0 means never.
     Words& words = record.commands.emplace_back(Words{
         "RESTORE", record.key, std::to_string(expiry < 0 ? 0 : std::max<int64_t>(expiry, 1))});

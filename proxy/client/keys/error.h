@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/base/format.h"
 #include "consensus/base/problem.h"
 #include "proxy/exit_code.h"
 
@@ -46,8 +47,11 @@ class RepeatedError : public Error {
 inline constexpr std::string_view kOutOfMemory = "this command has run out of memory";
 
 /// Returns the start of `bytes`, with \xNN for each byte that could disturb a terminal.
-std::string printable(std::string_view bytes);
+inline std::string printable(std::string_view bytes) {
+  constexpr size_t kMaxShown = 200;
+  return base::printable(bytes, kMaxShown);
+}
 /// Returns `key "NAME"`.
-std::string named_key(std::string_view key);
+inline std::string named_key(std::string_view key) { return "key \"" + printable(key) + "\""; }
 
 }  // namespace quorate::keys

@@ -7,35 +7,35 @@
 
 namespace quorate::keys {
 
+namespace {
+
+Error not_resp(const std::string& line) {
+  return {"\"" + printable(line) + "\" is not Redis' protocol", "a reply is not Redis' protocol"};
+}
+
+}  // namespace
+
 void Input::require_room(uint64_t bytes) const {
   if (bytes <= max_value_bytes_) return;
   throw Error("a value needs more than " + std::to_string(max_value_bytes_ >> 20) +
               " MiB, a quarter of the memory that this command may use");
 }
 
-int64_t Reply::number() const {
-  const auto value = base::parse_integer<int64_t>(text);
-  if (!value)
-    throw Error("a number was expected, not \"" + printable(text) + "\"", "a number was expected");
-  return *value;
+int64_t number_in(const RespTree& reply) {
+  if (const auto value = base::parse_integer<int64_t>(reply.text)) return *value;
+  throw Error("a number was expected, not \"" + printable(reply.text) + "\"",
+              "a number was expected");
 }
 
-Reply& Reply::at(size_t index) {
-  if (index >= elements.size()) throw Error("a reply has too few elements");
-  return elements[index];
+RespTree& element(RespTree& array, size_t index) {
+  if (index >= array.elements.size()) throw Error("a reply has too few elements");
+  return array.elements[index];
 }
 
-Reply* Reply::find(std::string_view name) {
-  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
-    if (elements[i].text == name) return &elements[i + 1];
-  }
-  return nullptr;
-}
-
-Reply& Reply::field(std::string_view name) {
-  Reply* found = find(name);
+RespTree& field(RespTree& array, std::string_view name) {
+  const RespTree* found = array.find(name);
   if (found == nullptr) throw Error("a reply lacks the field " + std::string(name));
-  return *found;
+  return array.elements[static_cast<size_t>(found - array.elements.data())];
 }
 
 bool Input::at_end() { return !has_bytes() && !refill(); }
@@ -78,33 +78,36 @@ std::string Input::block(size_t size) {
   return text;
 }
 
-Reply Input::reply() {
+RespTree Input::reply() {
   uint64_t bytes = 0;
-  return element(0, bytes);
+  return read(0, bytes);
 }
 
-Reply Input::element(int depth, uint64_t& bytes) {
+RespTree Input::read(int depth, uint64_t& bytes) {
+  using enum RespTree::Kind;
   constexpr int kDeepest = 10;
   const std::string head = line();
   require_room(bytes += head.size());
   const char type = head.empty() ? '\0' : head.front();
-  if (type == '+' || type == ':') return {Reply::Kind::kText, head.substr(1)};
-  if (type == '-') return {Reply::Kind::kError, head.substr(1)};
+  if (type == '+' || type == '-')
+    return {.kind = type == '+' ? kText : kError, .text = head.substr(1)};
+  if (type == ':') {
+    const int64_t integer = base::parse_integer<int64_t>(head.substr(1)).value_or(0);
+    return {.kind = kInteger, .integer = integer, .text = head.substr(1)};
+  }
   if (type == '_') return {};
   const bool has_elements = type == '*' || type == '>' || type == '%';
   const bool has_size = type == '$' || (has_elements && depth < kDeepest);
   const int64_t size =
       has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
-  if (size < -1)
-    throw Error("\"" + printable(head) + "\" is not Redis' protocol",
-                "a reply is not Redis' protocol");
+  if (size < -1) throw not_resp(head);
   if (size == -1) return {};
   const size_t count = static_cast<size_t>(size) * (type == '%' ? 2 : 1);
   require_room(count);  // so that the product cannot overflow
-  require_room(bytes += count * (type == '$' ? 1 : sizeof(Reply)));
-  if (type == '$') return {Reply::Kind::kText, block(count)};
-  Reply array{Reply::Kind::kArray};
-  for (size_t i = 0; i < count; ++i) array.elements.push_back(element(depth + 1, bytes));
+  require_room(bytes += count * (type == '$' ? 1 : sizeof(RespTree)));
+  if (type == '$') return {.kind = kText, .is_bulk = true, .text = block(count)};
+  RespTree array{.kind = kArray};
+  for (size_t i = 0; i < count; ++i) array.elements.push_back(read(depth + 1, bytes));
   return array;
 }
 
@@ -113,9 +116,7 @@ std::vector<std::string> Input::command(size_t max_words) {
     const std::string head = line();
     const auto size =
         head.starts_with(type) ? base::parse_integer<size_t>(head.substr(1)) : std::nullopt;
-    if (!size)
-      throw Error("\"" + printable(head) + "\" is not Redis' protocol",
-                  "a reply is not Redis' protocol");
+    if (!size) throw not_resp(head);
     if (*size <= max) return *size;
     throw Error("the file has a command that no backup has: " + printable(head));
   };

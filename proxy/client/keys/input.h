@@ -11,23 +11,17 @@
 #include <utility>
 #include <vector>
 
+#include "backends/wire/resp_tree.h"
+
 namespace quorate::keys {
 
-struct Reply {
-  enum class Kind : uint8_t { kNil, kText, kError, kArray };
+using wire::RespTree;
 
-  Kind kind = Kind::kNil;
-  std::string text;  ///< a string, an error, or the digits of a number
-  std::vector<Reply> elements;
-
-  bool is_error() const { return kind == Kind::kError; }
-  /// These throw if the reply has no such part.
-  int64_t number() const;
-  Reply& at(size_t index);
-  /// Returns the value behind `name` in an array of names and values, or nullptr.
-  Reply* find(std::string_view name);
-  Reply& field(std::string_view name);
-};
+/// These three throw if the reply has no such part.
+int64_t number_in(const RespTree& reply);
+RespTree& element(RespTree& array, size_t index);
+/// Returns the value behind `name` in an array of names and values.
+RespTree& field(RespTree& array, std::string_view name);
 
 class Input {
  public:
@@ -49,13 +43,13 @@ class Input {
   /// Returns `size` bytes, and takes the CR LF behind them.
   std::string block(size_t size);
   /// Returns a reply of RESP2. Of RESP3 it knows nil, and takes a map or a push as an array.
-  Reply reply();
+  RespTree reply();
   /// Returns the words of a command: an array of at most `max_words` strings.
   std::vector<std::string> command(size_t max_words);
 
  private:
   /// `bytes` is the memory of the whole reply so far.
-  Reply element(int depth, uint64_t& bytes);
+  RespTree read(int depth, uint64_t& bytes);
   bool refill();
   void require_more();
 

@@ -24,7 +24,7 @@ void ItemStore::list(const std::function<void(const std::string&)>& visit,
       visit(key);
       return true;
     });
-    if (refusal) server_.refuse_listing(*refusal, "lru_crawler metadump");
+    if (refusal) server_.abandon(*refusal, "lru_crawler metadump");
   });
 }
 
@@ -43,10 +43,7 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
       Input& input = server_.next_reply();
       const std::string line = input.line();
       if (line == "EN") continue;
-      if (!line.starts_with("VA ")) {
-        server_.disconnect();
-        server_.refuse(line, named_key(keys[done]));
-      }
+      if (!line.starts_with("VA ")) server_.abandon(line, named_key(keys[done]));
       const std::string head = line + "\r\n";
       const memcached::MetaReply reply = memcached::read_meta_reply(head);
       Item item{keys[done], input.block(reply.size), static_cast<uint32_t>(reply.flags)};
@@ -82,10 +79,8 @@ std::vector<bool> ItemStore::write(
     for (; !items.empty(); items = items.subspan(1)) {
       const std::string line = server_.next_reply().line();
       const bool is_stored = line.starts_with("HD");
-      if (!is_stored && !(only_if_new && line.starts_with("NS")) && !skips(items.front(), line)) {
-        server_.disconnect();
-        server_.refuse(line, named_key(items.front().key));
-      }
+      if (!is_stored && !(only_if_new && line.starts_with("NS")) && !skips(items.front(), line))
+        server_.abandon(line, named_key(items.front().key));
       stored.push_back(is_stored);
     }
   });
@@ -115,10 +110,7 @@ Words ItemStore::compare_and_set(std::span<const Item> items) {
     server_.send(requests, items.size() - replies.size());
     while (replies.size() < items.size()) {
       std::string line = server_.next_reply().line();
-      if (may_pass(line)) {
-        server_.disconnect();
-        server_.refuse(line, named_key(items[replies.size()].key));
-      }
+      if (may_pass(line)) server_.abandon(line, named_key(items[replies.size()].key));
       replies.push_back(std::move(line));
     }
   });

@@ -16,9 +16,7 @@ constexpr uint64_t kBytesUnderWay = uint64_t{4} << 20;
 /// The largest value whose type a listing tells.
 constexpr uint64_t kListedBytes = uint64_t{8} << 10;
 
-bool is_unknown_command(const Reply& reply) {
-  return reply.is_error() && reply.text.starts_with("ERR unknown command");
-}
+bool is_unknown_command(const RespTree& reply) { return reply.is_error("ERR unknown command"); }
 
 /// `times` has an expiry for each field of the hash. -1 is never, and another negative one is past.
 void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
@@ -104,7 +102,7 @@ void KeyReader::describe(std::span<Wanted> all) {
   server_.send(commands);
   commands.clear();
   for (Wanted& wanted : keys) {
-    wanted.type = receive_about(wanted.key).text;
+    wanted.type = server_.receive_about(wanted.key).text;
     wanted.expires_ms = receive_expiry(wanted.key);
     if (wanted.type == "none") continue;
     commands.push_back(command_to_measure(wanted.type, wanted.key));
@@ -116,15 +114,14 @@ void KeyReader::describe(std::span<Wanted> all) {
   for (Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
     // A pool cannot measure a listed string above max_split. Other errors show again in the read.
-    const Reply size = server_.receive();
-    wanted.weight = size.is_error() ? kBytesUnderWay : static_cast<uint32_t>(size.number());
+    const RespTree size = server_.receive();
+    wanted.weight = size.is_error() ? kBytesUnderWay : static_cast<uint32_t>(number_in(size));
     if (wanted.type == "string") continue;
     wanted.weight *= kBytesPerElement;
     if (!has_memory_usage_) continue;
     // A few elements may be large. Replies that pile up would make a server evict keys.
-    if (const Reply usage = server_.receive(); usage.kind == Reply::Kind::kText) {
-      wanted.weight = std::max<uint64_t>(wanted.weight, static_cast<uint32_t>(usage.number()));
-    }
+    wanted.weight =
+        std::max<uint64_t>(wanted.weight, static_cast<uint32_t>(server_.receive().integer));
   }
 }
 
@@ -169,7 +166,7 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   constexpr int kMaxNewTypes = 100;
   if (wanted.type == "none") return Record{wanted.key};
   const bool is_transaction = is_read_in_transaction(wanted.type);
-  Reply value = is_transaction ? receive_transaction(wanted) : server_.receive();
+  RespTree value = is_transaction ? receive_transaction(wanted) : server_.receive();
   const int64_t expires_ms = is_transaction ? wanted.expires_ms : receive_expiry(wanted.key);
   if (value.is_error()) {
     if (value.text == "ERR no such key") return Record{wanted.key};
@@ -184,11 +181,11 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   return record_of(wanted.type, wanted.key, std::move(value), expires_ms);
 }
 
-Reply KeyReader::receive_transaction(Wanted& wanted) {
-  for (int queued = 0; queued < 3; ++queued) receive_about(wanted.key);
-  Reply replies = receive_about(wanted.key);
-  wanted.expires_ms = replies.at(1).number();
-  return std::move(replies.at(0));
+RespTree KeyReader::receive_transaction(Wanted& wanted) {
+  for (int queued = 0; queued < 3; ++queued) server_.receive_about(wanted.key);
+  RespTree replies = server_.receive_about(wanted.key);
+  wanted.expires_ms = number_in(element(replies, 1));
+  return std::move(element(replies, 0));
 }
 
 void KeyReader::ask_expiry(const std::string& key, std::vector<Words>& commands) const {
@@ -197,25 +194,21 @@ void KeyReader::ask_expiry(const std::string& key, std::vector<Words>& commands)
 }
 
 int64_t KeyReader::receive_expiry(const std::string& key) {
-  const Reply reply = server_.receive();
+  const RespTree reply = server_.receive();
   if (has_exact_expiry_ && is_unknown_command(reply)) {
     has_exact_expiry_ = false;
     server_.disconnect();
     throw TransientError(server_.name() + " does not have PEXPIRETIME");
   }
   if (reply.is_error()) server_.refuse(reply.text, named_key(key));
-  if (has_exact_expiry_) return reply.number();
-  Reply time = receive_about(key);
-  if (reply.number() < 0) return reply.number();
+  if (has_exact_expiry_) return number_in(reply);
+  RespTree time = server_.receive_about(key);
+  if (number_in(reply) < 0) return number_in(reply);
   constexpr int64_t kLongest = int64_t{1} << 50;  // so that the sum cannot overflow
-  const auto part = [&](size_t i) { return std::clamp<int64_t>(time.at(i).number(), 0, kLongest); };
-  return part(0) * 1000 + part(1) / 1000 + std::min(reply.number(), kLongest);
-}
-
-Reply KeyReader::receive_about(const std::string& key) {
-  Reply reply = server_.receive();
-  if (reply.is_error()) server_.refuse(reply.text, named_key(key));
-  return reply;
+  const auto part = [&](size_t i) {
+    return std::clamp<int64_t>(number_in(element(time, i)), 0, kLongest);
+  };
+  return part(0) * 1000 + part(1) / 1000 + std::min(number_in(reply), kLongest);
 }
 
 void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners) {
@@ -248,7 +241,7 @@ std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
       if (words.front() != "HSET") continue;
       Words& question = questions.emplace_back(
           Words{"HPEXPIRETIME", records[i].key, "FIELDS", std::to_string(words.size() / 2 - 1)});
-      for (size_t field = 2; field < words.size(); field += 2) question.push_back(words[field]);
+      for (size_t at = 2; at < words.size(); at += 2) question.push_back(words[at]);
       hashes.push_back(i);
     }
   }
@@ -257,14 +250,14 @@ std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
   side_.send(questions);
   for (size_t i = 0; i < questions.size(); ++i) {
     constexpr size_t kFirstField = 4;
-    const Reply times = side_.receive();
+    const RespTree times = side_.receive();
     if (is_unknown_command(times) && !has_mixed_versions_) has_field_expiries_ = false;
     const bool has_none = is_unknown_command(times) || times.text.starts_with("WRONGTYPE") ||
                           base::tells_of(times.text, base::ErrorKind::kNotInQuorumPool);
     if (times.is_error() && !has_none) side_.refuse(times.text, named_key(records[hashes[i]].key));
-    for (size_t field = 0; field < questions[i].size() - kFirstField; ++field) {
-      expiries[hashes[i]].push_back(field < times.elements.size() ? times.elements[field].number()
-                                                                  : -1);
+    for (size_t at = 0; at < questions[i].size() - kFirstField; ++at) {
+      expiries[hashes[i]].push_back(at < times.elements.size() ? number_in(times.elements[at])
+                                                               : -1);
     }
   }
   return expiries;

@@ -73,11 +73,10 @@ class KeyReader {
   /// Returns nothing if the key must be read again.
   std::optional<Record> receive_record(Wanted& wanted);
   /// Returns the reply of the read in a transaction, and sets the key's expiry.
-  Reply receive_transaction(Wanted& wanted);
+  RespTree receive_transaction(Wanted& wanted);
   void ask_expiry(const std::string& key, std::vector<Words>& commands) const;
   /// Returns the time in milliseconds, -1 for never, or -2 if the key does not exist.
   int64_t receive_expiry(const std::string& key);
-  Reply receive_about(const std::string& key);
   /// Removes the hashes that must be read again, each from both lists.
   void add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners);
   /// Returns the expiry of each field of each record, in the form of receive_expiry(), or none.

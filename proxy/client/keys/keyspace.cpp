@@ -2,27 +2,30 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <sstream>
 #include <utility>
 
+#include "backends/redis/info.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/base/error.h"
-#include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/listing.h"
 
 namespace quorate::keys {
 
-Reply Keyspace::ask(uint32_t database, const Words& command) {
-  Reply reply;
+RespTree Keyspace::ask(uint32_t database, const Words& command) {
+  RespTree reply;
   server_.use(database);
   retry_policy_.run([&] { reply = server_.ask(command); });
   return reply;
 }
 
-std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view requests, size_t count,
-                                     bool allows_errors) {
-  std::vector<Reply> replies;
+RespTree Keyspace::require(uint32_t database, const Words& command) {
+  return server_.require(ask(database, command), "");
+}
+
+std::vector<RespTree> Keyspace::ask_all(uint32_t database, std::string_view requests, size_t count,
+                                        bool allows_errors) {
+  std::vector<RespTree> replies;
   if (count == 0) return replies;
   replies.reserve(count);
   server_.use(database);
@@ -31,7 +34,8 @@ std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view request
     server_.send(requests, count);
     while (replies.size() < count) replies.push_back(server_.receive());
   });
-  const auto error = std::ranges::find_if(replies, &Reply::is_error);
+  const auto error =
+      std::ranges::find_if(replies, [](const RespTree& one) { return one.is_error(); });
   if (error != replies.end() && !allows_errors) server_.refuse(error->text, "");
   return replies;
 }
@@ -44,7 +48,7 @@ uint32_t Keyspace::count_databases() {
   // Such a pool has one database, whichever number it accepts for it.
   if (info("server").find("\nquorate_database:") != std::string::npos) return 1;
   uint32_t count = 1;
-  Reply reply;
+  RespTree reply;
   while (count < UINT16_MAX && !(reply = ask(0, {"SELECT", std::to_string(count)})).is_error()) {
     ++count;
   }
@@ -56,19 +60,14 @@ uint32_t Keyspace::count_databases() {
 }
 
 std::map<uint32_t, uint64_t> Keyspace::sizes() {
-  std::map<uint32_t, uint64_t> found;
   if (server_.is_byzantine()) return {{0, 0}};
-  std::istringstream lines(info("keyspace"));
-  for (std::string line; std::getline(lines, line);) {  // db0:keys=2,expires=0,avg_ttl=0
-    constexpr std::string_view kKeys = ":keys=";
-    const size_t colon = line.find(kKeys);
-    if (!line.starts_with("db") || colon == std::string::npos) continue;
-    const size_t digits = colon + kKeys.size();
-    const auto database = base::parse_integer<uint32_t>(line.substr(2, colon - 2));
-    const auto keys = base::parse_integer<uint64_t>(line.substr(digits, line.find(',') - digits));
-    if (database && keys) found[*database] = *keys;
-  }
-  return found;
+  return redis::Info(info("keyspace")).databases();
+}
+
+uint64_t Keyspace::size() {
+  uint64_t sum = 0;
+  for (const auto& [database, keys] : sizes()) sum += keys;
+  return sum;
 }
 
 void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit) {
@@ -106,12 +105,12 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
         if (!was_asked) ask_for_page(connection, cursor, types != nullptr);
         auto page = receive_page(connection, cursor, types);
         // A pool with prefix rules tells no types.
-        if (!page && types != nullptr && page.error() == "-ERR syntax error") {
+        if (!page && types != nullptr && page.error().is_error("ERR syntax error")) {
           types = nullptr;
           ask_for_page(connection, cursor);
           page = receive_page(connection, cursor);
         }
-        if (!page) server_.refuse_listing(page.error(), "SCAN");
+        if (!page) server_.abandon(page.error().summary(), "SCAN");
         keys = std::move(page).value();
         // The pool lists the next page while the caller reads the keys of this one.
         is_asked = types != nullptr && cursor != "0";
@@ -139,11 +138,8 @@ std::vector<bool> Keyspace::exist(uint32_t database, const Words& keys) {
   server_.use(database);
   retry_policy_.run([&] {
     server_.send(commands);
-    for (size_t i = 0; i < keys.size(); ++i) {
-      const Reply reply = server_.receive();
-      if (reply.is_error()) server_.refuse(reply.text, named_key(keys[i]));
-      found[i] = reply.number() != 0;
-    }
+    for (size_t i = 0; i < keys.size(); ++i)
+      found[i] = number_in(server_.receive_about(keys[i])) != 0;
   });
   return found;
 }
@@ -164,8 +160,8 @@ void Keyspace::write_once(std::span<const Record> records) {
     const Record* refused = nullptr;
     std::string error;
     for (const Record* sender : senders) {
-      Reply reply = server_.receive();
-      if (refused != nullptr || !reply.is_error() || reply.text.starts_with("BUSYKEY")) continue;
+      RespTree reply = server_.receive();
+      if (refused != nullptr || !reply.is_error() || reply.is_error("BUSYKEY")) continue;
       refused = sender;
       error = std::move(reply.text);
     }

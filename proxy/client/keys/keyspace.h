@@ -24,11 +24,13 @@ class Keyspace {
   const std::string& name() const { return server_.name(); }
   const std::string& client_command() const { return server_.client_command(); }
   /// Returns the reply to one command, which may be an error.
-  Reply ask(uint32_t database, const Words& command);
+  RespTree ask(uint32_t database, const Words& command);
+  /// Like ask(), but throws if the reply is an error.
+  RespTree require(uint32_t database, const Words& command);
   /// Sends `count` requests at once, and returns their replies. Throws if one is an error, unless
   /// `allows_errors`.
-  std::vector<Reply> ask_all(uint32_t database, std::string_view requests, size_t count,
-                             bool allows_errors = false);
+  std::vector<RespTree> ask_all(uint32_t database, std::string_view requests, size_t count,
+                                bool allows_errors = false);
   /// Returns a section of INFO.
   std::string info(const std::string& section);
   /// Returns the number of databases that a client can select.
@@ -36,6 +38,8 @@ class Keyspace {
   /// Returns the databases that have keys, each with an estimate of their number. A byzantine pool
   /// gives no estimate, because its INFO rests on single servers.
   std::map<uint32_t, uint64_t> sizes();
+  /// Returns the sum of sizes().
+  uint64_t size();
 
   /// Passes every key that exists throughout to `visit`, in pages, and some keys twice. Stops if
   /// `visit` returns false.

@@ -1,8 +1,8 @@
 // Lists the keys of a server or a pool: SCAN for Redis, and "lru_crawler metadump" for memcached.
 // Backups, imports and the sweep for orphaned keys call these functions. They repeat nothing.
 //
-// A *refusal* is the start of a reply that is no listing, such as an error. It is empty if the
-// connection has failed; then the client has the problem.
+// A *refusal* is a reply that is no listing, such as an error. Its text is empty if the connection
+// has failed; then the client has the problem.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,7 @@ void ask_for_page(client::BlockingClient& server, const std::string& cursor,
                   bool with_types = false);
 /// Returns the keys of that page and advances `cursor`, or returns a refusal. `types` is given if
 /// they were asked for. It gets the type of each key, or "" unless the value is small.
-base::Result<std::vector<std::string>, std::string> receive_page(
+base::Result<std::vector<std::string>, wire::RespTree> receive_page(
     client::BlockingClient& server, std::string& cursor, std::vector<std::string>* types = nullptr);
 
 /// Returns a refusal, or nullopt after it has passed every key to `visit`. If `visit` returns

@@ -38,44 +38,46 @@ EntryId entry_id(std::string_view text) {
   return {*time, *sequence};
 }
 
-void add_group(Reply& group, Record& record) {
+void add_group(RespTree& group, Record& record) {
   constexpr size_t kMaxClaims = 1000;
-  const std::string& name = group.field("name").text;
+  const std::string& name = field(group, "name").text;
   record.commands.push_back(
-      {"XGROUP", "CREATE", record.key, name, group.field("last-delivered-id").text});
-  for (Reply& consumer : group.field("consumers").elements) {
-    const std::string& owner = consumer.field("name").text;
+      {"XGROUP", "CREATE", record.key, name, field(group, "last-delivered-id").text});
+  for (RespTree& consumer : field(group, "consumers").elements) {
+    const std::string& owner = field(consumer, "name").text;
     record.commands.push_back({"XGROUP", "CREATECONSUMER", record.key, name, owner});
     // A pending entry is its id, the time of its delivery, and the number of its deliveries.
-    auto& pending = consumer.field("pending").elements;
+    auto& pending = field(consumer, "pending").elements;
     for (size_t i = 0; i < pending.size();) {
-      const std::string& time = pending[i].at(1).text;
-      const std::string& count = pending[i].at(2).text;
+      const std::string& time = element(pending[i], 1).text;
+      const std::string& count = element(pending[i], 2).text;
       Words claim = {"XCLAIM", record.key, name, owner, "0"};
       do {
-        claim.push_back(pending[i++].at(0).text);
-      } while (i < pending.size() && claim.size() < kMaxClaims && pending[i].at(1).text == time &&
-               pending[i].at(2).text == count);
+        claim.push_back(element(pending[i++], 0).text);
+      } while (i < pending.size() && claim.size() < kMaxClaims &&
+               element(pending[i], 1).text == time && element(pending[i], 2).text == count);
       claim.insert(claim.end(), {"TIME", time, "RETRYCOUNT", count, "FORCE", "JUSTID"});
       record.commands.push_back(std::move(claim));
     }
   }
   if (group.find("nacked-count") == nullptr) return;
   // Since Redis 8.8, a pending entry that was released has no consumer and no time.
-  for (Reply& pending : group.field("pending").elements) {
-    if (!pending.at(1).text.empty() || pending.at(2).text != "0") continue;
-    record.commands.push_back({"XNACK", record.key, name, "FAIL", "IDS", "1", pending.at(0).text,
-                               "RETRYCOUNT", pending.at(3).text, "FORCE"});
+  for (RespTree& pending : field(group, "pending").elements) {
+    if (!element(pending, 1).text.empty() || element(pending, 2).text != "0") continue;
+    record.commands.push_back({"XNACK", record.key, name, "FAIL", "IDS", "1",
+                               element(pending, 0).text, "RETRYCOUNT", element(pending, 3).text,
+                               "FORCE"});
   }
 }
 
 /// Appends the commands to `record`. `stream` is the reply to XINFO STREAM FULL, and is used up.
-void add_stream_commands(Reply& stream, Record& record) {
+void add_stream_commands(RespTree& stream, Record& record) {
   const std::string& key = record.key;
   std::map<EntryId, Words> entries;
-  for (Reply& entry : stream.field("entries").elements) {
-    Words& words = entries[entry_id(entry.at(0).text)] = {"XADD", key, entry.at(0).text};
-    for (Reply& word : entry.at(1).elements) words.push_back(std::move(word.text));
+  for (RespTree& entry : field(stream, "entries").elements) {
+    Words& words =
+        entries[entry_id(element(entry, 0).text)] = {"XADD", key, element(entry, 0).text};
+    for (RespTree& word : element(entry, 1).elements) words.push_back(std::move(word.text));
   }
   const size_t length = entries.size();
   const EntryId first = length == 0 ? EntryId{UINT64_MAX, UINT64_MAX} : entries.begin()->first;
@@ -83,9 +85,9 @@ void add_stream_commands(Reply& stream, Record& record) {
   // A deleted entry may still be pending, but XCLAIM takes only an entry that exists. So a
   // stand-in is added, claimed and removed. A stream without entries needs one to exist at all.
   std::vector<Words> removals;
-  for (Reply& group : stream.field("groups").elements) {
-    for (Reply& pending : group.field("pending").elements) {
-      const std::string& id = pending.at(0).text;
+  for (RespTree& group : field(stream, "groups").elements) {
+    for (RespTree& pending : field(group, "pending").elements) {
+      const std::string& id = element(pending, 0).text;
       const bool is_new = entries.try_emplace(entry_id(id), Words{"XADD", key, id, "", ""}).second;
       if (is_new && entry_id(id) > first) removals.push_back({"XDEL", key, id});
     }
@@ -97,20 +99,20 @@ void add_stream_commands(Reply& stream, Record& record) {
   }
 
   for (auto& entry : entries) record.commands.push_back(std::move(entry.second));
-  for (Reply& group : stream.field("groups").elements) add_group(group, record);
+  for (RespTree& group : field(stream, "groups").elements) add_group(group, record);
   for (Words& removal : removals) record.commands.push_back(std::move(removal));
-  Words last = {"XSETID", key, stream.field("last-generated-id").text};
-  if (const Reply* added = stream.find("entries-added")) {
+  Words last = {"XSETID", key, field(stream, "last-generated-id").text};
+  if (const RespTree* added = stream.find("entries-added")) {
     last.insert(last.end(), {"ENTRIESADDED", added->text, "MAXDELETEDID",
-                             stream.field("max-deleted-entry-id").text});
+                             field(stream, "max-deleted-entry-id").text});
   }
   record.commands.push_back(std::move(last));
   // This comes last, because Redis 8 limits the number to that of the entries that were added.
-  for (Reply& group : stream.field("groups").elements) {
-    const Reply* read = group.find("entries-read");
+  for (RespTree& group : field(stream, "groups").elements) {
+    const RespTree* read = group.find("entries-read");
     if (read == nullptr || read->text.empty()) continue;
-    record.commands.push_back({"XGROUP", "SETID", key, group.field("name").text,
-                               group.field("last-delivered-id").text, "ENTRIESREAD", read->text});
+    record.commands.push_back({"XGROUP", "SETID", key, field(group, "name").text,
+                               field(group, "last-delivered-id").text, "ENTRIESREAD", read->text});
   }
 }
 
@@ -124,15 +126,15 @@ std::string shortest_score(const std::string& score) {
   return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value).ptr};
 }
 
-void add_collection(std::string_view type, Reply value, Record& record) {
+void add_collection(std::string_view type, RespTree value, Record& record) {
   // A quorum pool takes about 7,900 arguments in a command.
   constexpr size_t kMaxWords = 2000;
   constexpr size_t kMaxBytes = size_t{256} << 10;
   const bool has_pairs = type == "hash" || type == "zset";
   std::vector<Element> elements;
   for (size_t i = 0; i < value.elements.size(); i += has_pairs ? 2 : 1) {
-    elements.emplace_back(std::move(value.at(i).text),
-                          has_pairs ? std::move(value.at(i + 1).text) : std::string());
+    elements.emplace_back(std::move(element(value, i).text),
+                          has_pairs ? std::move(element(value, i + 1).text) : std::string());
   }
   value = {};
   if (type == "hash" || type == "set") std::sort(elements.begin(), elements.end());
@@ -225,8 +227,9 @@ Words command_to_read(std::string_view type, const std::string& key) {
   return {"DUMP", key};
 }
 
-Record record_of(std::string_view type, const std::string& key, Reply value, int64_t expires_ms) {
-  if (value.kind != Reply::Kind::kText && value.elements.empty()) return {key};
+Record record_of(std::string_view type, const std::string& key, RespTree value,
+                 int64_t expires_ms) {
+  if (!value.is_text() && value.text.empty() && value.elements.empty()) return {key};
   Record record{key, {}, expires_ms};
   const std::string expiry = std::to_string(expires_ms);
   if (type == "string") {

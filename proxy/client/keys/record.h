@@ -34,7 +34,7 @@ Words command_to_measure(std::string_view type, const std::string& key);
 /// Returns the command that reads the whole value at one moment.
 Words command_to_read(std::string_view type, const std::string& key);
 /// Returns the record for the reply to command_to_read().
-Record record_of(std::string_view type, const std::string& key, Reply value, int64_t expires_ms);
+Record record_of(std::string_view type, const std::string& key, RespTree value, int64_t expires_ms);
 
 /// Returns true if the records have the same value, and expire within `slack_ms` of each other.
 /// The values of modules are not compared, because equal values may have different dumps.

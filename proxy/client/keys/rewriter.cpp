@@ -83,7 +83,7 @@ std::vector<Rewriter::Wanted> Rewriter::read_headers(const Words& keys) {
     commands.push_back({"GETRANGE", key, "0", std::to_string(codec::kHeaderAndKeyIdBytes - 1)});
     commands.push_back({"STRLEN", key});
   }
-  std::vector<Reply> replies;
+  std::vector<RespTree> replies;
   retry_policy_.run([&] {
     replies.clear();
     servers_.front().send(commands);
@@ -91,10 +91,10 @@ std::vector<Rewriter::Wanted> Rewriter::read_headers(const Words& keys) {
   });
   std::vector<Wanted> outdated;
   for (size_t i = 0; i < keys.size(); ++i) {
-    const Reply& header = replies[2 * i];
-    const Reply& length = replies[2 * i + 1];
+    const RespTree& header = replies[2 * i];
+    const RespTree& length = replies[2 * i + 1];
     if (has_failed(keys[i], header) || has_failed(keys[i], length)) continue;
-    const auto size = static_cast<uint32_t>(length.number());
+    const auto size = static_cast<uint32_t>(number_in(length));
     if (reads_replicas_ || may_be_outdated(keys[i], header.text, size))
       outdated.push_back({keys[i], size});
   }
@@ -113,10 +113,9 @@ void Rewriter::run_transactions(std::span<Wanted> keys, uint64_t& rewritten) {
     Server& server = servers_[i];
     const std::string& key = keys[i].key;
     server.require(server.receive(), named_key(key));
-    Reply stored = server.receive();
+    RespTree stored = server.receive();
     server.require(server.receive(), "MULTI");  // without it, SET would not depend on WATCH
-    if (has_failed(key, stored) || stored.kind != Reply::Kind::kText ||
-        !must_rewrite(key, stored.text)) {
+    if (has_failed(key, stored) || !stored.is_text() || !must_rewrite(key, stored.text)) {
       keys[i].is_done = true;
       server.send(std::vector<Words>{{"DISCARD"}});
       discarding.push_back(i);
@@ -128,20 +127,20 @@ void Rewriter::run_transactions(std::span<Wanted> keys, uint64_t& rewritten) {
   for (const size_t i : discarding) servers_[i].require(servers_[i].receive(), "DISCARD");
   for (const size_t i : writing) {
     Wanted& wanted = keys[i];
-    const Reply queued = servers_[i].receive();
-    Reply result = servers_[i].receive();
-    if (result.kind == Reply::Kind::kNil && !queued.is_error()) {
+    const RespTree queued = servers_[i].receive();
+    RespTree result = servers_[i].receive();
+    if (result.kind == RespTree::Kind::kNil && !queued.is_error()) {
       if (++wanted.conflicts < kMaxConflicts) continue;
       on_failure_(wanted.key, kChangesTooOften);
     } else if (!has_failed(wanted.key, queued) && !has_failed(wanted.key, result) &&
-               !has_failed(wanted.key, result.at(0))) {
+               !has_failed(wanted.key, element(result, 0))) {
       ++rewritten;
     }
     wanted.is_done = true;
   }
 }
 
-bool Rewriter::has_failed(const std::string& key, const Reply& reply) {
+bool Rewriter::has_failed(const std::string& key, const RespTree& reply) {
   constexpr std::string_view kGeneralError = "ERR ";
   if (!reply.is_error()) return false;
   if (reply.text.starts_with("WRONGTYPE")) {

@@ -55,7 +55,7 @@ class Rewriter {
   /// Runs one transaction for each key. REQUIRES: there is a connection for each key.
   void run_transactions(std::span<Wanted> keys, uint64_t& rewritten);
   /// Returns true for an error about the value. Throws for any other error.
-  bool has_failed(const std::string& key, const Reply& reply);
+  bool has_failed(const std::string& key, const RespTree& reply);
 
   const cluster::KeyPolicies policies_;
   const bool reads_replicas_;

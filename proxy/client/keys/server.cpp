@@ -46,10 +46,10 @@ client::BlockingClient& Server::connection() {
   return *client_;
 }
 
-void Server::refuse_listing(std::string_view refusal, std::string_view subject) {
+void Server::abandon(std::string_view error, std::string_view subject) {
   if (!client_ || !client_->ok()) lose();
   disconnect();
-  refuse(refusal.substr(refusal.starts_with('-') ? 1 : 0), subject);
+  refuse(error, subject);
 }
 
 void Server::send(std::string_view requests, size_t count) {
@@ -69,21 +69,25 @@ Input& Server::next_reply() {
   return input_;
 }
 
-Reply Server::receive() {
-  Reply reply = next_reply().reply();
-  if (reply.is_error() && (may_pass(reply.text) || reply.text.starts_with("NOAUTH"))) {
-    disconnect();  // a pool closes the connection after some errors
-    refuse(reply.text, "");
-  }
+RespTree Server::receive() {
+  RespTree reply = next_reply().reply();
+  if (reply.is_error() && (may_pass(reply.text) || reply.is_error("NOAUTH")))
+    abandon(reply.text, "");  // a pool closes the connection after some errors
   return reply;
 }
 
-Reply Server::ask(const Words& command) {
+RespTree Server::receive_about(std::string_view key) {
+  RespTree reply = receive();
+  if (reply.is_error()) refuse(reply.text, named_key(key));
+  return reply;
+}
+
+RespTree Server::ask(const Words& command) {
   send(std::vector<Words>{command});
   return receive();
 }
 
-Reply Server::require(Reply reply, std::string_view subject) const {
+RespTree Server::require(RespTree reply, std::string_view subject) const {
   if (reply.is_error()) refuse(reply.text, subject);
   return reply;
 }
@@ -137,7 +141,7 @@ void Server::connect() {
   }
   if (endpoint_.is_raw) ask_for_stored_values();
   if (!endpoint_.run_id.empty()) {
-    const Reply info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
+    const RespTree info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {
       throw Error(name() + " has restarted, and may have lost keys");
     }
@@ -151,11 +155,11 @@ void Server::lose() {
   const bool has_bad_reply = client_ && client_->has_bad_reply();
   disconnect();
   if (has_bad_reply) throw Error(name() + ": " + problem);
-  const std::string advised = endpoint_.with_tls_advice(problem);
   // Waiting does not repair a certificate.
-  if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
+  if (!endpoint_.tls_advice.empty() && base::tells_of(problem, base::ErrorKind::kTlsCertificate))
+    throw Error(name() + ": " + problem + endpoint_.tls_advice, kExitUnreachable);
   // With close_on_failure, a pool does not say that its backend has failed.
-  const bool is_closed_by_pool = name().starts_with("pool ") && kind == base::ErrorKind::kClosed;
+  const bool is_closed_by_pool = endpoint_.is_pool && kind == base::ErrorKind::kClosed;
   const char* hint = is_closed_by_pool ? " (a server may be down: see `quorate status`)" : "";
   throw TransientError(name() + ": " + problem + hint, kExitUnreachable);
 }
@@ -164,19 +168,20 @@ void Server::log_in() {
   const bool needs_user = endpoint_.is_memcached && endpoint_.user.empty();
   const std::string request = client::login_request(
       protocol_at(endpoint_), needs_user ? "default" : endpoint_.user, endpoint_.password);
-  if (!endpoint_.is_memcached) {
-    require(exchange(request), "AUTH");
-    return;
-  }
-  write(request);
-  if (const std::string reply = input_.line(); reply != "STORED") refuse(reply, "login");
+  if (endpoint_.is_memcached) return require_line(request, "STORED", "login");
+  require(exchange(request), "AUTH");
 }
 
 void Server::ask_for_stored_values() {
+  if (endpoint_.is_memcached) return require_line(raw_command(endpoint_), "OK", "QUORATE RAW");
   write(raw_command(endpoint_));
-  const std::string reply = input_.line();
-  if (reply != "+OK" && reply != "OK")
-    refuse(reply.substr(reply.starts_with('-') ? 1 : 0), "QUORATE RAW");
+  if (const RespTree reply = input_.reply(); !reply.is_ok()) refuse(reply.summary(), "QUORATE RAW");
+}
+
+void Server::require_line(std::string_view request, std::string_view line,
+                          std::string_view subject) {
+  write(request);
+  if (const std::string reply = input_.line(); reply != line) refuse(reply, subject);
 }
 
 void Server::write(std::string_view bytes) {
@@ -184,7 +189,7 @@ void Server::write(std::string_view bytes) {
   if (!client_ || !client_->ok()) lose();
 }
 
-Reply Server::exchange(std::string_view command) {
+RespTree Server::exchange(std::string_view command) {
   write(command);
   return receive();
 }

@@ -3,24 +3,57 @@
 // Replies stream through an Input, so a large value is in memory only once.
 #pragma once
 
+#include <sys/socket.h>
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "proxy/client/blocking_client.h"
-#include "proxy/client/keys/canceller.h"
 #include "proxy/client/keys/input.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::keys {
+
+/// Lets one thread end the blocking calls that another thread makes on its Servers.
+class Canceller {
+ public:
+  /// Shuts down every socket that is added now or later. Any thread may call it.
+  void cancel() {
+    const std::lock_guard lock(mutex_);
+    is_cancelled_ = true;
+    for (const int descriptor : descriptors_) ::shutdown(descriptor, SHUT_RDWR);
+  }
+  bool is_cancelled() const {
+    const std::lock_guard lock(mutex_);
+    return is_cancelled_;
+  }
+
+  void add(int descriptor) {
+    const std::lock_guard lock(mutex_);
+    descriptors_.insert(descriptor);
+    if (is_cancelled_) ::shutdown(descriptor, SHUT_RDWR);
+  }
+  /// Must precede the close of the socket, because its number may then go to another one.
+  void remove(int descriptor) {
+    const std::lock_guard lock(mutex_);
+    descriptors_.erase(descriptor);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  bool is_cancelled_ = false;
+  std::set<int> descriptors_;
+};
 
 struct Endpoint {
   std::string name;  ///< for messages: "pool sessions", or an address
@@ -28,9 +61,10 @@ struct Endpoint {
   std::string user;
   std::string password;
   std::string login_advice;  ///< how the operator gives a password
-  /// Returns the problem of a connection, with advice if the problem is about a certificate.
-  std::function<std::string(const std::string& problem)> with_tls_advice;
+  /// Follows a problem with a certificate. If it is empty, such a problem counts as transient.
+  std::string tls_advice{};
   uint64_t max_value_bytes = 0;  ///< see Input
+  bool is_pool = false;
   bool is_memcached = false;
   bool is_quorum = false;
   bool is_byzantine = false;  ///< has only strings and no MULTI, and one server may spoil its INFO
@@ -66,17 +100,19 @@ class Server {
   /// Returns the input, from which the caller must take exactly one reply.
   Input& next_reply();
   /// Returns the next Redis reply, which may be a permanent error.
-  Reply receive();
-  Reply ask(const Words& command);
+  RespTree receive();
+  RespTree ask(const Words& command);
+  /// Returns the next Redis reply, which is about `key`. Throws if it is an error.
+  RespTree receive_about(std::string_view key);
   /// Returns `reply`, or throws if it is an error. `subject` names the command or the key.
-  Reply require(Reply reply, std::string_view subject) const;
+  RespTree require(RespTree reply, std::string_view subject) const;
   /// Throws the Error for an error reply of either protocol.
   [[noreturn]] void refuse(std::string_view error, std::string_view subject) const;
 
   /// Returns the connection, logged in and in its database, for the functions of listing.h.
   client::BlockingClient& connection();
-  /// Throws the Error for a refusal of those functions.
-  [[noreturn]] void refuse_listing(std::string_view refusal, std::string_view subject);
+  /// Like refuse(), for a reply behind which the connection is of no use, or has failed.
+  [[noreturn]] void abandon(std::string_view error, std::string_view subject);
 
   bool has_input() const;
   void disconnect();
@@ -87,8 +123,10 @@ class Server {
   [[noreturn]] void lose();
   void log_in();
   void ask_for_stored_values();
+  /// Sends a request to memcached, and throws unless the reply is this line.
+  void require_line(std::string_view request, std::string_view line, std::string_view subject);
   void write(std::string_view bytes);
-  Reply exchange(std::string_view command);
+  RespTree exchange(std::string_view command);
 
   Endpoint endpoint_;
   std::optional<client::BlockingClient> client_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/redis/info.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
@@ -39,32 +40,6 @@ DiscoveryAnswer bounded(DiscoveryAnswer answer) {
   return failed("the reply has more than " + std::to_string(kMaxServers) + " servers");
 }
 
-std::string error_text(std::string_view reply) {
-  return std::string(reply.substr(1, reply.find("\r\n") - 1));
-}
-
-/// Returns the value after "name:" in the lines of CLUSTER INFO.
-std::string_view field(std::string_view text, std::string_view name) {
-  while (!text.empty()) {
-    const size_t end = text.find("\r\n");
-    const std::string_view line = text.substr(0, end);
-    if (line.starts_with(name) && line.substr(name.size()).starts_with(':')) {
-      return line.substr(name.size() + 1);
-    }
-    if (end == std::string_view::npos) break;
-    text.remove_prefix(end + 2);
-  }
-  return {};
-}
-
-/// Returns the value after `name` in a flat list of names and values.
-std::string_view value_of(const RespTree& list, std::string_view name) {
-  for (size_t i = 0; i + 1 < list.elements.size(); i += 2) {
-    if (list.elements[i].text == name) return list.elements[i + 1].text;
-  }
-  return {};
-}
-
 /// Returns the address in [host, port, id, …] of CLUSTER SLOTS, or nullopt if it is unknown.
 std::optional<ServerAddress> node_of(const RespTree& node, const ServerAddress& asked) {
   if (node.kind != RespTree::Kind::kArray || node.elements.size() < 2) return std::nullopt;
@@ -73,8 +48,7 @@ std::optional<ServerAddress> node_of(const RespTree& node, const ServerAddress& 
   if (port < 1 || port > UINT16_MAX || host.text == "?") return std::nullopt;
   // An empty host means the host that was queried.
   const bool same = host.kind == RespTree::Kind::kNil || host.text.empty();
-  return ServerAddress{.host = same ? asked.host : std::string(host.text),
-                       .port = static_cast<uint16_t>(port)};
+  return ServerAddress{.host = same ? asked.host : host.text, .port = static_cast<uint16_t>(port)};
 }
 
 std::optional<ServerAddress> address_in(std::string_view host, std::string_view digits) {
@@ -84,7 +58,7 @@ std::optional<ServerAddress> address_in(std::string_view host, std::string_view 
 }
 
 std::optional<ServerAddress> address_of(const RespTree& list) {
-  return address_in(value_of(list, "ip"), value_of(list, "port"));
+  return address_in(list.text_of("ip"), list.text_of("port"));
 }
 
 bool has_flag(std::string_view flags, std::string_view flag) {
@@ -150,7 +124,7 @@ std::vector<ServerAddress> without_slots(std::string_view nodes, const ServerAdd
 DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
                              std::string_view slots, std::string_view nodes) {
   for (const std::string_view reply : {info, slots}) {
-    if (reply.starts_with('-')) return failed(error_text(reply));
+    if (wire::is_error(reply)) return failed(wire::tree_of(reply).text);
   }
   const auto text = wire::parse_resp_tree(info);
   const auto tree = wire::parse_resp_tree(slots);
@@ -158,9 +132,9 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
     return failed("invalid reply to CLUSTER SLOTS");
   }
   DiscoveryAnswer answer;
-  answer.certain = field(text.value().text, "cluster_state") == "ok";
-  answer.epoch =
-      base::parse_integer<uint64_t>(field(text.value().text, "cluster_current_epoch")).value_or(0);
+  const redis::Info fields(text.value().text);
+  answer.certain = fields["cluster_state"] == "ok";
+  answer.epoch = base::parse_integer<uint64_t>(fields["cluster_current_epoch"]).value_or(0);
   std::map<ServerAddress, FoundPrimary> primaries;
   int64_t slot_count = 0;
   for (const RespTree& range : tree.value().elements) {
@@ -170,7 +144,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
     const auto address = node_of(range.elements[2], asked);
     for (size_t i = 2; i < range.elements.size(); ++i) {
       const auto& node = range.elements[i].elements;
-      if (node.size() > 2) answer.ids.insert(std::string(node[2].text));
+      if (node.size() > 2) answer.ids.insert(node[2].text);
     }
     if (first < 0 || last < first || last >= kSlots || !address) continue;
     slot_count += last - first + 1;
@@ -191,9 +165,9 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
                            primary.replicas.end());
     answer.found.primaries.push_back(std::move(primary));
   }
-  const auto list = wire::parse_resp_tree(nodes);
-  if (!list.ok() || nodes.starts_with('-')) return bounded(std::move(answer));
-  for (const ServerAddress& address : without_slots(list.value().text, asked, primaries)) {
+  const RespTree list = wire::tree_of(nodes);
+  if (list.is_error()) return bounded(std::move(answer));
+  for (const ServerAddress& address : without_slots(list.text, asked, primaries)) {
     answer.found.primaries.push_back({.address = address, .replicas = {}, .slots = {}});
   }
   return bounded(std::move(answer));
@@ -202,7 +176,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
 DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
                               std::string_view replicas) {
   for (const std::string_view reply : {where, primary, replicas}) {
-    if (reply.starts_with('-')) return failed(error_text(reply));
+    if (wire::is_error(reply)) return failed(wire::tree_of(reply).text);
   }
   const auto now = wire::parse_resp_tree(where);
   const auto about = wire::parse_resp_tree(primary);
@@ -214,7 +188,7 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   if (!address) return failed("the reply names no primary");
   DiscoveryAnswer answer;
   answer.certain = true;
-  answer.epoch = base::parse_integer<uint64_t>(value_of(about.value(), "config-epoch")).value_or(0);
+  answer.epoch = base::parse_integer<uint64_t>(about.value().text_of("config-epoch")).value_or(0);
   FoundPrimary& found = answer.found.primaries.emplace_back();
   found.address = *address;
   const auto is_down = [](std::string_view flags) {
@@ -223,13 +197,13 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   };
   // Replicas without a link to the primary are a fallback: all replicas lose their link when the
   // primary dies, even before the sentinels agree on the failure.
-  const bool is_alone = is_down(value_of(about.value(), "flags"));
+  const bool is_alone = is_down(about.value().text_of("flags"));
   std::vector<ServerAddress> cut_off;
   for (const RespTree& one : list.value().elements) {
     const auto replica = address_of(one);
-    if (!replica || is_down(value_of(one, "flags")) || *replica == *address) continue;
-    const bool is_linked = value_of(one, "master-link-status") == "ok";
-    const auto ms = base::parse_integer<int64_t>(value_of(one, "master-link-down-time"));
+    if (!replica || is_down(one.text_of("flags")) || *replica == *address) continue;
+    const bool is_linked = one.text_of("master-link-status") == "ok";
+    const auto ms = base::parse_integer<int64_t>(one.text_of("master-link-down-time"));
     if (is_linked) {
       found.replicas.push_back(*replica);
     } else if (is_alone || ms.value_or(0) < kSurelyBehindMs) {

@@ -5,6 +5,7 @@
 
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/info.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/format.h"
 
 namespace quorate::control {
@@ -74,7 +75,7 @@ void keep_server_point(std::deque<Point>& points, const Point& point) {
 }  // namespace
 
 ServerReading read_redis_info(std::string_view reply) {
-  if (!reply.starts_with('$')) return base::Failure{"INFO: " + server_text(reply)};
+  if (!wire::tree_of(reply).is_bulk) return base::Failure{"INFO: " + server_text(reply)};
   const redis::Info fields(reply);
   ServerInfo info;
   for (const ServerNumber& one : kServerNumbers) {

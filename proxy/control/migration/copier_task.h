@@ -7,7 +7,6 @@
 #include <functional>
 #include <map>
 #include <string>
-#include <vector>
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/topology.h"

@@ -16,7 +16,6 @@
 #include <optional>
 #include <string>
 #include <variant>
-#include <vector>
 
 #include "consensus/group/output.h"
 #include "proxy/control/migration/copier_task.h"

@@ -17,6 +17,7 @@ std::optional<admin::MigrationReply> last_migration(const cluster::Pool& pool);
 /// Returns true if a migration adds or removes the backend's node, and the node owns no keys now.
 bool is_off_ring(const cluster::ClusterMap& map, const cluster::Backend& backend);
 
+/// Returns the metrics of migrations and of orphaned keys.
 std::string render_migration_metrics(const cluster::ClusterMap& map);
 
 }  // namespace quorate::control

@@ -10,6 +10,39 @@
 
 namespace quorate::control {
 
+base::Result<const relay::PoolPlan*, admin::SweepRefusal> pool_to_sweep(
+    const std::string& name, const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+    SweepSituation situation) {
+  using enum admin::CommandOutcome;
+  const auto refuse = [](admin::CommandOutcome outcome, std::string text) {
+    return base::Failure{admin::SweepRefusal{outcome, std::move(text)}};
+  };
+  std::vector<const relay::PoolPlan*> found;
+  for (const auto& one : plan.pools) {
+    if (one != nullptr && (name.empty() || one->name == name)) found.push_back(one.get());
+  }
+  if (found.size() != 1) {
+    return refuse(kNoPool, name.empty() ? "which pool? Name it with --pool"
+                                        : "this proxy serves no pool \"" + name + "\"");
+  }
+  const relay::PoolPlan* pool = found.front();
+  if (!OrphanFinder::applies_to(*pool, map)) {
+    return refuse(
+        kInvalid,
+        "pool " + pool->name +
+            " has no orphaned keys: it has replicas or discovery, or places keys at random");
+  }
+  if (map.find_pool(pool->name)->migration) {
+    return refuse(kInvalid, "the keys of pool " + pool->name +
+                                " are migrating, and their copies look like orphaned "
+                                "keys: wait for the end, which quorate pool migration shows");
+  }
+  if (situation.is_busy) return refuse(kBusy, "another sweep for orphans is under way");
+  if (situation.deletes && !situation.has_leader)
+    return refuse(kNoLeader, "this proxy cannot reach its cluster: its ring may be outdated");
+  return pool;
+}
+
 std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
                                         const relay::ServingPlan& after,
                                         const cluster::ClusterMap& map) {

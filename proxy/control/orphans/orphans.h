@@ -16,7 +16,9 @@
 #include <string_view>
 #include <vector>
 
+#include "consensus/base/result.h"
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
@@ -38,6 +40,19 @@ struct ServerInUse {
   std::string run_id{};   ///< from the map; only without `server`
   bool has_keys = false;  ///< it has keys of the pool that is swept, also after the change
 };
+
+/// The situation in which an operator asks for a sweep.
+struct SweepSituation {
+  bool deletes = false;
+  bool has_leader = false;  ///< false if the group is unreachable, so that the ring may be outdated
+  bool is_busy = false;     ///< another sweep is under way
+};
+
+/// Returns the pool with this name, or why its sweep must not begin. An empty name stands for the
+/// only pool. REQUIRES: `plan` was made from `map`.
+base::Result<const relay::PoolPlan*, admin::SweepRefusal> pool_to_sweep(
+    const std::string& name, const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+    SweepSituation situation);
 
 /// Returns the servers of all pools that have the protocol of `pool`.
 std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,

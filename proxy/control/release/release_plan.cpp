@@ -134,6 +134,12 @@ std::vector<std::string> describe_release(const ReleasePlan& plan) {
   return lines;
 }
 
+std::string problems_in(const ReleaseReport& report) {
+  std::string all;
+  for (const auto& problem : report.problems) all += (all.empty() ? "" : "; and ") + problem.text;
+  return all;
+}
+
 }  // namespace
 
 OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluster::ClusterMap& map,
@@ -198,6 +204,23 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   }
   plan.command.steps.emplace_back(cluster::Change(std::move(change)));
   return plan;
+}
+
+std::optional<std::string> refusal_to_begin(const ReleasePlan& plan, const ReleaseReport& check) {
+  if (check.problems.empty() || plan.force) return std::nullopt;
+  return "nothing was changed, because " + problems_in(check) +
+         "; --force leaves such a server as it is";
+}
+
+std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
+                                             const ReleaseReport& change) {
+  const auto is_excused = [&](const ReleaseReport::Problem& problem) {
+    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) != 0;
+  };
+  if (!change.is_late && std::ranges::all_of(change.problems, is_excused)) return std::nullopt;
+  return "the release is not finished, because " +
+         (change.problems.empty() ? "the time is over" : problems_in(change)) +
+         ". Nothing fails over any more; run the command again";
 }
 
 std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const ReleasedServer& server,

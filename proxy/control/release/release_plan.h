@@ -44,8 +44,27 @@ struct ReleasePlan {
   bool force = false;    ///< a server that fails does not stop the release
 };
 
+/// The result of the check of the servers, or of their change.
+struct ReleaseReport {
+  struct Problem {
+    std::string server;  ///< the address of a server that is not released
+    std::string text;    ///< begins with that address
+  };
+
+  std::vector<Problem> problems{};
+  std::vector<std::string> notes{};  ///< what is left for the operator to do
+  bool is_late = false;              ///< the time was over before the last shard
+};
+
 OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluster::ClusterMap& map,
                                     const config::Settings& settings);
+
+/// Returns why no server may be changed after this `check`, or nullopt.
+std::optional<std::string> refusal_to_begin(const ReleasePlan& plan, const ReleaseReport& check);
+/// Returns why the pool must not count as released after this `change`, or nullopt. --force excuses
+/// only the servers that have failed the `check`, because the operator has seen only those.
+std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
+                                             const ReleaseReport& change);
 
 /// Returns why the release must leave the server as it is, or nullopt. The words continue its
 /// address.

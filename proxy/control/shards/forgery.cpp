@@ -81,24 +81,24 @@ redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool asks_for_cl
 }
 
 OwnKeys read_own_keys(std::span<const std::string> replies) {
-  const auto has_wrong_type = [&](Reply reply) { return replies[reply].starts_with("-WRONGTYPE"); };
+  const auto has_wrong_type = [&](Reply reply) {
+    return wire::is_error(replies[reply], "WRONGTYPE");
+  };
   const std::string text = replies[kServer] + replies[kReplication] + replies[kPersistence];
   const redis::ServerProgress server = redis::read_progress(text);
-  const bool hides_mark = replies[kMark].starts_with('-') && !has_wrong_type(kMark);
+  const bool hides_mark = wire::is_error(replies[kMark]) && !has_wrong_type(kMark);
   OwnKeys seen;
   if (hides_mark || server.run_id.empty() || !server.is_primary) return seen;
   if (replies.size() > kClaim) {
     if (redis::is_transient_error(replies[kClaim])) return seen;
-    const auto setting = wire::parse_resp_tree(replies[kClaim]);
-    if (setting.ok() && setting.value().elements.size() == 2)
-      seen.claim = cluster::parse_claim(setting.value().elements[1].text);
+    const wire::RespTree setting = wire::tree_of(replies[kClaim]);
+    if (setting.elements.size() == 2) seen.claim = cluster::parse_claim(setting.elements[1].text);
   }
   // A server that has copied other data shows that stream as its former one.
   seen.data = redis::sanitized(server.run_id + ' ' + server.former_stream);
   seen.mark = redis::mark_in(replies[kMark]);
-  const auto score = wire::parse_resp_tree(replies[kFence]);
-  if (score.ok() && score.value().kind == wire::RespTree::Kind::kText)
-    seen.fence = redis::sanitized(score.value().text);
+  const wire::RespTree score = wire::tree_of(replies[kFence]);
+  if (score.is_text()) seen.fence = redis::sanitized(score.text);
   seen.has_wrong_type = has_wrong_type(kFence);
   const redis::Info info(text);
   seen.has_just_started_empty = info["rdb_last_load_keys_loaded"] == "0" &&

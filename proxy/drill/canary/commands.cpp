@@ -153,7 +153,7 @@ Reply read_redis(const Operation& operation, std::string_view bytes, bool is_quo
   if (operation.action == Action::kRead) return read_redis_value(operation, reply);
   if (operation.action == Action::kDelete) return success();
   if (operation.key.shape == KeyType::kRegister) {
-    return bytes == "+OK\r\n" ? success() : no_reply(operation, kBadReply);
+    return reply.is_ok() ? success() : no_reply(operation, kBadReply);
   }
   if (reply.kind != RespTree::Kind::kInteger) return no_reply(operation, kBadReply);
   if (operation.key.shape == KeyType::kCounter) return success(sight_of_count(reply.integer));

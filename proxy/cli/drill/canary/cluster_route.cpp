@@ -129,7 +129,7 @@ Answer ClusterRoute::ask(const std::string& key, const std::vector<std::string>&
       return answer;
     }
     const std::string& reply = answer.value().all[0];
-    if (!reply.starts_with('-')) return answer;
+    if (!wire::is_error(reply)) return answer;
     has_doubts_ = true;
     const redis::Redirection redirection = redis::redirection_of(reply);
     is_asking = redirection.kind == Kind::kAsk;

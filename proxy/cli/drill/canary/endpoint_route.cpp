@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "proxy/cli/drill/canary/cluster_route.h"
 #include "proxy/cli/drill/canary/sentinel_route.h"
 
@@ -51,10 +52,12 @@ std::optional<std::string> try_a_read(Route& route, cluster::Protocol protocol) 
   if (!answer) return answer.error();
   if (!answer.value().problem.empty()) return "a first read has failed: " + answer.value().problem;
   const std::string& reply = answer.value().all[0];
-  if (reply.starts_with("-NOAUTH") || reply.starts_with("CLIENT_ERROR unauth")) {
+  const auto tree = wire::parse_with_hiredis(reply);
+  if (wire::is_error(reply, "NOAUTH") || reply.starts_with("CLIENT_ERROR unauth")) {
     return "the endpoint wants a password";
   }
-  const bool is_understood = is_redis ? reply.starts_with('$') || reply.starts_with('-')
+  const bool is_understood = is_redis ? tree && (tree->is_bulk || tree->is_error() ||
+                                                 tree->kind == wire::RespTree::Kind::kNil)
                                       : reply == "END\r\n" || reply.starts_with("SERVER_ERROR");
   if (is_understood) return std::nullopt;
   return "the endpoint does not speak the protocol that its URL names";

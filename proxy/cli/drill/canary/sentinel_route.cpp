@@ -23,14 +23,6 @@ std::vector<HandshakeStep> for_primary(std::vector<HandshakeStep> login) {
   return login;
 }
 
-/// Returns the value of a field in a flat array of names and values.
-std::string_view field_of(const wire::RespTree& fields, std::string_view name) {
-  for (size_t i = 0; i + 1 < fields.elements.size(); i += 2) {
-    if (fields.elements[i].text == name) return fields.elements[i + 1].text;
-  }
-  return {};
-}
-
 std::optional<config::Address> address_from(std::string_view host, std::string_view port,
                                             const tls::Choice& choice) {
   const auto number = base::parse_integer<uint16_t>(port);
@@ -41,12 +33,6 @@ std::optional<config::Address> address_from(std::string_view host, std::string_v
   return config::Address{.host = std::string(host), .port = *number, .tls = choice};
 }
 
-/// Returns the elements of an array. They point into `reply`.
-std::vector<wire::RespTree> elements_of(const std::string& reply) {
-  auto tree = wire::parse_with_hiredis(reply);
-  return tree ? std::move(tree->elements) : std::vector<wire::RespTree>();
-}
-
 }  // namespace
 
 SentinelRoute::SentinelRoute(std::vector<config::Address> sentinels,
@@ -55,7 +41,8 @@ SentinelRoute::SentinelRoute(std::vector<config::Address> sentinels,
       sentinels_(cluster::Protocol::kRedis, for_sentinels(login), timeout),
       servers_(cluster::Protocol::kRedis, for_primary(std::move(login)), timeout) {}
 
-base::Result<std::string, std::string> SentinelRoute::ask_sentinels(const std::string& command) {
+base::Result<std::vector<wire::RespTree>, std::string> SentinelRoute::ask_sentinels(
+    const std::string& command) {
   std::unique_lock lock(mutex_);
   const size_t turn = turn_;
   lock.unlock();
@@ -64,9 +51,9 @@ base::Result<std::string, std::string> SentinelRoute::ask_sentinels(const std::s
     const Answer answer = sentinels_.ask(address, {command});
     if (!answer || !answer.value().problem.empty()) {
       why = answer ? address.text() + ": " + answer.value().problem : answer.error();
-    } else if (const std::string& reply = answer.value().all[0];
-               reply.starts_with('*') && !reply.starts_with("*-")) {
-      return reply;
+    } else if (auto reply = wire::parse_with_hiredis(answer.value().all[0]);
+               reply && reply->kind == wire::RespTree::Kind::kArray) {
+      return std::move(reply->elements);
     } else {
       why = address.text() + " is no Sentinel that knows a primary of this name";
     }
@@ -78,19 +65,19 @@ std::optional<std::string> SentinelRoute::discover(std::string name) {
   if (name.empty()) {
     const auto reply = ask_sentinels(redis_command({"SENTINEL", "MASTERS"}));
     if (!reply) return reply.error();
-    const auto primaries = elements_of(reply.value());
+    const auto& primaries = reply.value();
     if (primaries.size() != 1) {
       return "the Sentinel watches " + std::to_string(primaries.size()) +
              " primaries; name one: redis+sentinel://host:port/NAME";
     }
-    name = field_of(primaries[0], "name");
+    name = primaries[0].text_of("name");
   }
   name_ = std::move(name);
   const auto others = ask_sentinels(redis_command({"SENTINEL", "SENTINELS", name_}));
   if (!others) return others.error();
-  for (const wire::RespTree& other : elements_of(others.value())) {
+  for (const wire::RespTree& other : others.value()) {
     const auto address =
-        address_from(field_of(other, "ip"), field_of(other, "port"), addresses_.front().tls);
+        address_from(other.text_of("ip"), other.text_of("port"), addresses_.front().tls);
     if (address && addresses_.size() < kMaxSentinels &&
         std::ranges::count(addresses_, *address) == 0) {
       addresses_.push_back(*address);
@@ -107,7 +94,7 @@ base::Result<config::Address, std::string> SentinelRoute::primary() {
   lock.unlock();
   const auto reply = ask_sentinels(redis_command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_}));
   if (!reply) return base::Failure{reply.error()};
-  const auto words = elements_of(reply.value());
+  const auto& words = reply.value();
   const auto address = words.size() == 2
                            ? address_from(words[0].text, words[1].text, addresses_.front().tls)
                            : std::nullopt;
@@ -122,8 +109,8 @@ Answer SentinelRoute::ask(const std::string& /*key*/, const std::vector<std::str
   if (!address) return base::Failure{address.error()};
   Answer answer = servers_.ask(address.value(), commands);
   const auto may_be_deposed = [](const std::string& reply) {
-    return reply.starts_with("-READONLY") || reply.starts_with("-MASTERDOWN") ||
-           reply.starts_with("-NOREPLICAS");
+    return wire::is_error(reply, "READONLY") || wire::is_error(reply, "MASTERDOWN") ||
+           wire::is_error(reply, "NOREPLICAS");
   };
   if (!answer || !answer.value().problem.empty() ||
       std::ranges::any_of(answer.value().all, may_be_deposed)) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backends/wire/resp_tree.h"
 #include "proxy/cli/drill/canary/route.h"
 
 namespace quorate::canaries {
@@ -27,8 +28,8 @@ class SentinelRoute final : public Route {
   void rediscover() override;
 
  private:
-  /// Returns the reply of the first Sentinel that answers with an array.
-  base::Result<std::string, std::string> ask_sentinels(const std::string& command);
+  /// Returns the elements of the first array with which a Sentinel answers.
+  base::Result<std::vector<wire::RespTree>, std::string> ask_sentinels(const std::string& command);
   base::Result<config::Address, std::string> primary();
 
   std::vector<config::Address> addresses_;

@@ -17,17 +17,8 @@ constexpr uint64_t kKeysForPlan = 1'000'000;
 constexpr std::chrono::seconds kSweepTimeout{10};
 constexpr const char* kOutdatedRing = "the ring has changed, or the cluster is unreachable";
 
-OrphanJob::Answer orphan_refusal(admin::CommandOutcome outcome, const std::string& text) {
-  return {409, common::write_json(admin::SweepRefusal{outcome, text}) + "\n"};
-}
-
-/// Returns nullptr if there is no such pool. An empty name stands for the only pool.
-const relay::PoolPlan* served_pool(const relay::ServingPlan& plan, const std::string& name) {
-  std::vector<const relay::PoolPlan*> found;
-  for (const auto& pool : plan.pools) {
-    if (pool != nullptr && (name.empty() || pool->name == name)) found.push_back(pool.get());
-  }
-  return found.size() == 1 ? found.front() : nullptr;
+OrphanJob::Answer orphan_refusal(const admin::SweepRefusal& refusal) {
+  return {409, common::write_json(refusal) + "\n"};
 }
 
 }  // namespace
@@ -35,13 +26,13 @@ const relay::PoolPlan* served_pool(const relay::ServingPlan& plan, const std::st
 OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& context) {
   using admin::CommandOutcome;
   if (!common::is_json_object(text))
-    return orphan_refusal(CommandOutcome::kInvalid, "the body is not a JSON object");
+    return orphan_refusal({CommandOutcome::kInvalid, "the body is not a JSON object"});
   const auto request = common::read_json_loosely<admin::SweepRequest>(text);
   const bool has_change = !request.change.text.empty();
   if (!request.id.text.empty()) {
     if (deletes_ && !context.has_leader) job_.cancel(kOutdatedRing);
     if (job_.id() == 0 || request.id.text != std::to_string(job_.id())) {
-      return orphan_refusal(CommandOutcome::kGone, "this sweep no longer exists");
+      return orphan_refusal({CommandOutcome::kGone, "this sweep no longer exists"});
     }
     if (request.cancel) job_.cancel();
     return progress(context);
@@ -50,35 +41,15 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
   OperatorCommand command;
   if (has_change) {
     auto parsed = parse_operator_command(request.change.text, context.map, {}, &context.settings);
-    if (!parsed.ok()) return orphan_refusal(CommandOutcome::kInvalid, parsed.error());
+    if (!parsed.ok()) return orphan_refusal({CommandOutcome::kInvalid, parsed.error()});
     command = std::move(parsed).value();
     name = command.pool;
   }
-  const relay::PoolPlan* pool = served_pool(*context.plan, name);
-  if (pool == nullptr) {
-    return orphan_refusal(CommandOutcome::kNoPool,
-                          name.empty() ? "which pool? Name it with --pool"
-                                       : "this proxy serves no pool \"" + name + "\"");
-  }
-  if (!OrphanFinder::applies_to(*pool, context.map)) {
-    return orphan_refusal(
-        CommandOutcome::kInvalid,
-        "pool " + pool->name +
-            " has no orphaned keys: it has replicas or discovery, or places keys at random");
-  }
-  if (context.map.find_pool(pool->name)->migration) {
-    return orphan_refusal(CommandOutcome::kInvalid,
-                          "the keys of pool " + pool->name +
-                              " are migrating, and their copies look like orphaned "
-                              "keys: wait for the end, which quorate pool migration shows");
-  }
-  if (job_.is_running())
-    return orphan_refusal(CommandOutcome::kBusy, "another sweep for orphans is under way");
+  const auto found = pool_to_sweep(name, *context.plan, context.map,
+                                   {request.deletes, context.has_leader, job_.is_running()});
+  if (!found) return orphan_refusal(found.error());
+  const relay::PoolPlan* pool = found.value();
   deletes_ = request.deletes;
-  if (deletes_ && !context.has_leader) {
-    return orphan_refusal(CommandOutcome::kNoLeader,
-                          "this proxy cannot reach its cluster: its ring may be outdated");
-  }
   const auto after =
       command.steps.empty()
           ? context.plan

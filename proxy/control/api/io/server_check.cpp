@@ -6,14 +6,13 @@
 #include <array>
 #include <utility>
 
-#include "backends/redis/requirements.h"
 #include "consensus/base/error.h"
 #include "consensus/failover/admission.h"
-#include "proxy/client/blocking_socket.h"
+#include "proxy/common/background.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
 #include "proxy/control/health/backend_tracker.h"
-#include "proxy/control/inspection/io/shard_inspection.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 
 namespace quorate::control {
 
@@ -110,28 +109,14 @@ struct InspectionJob {
 /// Runs one part of a check on a thread.
 void run_part(uv_loop_t* loop, const std::shared_ptr<CheckResults>& results,
               ServerCheck::Survey find) {
-  struct Part {
-    std::shared_ptr<CheckResults> results;
-    ServerCheck::Survey find;
-    std::vector<ServerCheck::Failure> failures{};
-    uv_work_t work{};
-  };
+  using Failures = std::vector<ServerCheck::Failure>;
   ++results->parts_left;
-  auto* part = new Part{results, std::move(find)};
-  part->work.data = part;
-  uv_queue_work(
-      loop, &part->work,
-      [](uv_work_t* work) {
-        auto* running = static_cast<Part*>(work->data);
-        running->failures = running->find();
-      },
-      [](uv_work_t* work, int) {
-        const std::unique_ptr<Part> done(static_cast<Part*>(work->data));
-        for (ServerCheck::Failure& failure : done->failures) {
-          if (!failure.text.empty()) done->results->failures.push_back(std::move(failure));
-        }
-        done->results->end_part();
-      });
+  common::run_in_background<Failures>(loop, std::move(find), [results](Failures failures) {
+    for (ServerCheck::Failure& failure : failures) {
+      if (!failure.text.empty()) results->failures.push_back(std::move(failure));
+    }
+    results->end_part();
+  });
 }
 
 /// Asks the members that this proxy reaches. The others report `proxy_impaired` later.

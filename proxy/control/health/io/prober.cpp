@@ -8,6 +8,7 @@
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
+#include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
@@ -33,7 +34,7 @@ constexpr uint64_t kFailuresUntilUnreachable = 2;
 /// Returns true if a connection's first bytes are the error for too many clients. Such a server is
 /// healthy. (memcached sends this error as text in the binary protocol, too.)
 bool is_client_limit_error(std::string_view bytes) {
-  return bytes.starts_with("-ERR max number of clients") ||
+  return wire::is_error(bytes, "ERR max number of clients") ||
          bytes.starts_with("ERROR Too many open connections");
 }
 
@@ -351,16 +352,16 @@ void Prober::judge(Probe& probe, std::string_view reply) {
   }
   if (!probe.busy_reply.empty()) {
     std::string why = std::exchange(probe.busy_reply, {});
-    if (reply.starts_with("-UNKILLABLE ")) why = kUnkillable;
+    if (wire::is_error(reply, "UNKILLABLE ")) why = kUnkillable;
     probe.asked = base::kNever;
     probe.tcp_check = Probe::TcpCheck::kNotTried;
     return miss(probe, Symptom::kSilent, {.text = std::move(why)});
   }
+  const wire::RespTree pong = wire::tree_of(reply);
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
-  if (redis && !reply.starts_with("+PONG") && !reply.starts_with('$') &&
-      !reply.starts_with("-NOPERM ")) {
+  if (redis && pong.text != "PONG" && !pong.is_bulk && !pong.is_error("NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
-    if (!error.starts_with("-BUSY ")) return refuse(probe, {.text = std::move(error)});
+    if (!pong.is_error("BUSY ")) return refuse(probe, {.text = std::move(error)});
     return ask_if_killable(probe, std::move(error));
   }
   if (redis && probe.run_id.empty()) request_run_id(probe);

@@ -12,6 +12,7 @@
 #include "backends/redis/shard_poll.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/keys/listing.h"
+#include "proxy/control/inspection/server_facts.h"
 
 namespace quorate::control {
 
@@ -25,16 +26,8 @@ constexpr size_t kMaxSampledPools = 16;  // at a time
 constexpr std::chrono::seconds kSampleReplyTimeout{1};
 constexpr std::chrono::seconds kSampleTimeout{2};
 
-client::BlockingClient connect_for_sample(const config::BackendSettings& server,
-                                          config::Protocol protocol) {
-  return {server.address,
-          protocol,
-          {.user = server.user, .password = server.password},
-          kSampleReplyTimeout};
-}
-
 bool select_database(client::BlockingClient& connection, uint32_t database) {
-  return database == 0 || connection.ask({"SELECT", std::to_string(database)}).starts_with('+');
+  return database == 0 || connection.ask({"SELECT", std::to_string(database)}).is_ok();
 }
 
 /// Returns true while the sample has fewer than `limit` keys.
@@ -58,28 +51,26 @@ void sample_database(client::BlockingClient& server, KeySample& sample, size_t c
 }
 
 void sample_redis(KeySample& sample) {
-  client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kRedis);
+  auto server = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
   const std::string refusal = server.ok() ? "" : server.cause()->text;
   sample.refuses_login =
       refusal.starts_with("NOAUTH") || refusal.find("password") != std::string::npos;
-  const std::string text = server.ask({"INFO"});
-  const redis::Info info(text);
-  if (text.starts_with('$') && info.keys() == 0) {
-    sample.is_empty = info["loading"] != "1";
+  const wire::RespTree reply = server.ask({"INFO"});
+  const redis::Info info(reply.text);
+  const ServerFacts facts = facts_in(info);
+  if (reply.is_bulk && facts.keys == 0) {
+    sample.is_empty = !facts.is_loading;
     return;
   }
-  sample.is_replica = info["role"] == "slave";
+  sample.is_replica = facts.is_replica;
   std::string request;
   redis::ask_for_mark(request);
-  server.send(request);
-  sample.has_mark = redis::mark_in(server.receive()).has_value();
+  sample.has_mark = redis::mark_in(server.exchange(request)).has_value();
   if (!select_database(server, sample.server.db)) return;
   sample_database(server, sample, kSampledKeys);
   sample.keys_of_own_database = sample.keys.size();
   if (sample.server.db != 0) return;  // clients cannot select another database then
-  for (const auto& [name, counts] : info.fields()) {
-    const auto database =
-        static_cast<uint32_t>(name.starts_with("db") ? redis::info_number(name.substr(2)) : 0);
+  for (const auto& [database, size] : info.databases()) {
     if (database != 0 && database < kMaxSampledDatabases &&
         !sample.foreign_databases.contains(database) && select_database(server, database)) {
       sample_database(server, sample, kSampledKeysOfOtherDatabase);
@@ -88,7 +79,7 @@ void sample_redis(KeySample& sample) {
 }
 
 void sample_memcached(KeySample& sample) {
-  client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kMemcached);
+  auto server = client::log_in(sample.server, config::Protocol::kMemcached, kSampleReplyTimeout);
   std::string request;
   memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
   server.send(request);
@@ -108,18 +99,18 @@ void compare_with_first(KeySample& sample, const config::BackendSettings& first)
   constexpr size_t kComparedKeysOfShard = 100;
   sample.keys_of_own_database = std::min(sample.keys_of_own_database, kComparedKeysOfShard);
   sample.keys.resize(sample.keys_of_own_database);
-  client::BlockingClient primary = connect_for_sample(first, config::Protocol::kRedis);
-  client::BlockingClient own = connect_for_sample(sample.server, config::Protocol::kRedis);
+  auto primary = client::log_in(first, config::Protocol::kRedis, kSampleReplyTimeout);
+  auto own = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
   if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;
   std::string request;
   for (const std::string& key : sample.keys) request += client::redis_command({"EXISTS", key});
   primary.send(request);
   for (const std::string& key : sample.keys) {
-    if (primary.receive() == ":0\r\n") sample.only_here.insert(key);
+    if (primary.receive_tree().text == "0") sample.only_here.insert(key);
   }
   own.send(request);
   for (const std::string& key : sample.keys) {
-    if (own.receive() != ":1\r\n") sample.only_here.erase(key);
+    if (own.receive_tree().integer != 1) sample.only_here.erase(key);
   }
 }
 

@@ -4,8 +4,8 @@
 // Debian's hiredis has no TLS, and libmemcached skips SASL on unix sockets.
 #pragma once
 
-#include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "backends/tls/peer.h"
@@ -13,6 +13,7 @@
 #include "consensus/failover/server_state.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
+#include "proxy/control/inspection/server_facts.h"
 
 namespace quorate::control {
 
@@ -43,9 +44,6 @@ struct Inspection {
   }
 };
 
-/// The role in which a pool uses a Redis server.
-enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel, kShardServer };
-
 /// Returns the TLS, login and database that the pool uses for the server at `address`.
 config::BackendSettings discovered_backend(const config::PoolSettings& pool,
                                            const config::Address& address);
@@ -59,8 +57,18 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
 void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSettings& backend,
                        Inspection& found);
 /// Like the functions above, but also checks what the copies of the pool need.
+/// With `accepts_sentinel`, a Sentinel that manages the server is no problem.
 /// REQUIRES: the pool has no discovery.
-Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend);
+Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend,
+                          bool accepts_sentinel = false);
+
+/// Predicts the refusals of the cluster, which polls each server again before it makes it a
+/// replica. Sets the problem of each server that could not be a replica. `servers` are the
+/// inspections of one shard, in the order of the file. A server that already has a problem keeps
+/// it. Without `known_primary`, the servers' data tell which one is the primary, and each server
+/// must also be able to replicate the others. With it, a larger server may replace a smaller one.
+void compare_servers_of_shard(std::span<Inspection* const> servers,
+                              Inspection* known_primary = nullptr);
 
 /// Adds advice to the problem if the server has TLS and `address` has none, or the reverse. No
 /// password is sent.

@@ -48,8 +48,7 @@ Inspection inspect_binary(client::BlockingClient& server, const config::BackendS
 
 Inspection inspect_text(client::BlockingClient& server) {
   constexpr std::string_view kAnswer = "VERSION ";
-  server.send("version\r\n");
-  const std::string reply = server.receive();
+  const std::string reply = server.exchange("version\r\n");
   const std::string line = reply.substr(0, std::min(reply.find_first_of("\r\n"), kLongestAnswer));
   if (line.starts_with(kAnswer)) return {.version = line.substr(kAnswer.size())};
   return {.problem = "version: " + (server.ok() ? line : server.problem())};
@@ -63,9 +62,7 @@ bool wants_text_login(const config::Address& address, base::Duration timeout) {
 }
 
 Inspection inspect_with_text_login(const config::BackendSettings& backend, base::Duration timeout) {
-  const client::BlockingClient server(backend.address, config::Protocol::kMemcached,
-                                      {.user = backend.user, .password = backend.password},
-                                      timeout);
+  const auto server = client::log_in(backend, config::Protocol::kMemcached, timeout);
   return {.problem = server.ok() ? "" : server.problem(), .version = server.version()};
 }
 

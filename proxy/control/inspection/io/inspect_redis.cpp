@@ -1,11 +1,11 @@
-#include <algorithm>
+// The inspection of a Redis server, and of a seed: it is asked what the running proxy would ask.
 #include <optional>
 #include <string_view>
+#include <utility>
 
-#include "backends/redis/requirements.h"
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
-#include "consensus/base/error.h"
 #include "proxy/client/blocking_client.h"
+#include "proxy/config/login.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 
 namespace quorate::control {
@@ -17,24 +17,10 @@ std::optional<std::string> ask_text(client::BlockingClient& server, const std::s
   server.send(command);
   const std::string bytes = server.receive(wire::hiredis_reply_size);
   const auto reply = wire::parse_with_hiredis(bytes);
-  if (reply && reply->kind != wire::RespTree::Kind::kError) return std::string(reply->text);
+  if (reply && !reply->is_error()) return reply->text;
   const std::string error(reply ? reply->text : "the reply is malformed");
   inspection.problem = name + ": " + (server.ok() ? error : server.problem());
   return std::nullopt;
-}
-
-// Returns the value of "name:value" in an INFO reply.
-std::string field(std::string_view info, std::string_view name) {
-  size_t at = 0;
-  while (at < info.size()) {
-    const size_t end = std::min(info.find("\r\n", at), info.size());
-    const std::string_view line = info.substr(at, end - at);
-    if (line.size() > name.size() && line.starts_with(name) && line[name.size()] == ':') {
-      return std::string(line.substr(name.size() + 1));
-    }
-    at = end + 2;
-  }
-  return {};
 }
 
 /// Returns the text of INFO. The commands before it are sent singly, so a problem names its
@@ -54,6 +40,22 @@ std::optional<std::string> log_in_and_ask_info(client::BlockingClient& server,
   return ask_text(server, "INFO", client::redis_command({"INFO"}), inspection);
 }
 
+DiscoveryAnswer ask_node(client::BlockingClient& node, const config::Address& address) {
+  const std::string info = node.exchange(client::redis_command({"CLUSTER", "INFO"}));
+  const std::string slots = node.exchange(client::redis_command({"CLUSTER", "SLOTS"}));
+  const std::string nodes = node.exchange(client::redis_command({"CLUSTER", "NODES"}));
+  return read_cluster({address.host, address.port}, info, slots, nodes);
+}
+
+DiscoveryAnswer ask_sentinel(client::BlockingClient& sentinel, const std::string& name) {
+  const auto ask = [&](std::string_view subcommand) {
+    return sentinel.exchange(client::redis_command({"SENTINEL", subcommand, name}));
+  };
+  const std::string where = ask("GET-MASTER-ADDR-BY-NAME");
+  const std::string primary = ask("MASTER");
+  return read_sentinel(where, primary, ask("REPLICAS"));
+}
+
 }  // namespace
 
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
@@ -64,31 +66,45 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   Inspection inspection{.peer = server.peer()};
   const auto reply = log_in_and_ask_info(server, backend, inspection);
   if (!reply) return inspection;
-  const std::string_view info = *reply;
-  inspection.version = field(info, "valkey_version");
-  if (inspection.version.empty()) inspection.version = field(info, "redis_version");
-  inspection.run_id = field(info, "run_id");
-  inspection.role = field(info, "role");
-  inspection.eviction_policy = field(info, "maxmemory_policy");
-  if (inspection.role == "slave" && needed == RedisRole::kPrimary) {
-    inspection.problem = "is a replica of " + field(info, "master_host") + ":" +
-                         field(info, "master_port") + ": writes are refused";
+  const redis::Info info(*reply);
+  const ServerFacts facts = facts_in(info);
+  inspection.problem = refusal_for(facts, needed).value_or("");
+  inspection.version = facts.version;
+  inspection.run_id = facts.run_id;
+  inspection.role = facts.kind == ServerKind::kSentinel ? "sentinel" : info["role"];
+  inspection.eviction_policy = info["maxmemory_policy"];
+  return inspection;
+}
+
+config::BackendSettings discovered_backend(const config::PoolSettings& pool,
+                                           const config::Address& address) {
+  const config::Login login = config::login_for(pool, address);
+  config::BackendSettings backend = pool.backends.front();
+  backend.address = config::with_tls(pool, address);
+  backend.user = login.user;
+  backend.password = login.password;
+  return backend;
+}
+
+Inspection inspect_seed(const config::PoolSettings& pool, const config::Address& address) {
+  const bool is_cluster = pool.discovery == config::Discovery::kCluster;
+  config::BackendSettings seed = discovered_backend(pool, address);
+  if (!is_cluster) {
+    seed.user = pool.sentinel_user;
+    seed.password = pool.sentinel_password;
+    seed.db = 0;
   }
-  const bool is_node = field(info, "cluster_enabled") == "1";
-  if (is_node != (needed == RedisRole::kClusterNode)) {
-    inspection.problem = is_node ? "runs in cluster mode: the pool needs discovery = \"cluster\""
-                                 : "does not run in cluster mode";
-  }
-  const bool is_sentinel = !field(info, "sentinel_masters").empty();
-  if (is_sentinel) inspection.role = "sentinel";
-  if (is_sentinel != (needed == RedisRole::kSentinel)) {
-    inspection.problem = is_sentinel ? "is a sentinel: the pool needs discovery = \"sentinel\""
-                                     : "is not a sentinel";
-  }
-  if (needed == RedisRole::kPrimary && inspection.ok() &&
-      field(info, "min_slaves_good_slaves") == "0") {
-    inspection.problem = base::text_of(base::ErrorKind::kNeedsReplicas);
-  }
+  Inspection inspection =
+      inspect_redis(seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel,
+                    pool.limits.connect_timeout);
+  if (!inspection.ok()) return inspection;
+  client::BlockingClient server(address, pool.protocol,
+                                {.user = seed.user, .password = seed.password},
+                                pool.limits.connect_timeout);
+  auto answer = is_cluster ? ask_node(server, address) : ask_sentinel(server, pool.sentinel_name);
+  inspection.problem = server.ok() ? answer.problem : server.problem();
+  if (inspection.ok() && !answer.certain) inspection.problem = "its cluster_state is not ok";
+  inspection.servers = std::move(answer.found);
   return inspection;
 }
 

@@ -17,14 +17,11 @@ std::optional<cluster::DataMark> read_mark(client::BlockingClient& server,
   if (protocol == config::Protocol::kRedis) {
     std::string question;
     redis::ask_for_mark(question);
-    server.send(question);
-    const std::string reply = server.receive();
-    if (!reply.starts_with('$')) return std::nullopt;
+    const std::string reply = server.exchange(question);
+    if (!wire::tree_of(reply).is_bulk) return std::nullopt;
     return redis::mark_in(reply).value_or(cluster::DataMark());
   }
-  server.send("get " + std::string(memcached::kOriginMark) + "\r\n");
-  std::string reply = server.receive();
-  for (int line = 0; line < 2 && reply.starts_with("VALUE"); ++line) reply += server.receive();
+  const std::string reply = server.exchange("get " + std::string(memcached::kOriginMark) + "\r\n");
   if (!reply.ends_with("END\r\n")) return std::nullopt;
   return cluster::parse_mark(memcached::value_in(reply).value_or("")).value_or(cluster::DataMark());
 }
@@ -33,17 +30,17 @@ namespace {
 
 member::MarkSearch search_one(const config::PoolSettings& pool,
                               const config::BackendSettings& backend) {
-  client::BlockingClient server(
-      backend.address, pool.protocol, {.user = backend.user, .password = backend.password},
+  auto server = client::log_in(
+      backend, pool.protocol,
       std::min<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(1)));
   if (const auto mark = read_mark(server, pool.protocol)) {
     if (!mark->origin) return {};
     return {backend.address.text() + " has the data of " + to_string(mark->origin, {})};
   }
-  const std::string reply = pool.protocol == config::Protocol::kRedis ? server.ask({"PING"}) : "";
+  if (pool.protocol != config::Protocol::kRedis) return {.is_complete = false};
+  const wire::RespTree reply = server.ask({"PING"});
   // -MASTERDOWN is not waited for, because it may last.
-  return {.is_complete = false,
-          .is_early = reply.starts_with("-LOADING") || reply.starts_with("-BUSY")};
+  return {.is_complete = false, .is_early = reply.is_error("LOADING") || reply.is_error("BUSY")};
 }
 
 }  // namespace

@@ -35,12 +35,12 @@ int64_t clock_of(keys::Keyspace& server) {
   int64_t ahead_ms = 0;
   for (int tries = 0; tries < 3; ++tries) {  // a slow reply tells little
     const base::Instant asked = common::monotonic_now();
-    keys::Reply time = server.ask_all(0, client::redis_command({"TIME"}), 1).front();
+    wire::RespTree time = server.require(0, {"TIME"});
     const base::Duration took = common::monotonic_now() - asked;
     if (took >= shortest) continue;
     shortest = took;
     const auto part = [&](size_t i) {
-      return std::clamp<int64_t>(time.at(i).number(), 0, kLongest);
+      return std::clamp<int64_t>(keys::number_in(keys::element(time, i)), 0, kLongest);
     };
     ahead_ms = part(0) * 1000 + part(1) / 1000 -
                (asked + took / 2).time_since_epoch() / std::chrono::milliseconds(1);
@@ -49,10 +49,10 @@ int64_t clock_of(keys::Keyspace& server) {
 }
 
 /// Returns the codes in a reply of FUNCTION LIST, by the names of their libraries.
-std::map<std::string, std::string> libraries_in(keys::Reply& list) {
+std::map<std::string, std::string> libraries_in(wire::RespTree& list) {
   std::map<std::string, std::string> codes;
-  for (keys::Reply& library : list.elements)
-    codes[library.field("library_name").text] = library.field("library_code").text;
+  for (wire::RespTree& library : list.elements)
+    codes[keys::field(library, "library_name").text] = keys::field(library, "library_code").text;
   return codes;
 }
 
@@ -76,11 +76,11 @@ KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
 
 ServerActivity::Changes KeyCopier::look_at(size_t node) {
   NodeConnection& server = nodes_.at(node);
-  const std::vector<keys::Reply> sections = server.keyspace().ask_all(
+  const std::vector<wire::RespTree> sections = server.keyspace().ask_all(
       0, client::redis_command({"INFO", "stats"}) + client::redis_command({"INFO", "commandstats"}),
       2);
   redis::Info info;
-  for (const keys::Reply& section : sections) info.add(section.text);
+  for (const wire::RespTree& section : sections) info.add(section.text);
   ServerActivity::Changes changes = facts_.at(node).activity.look(info);
   if (!changes.reset.empty())
     throw keys::TransientError(server.server().label + " " + changes.reset);
@@ -180,10 +180,7 @@ void KeyCopier::delete_copies(bool is_cleanup) {
       if (is_cleanup && nodes_.contains(owner)) nodes_.at(owner).keyspace().ask(0, {"PING"});
     }
     page.insert(page.begin(), "UNLINK");
-    std::string request;
-    keys::append_words(request, page);
-    const int64_t deleted =
-        nodes_.at(node).keyspace().ask_all(database, request, 1).front().number();
+    const int64_t deleted = keys::number_in(nodes_.at(node).keyspace().require(database, page));
     if (is_cleanup) counts_.deleted += static_cast<uint32_t>(deleted);
   });
   // SWAPDB may have put keys behind the cursor.
@@ -398,8 +395,8 @@ std::map<std::string, std::string> KeyCopier::libraries_at(size_t node) {
   keys::Keyspace& server = nodes_.at(node).keyspace();
   const std::string memory = server.info("memory");
   if (redis::Info(memory).number("number_of_libraries") == 0) return {};
-  return libraries_in(
-      server.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front());
+  wire::RespTree list = server.require(0, {"FUNCTION", "LIST", "WITHCODE"});
+  return libraries_in(list);
 }
 
 std::string KeyCopier::exchange_library(size_t node, const std::string& name,
@@ -410,9 +407,10 @@ std::string KeyCopier::exchange_library(size_t node, const std::string& name,
       (code.empty() ? client::redis_command({"FUNCTION", "DELETE", name})
                     : client::redis_command({"FUNCTION", "LOAD", "REPLACE", code})) +
       client::redis_command({"EXEC"});
-  keys::Reply replies = nodes_.at(node).keyspace().ask_all(0, requests, 4).back();
+  wire::RespTree replies = nodes_.at(node).keyspace().ask_all(0, requests, 4).back();
   // The change fails only if a client has deleted the library, or moved its functions to another.
-  return replies.at(1).is_error() ? code : libraries_in(replies.at(0))[name];
+  return keys::element(replies, 1).is_error() ? code
+                                              : libraries_in(keys::element(replies, 0))[name];
 }
 
 void KeyCopier::copy_functions() {
@@ -420,7 +418,7 @@ void KeyCopier::copy_functions() {
   for (const auto& [name, code] : libraries_at(sources_.begin()->first)) {
     for (auto& [index, node] : nodes_) {
       if (!node.node().is_off_ring) continue;
-      node.keyspace().ask_all(0, client::redis_command({"FUNCTION", "LOAD", "REPLACE", code}), 1);
+      node.keyspace().require(0, {"FUNCTION", "LOAD", "REPLACE", code});
     }
   }
 }
@@ -457,11 +455,9 @@ void KeyCopier::copy_uncounted_misses(size_t source) {
         if (!end || !target.node().gets_copies || index == source) continue;
         const std::string shifted =
             std::to_string(base::saturating_add(*end, clock_shift_ms(source, index)));
-        target.keyspace().ask_all(
-            server.database_at(target, size.first),
-            client::redis_command({"EVAL", redis::kTakeUncountedMisses, "1",
-                                   redis::lease_sum_key(prefixes[i]), shifted}),
-            1);
+        target.keyspace().require(server.database_at(target, size.first),
+                                  {"EVAL", std::string(redis::kTakeUncountedMisses), "1",
+                                   redis::lease_sum_key(prefixes[i]), shifted});
       }
     }
   }

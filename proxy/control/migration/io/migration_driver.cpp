@@ -37,15 +37,8 @@ void MigrationDriver::log_client_data(const std::string& pool, const CopierResul
                    {{"pool", pool}, {"why", result.text}, {"client_data", result.client_data}});
 }
 
-MigrationDriver::MigrationDriver(uv_loop_t* loop, const Phase& phase,
-                                 const config::Settings& settings, const Topology& topology,
-                                 const relay::MemoryBudget& memory, common::Mailbox& mailbox)
-    : phase_(phase),
-      settings_(settings),
-      topology_(topology),
-      memory_(memory),
-      mailbox_(mailbox),
-      timer_(loop) {}
+MigrationDriver::MigrationDriver(const MigrationDriverDependencies& dependencies, uv_loop_t* loop)
+    : MigrationDriverDependencies(dependencies), timer_(loop) {}
 
 MigrationDriver::~MigrationDriver() = default;
 
@@ -196,7 +189,7 @@ void MigrationDriver::restore_fences() {
     for (const Fence& fence : all) {
       try {
         keys::Keyspace server(fence.server, once);
-        const keys::Reply score =
+        const wire::RespTree score =
             server.ask(0, {"ZSCORE", std::string(redis::kMigrationFenceKey), fence.pool});
         if (score.text != std::to_string(fence.epoch))
           raise_migration_fence(server, fence.pool, fence.epoch);

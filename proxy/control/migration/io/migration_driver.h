@@ -22,12 +22,18 @@ namespace quorate::control {
 
 class Copier;
 
-class MigrationDriver final : public Component {
+/// The references must outlive the driver.
+struct MigrationDriverDependencies {
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const relay::MemoryBudget& memory_;
+  common::Mailbox& mailbox_;
+};
+
+class MigrationDriver final : public Component, MigrationDriverDependencies {
  public:
-  /// The references must outlive this object.
-  MigrationDriver(uv_loop_t* loop, const Phase& phase, const config::Settings& settings,
-                  const Topology& topology, const relay::MemoryBudget& memory,
-                  common::Mailbox& mailbox);
+  MigrationDriver(const MigrationDriverDependencies& dependencies, uv_loop_t* loop);
   ~MigrationDriver() override;
 
   void set_membership(member::Membership& membership) override { membership_ = &membership; }
@@ -52,11 +58,6 @@ class MigrationDriver final : public Component {
   bool may_serve(const cluster::Pool& pool) const;
   void restore_fences();
 
-  const Phase& phase_;
-  const config::Settings& settings_;
-  const Topology& topology_;
-  const relay::MemoryBudget& memory_;
-  common::Mailbox& mailbox_;
   member::Membership* membership_ = nullptr;
   common::Timer timer_;
   std::map<cluster::PoolSerial, std::shared_ptr<Run>> runs_;

@@ -49,7 +49,6 @@ keys::Endpoint endpoint_of_node(const relay::BackendPlan& server, base::Duration
           .user = server.user,
           .password = server.password,
           .login_advice = "the proxy's user needs this right for a migration",
-          .with_tls_advice = [](const std::string& problem) { return problem; },
           .max_value_bytes = 64 * limits::kMiB,
           .timeout = timeout,
           .connects_once = true};
@@ -65,7 +64,7 @@ void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint
       "redis.call('ZADD',KEYS[1],ARGV[1],ARGV[2]) end";
   const std::string key(redis::kMigrationFenceKey);
   const std::string score = std::to_string(fence);
-  const keys::Reply added = server.ask(0, {"ZADD", key, "GT", score, pool});
+  const wire::RespTree added = server.ask(0, {"ZADD", key, "GT", score, pool});
   if (!added.is_error() || !server.ask(0, {"EVAL", kScript, "1", key, score, pool}).is_error())
     return;
   throw keys::Error(server.name() + " refuses the fence: " + keys::printable(added.text));
@@ -81,7 +80,7 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
 }
 
 void NodeConnection::require_own_data() {
-  const keys::Reply text = keyspace_.ask(
+  const wire::RespTree text = keyspace_.ask(
       0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
   auto refusal = server().mark_check.refusal_for_deleting(cluster::parse_mark(text.text));
   if (!refusal && keys::info_field(keyspace_.info("replication"), "role") != "master")

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "proxy/client/keys/canceller.h"
 #include "proxy/client/keys/keyspace.h"
 #include "proxy/control/migration/migration_routes.h"
 #include "proxy/control/orphans/orphans.h"

@@ -18,8 +18,8 @@ namespace {
 std::vector<uint64_t> older_at(keys::Keyspace& server, std::string_view kind, std::string_view pool,
                                uint64_t epoch) {
   // A connection that has subscribed can run commands too, in RESP3. So no type is left out.
-  const auto list = server.ask_all(0, client::redis_command({server.client_command(), "LIST"}), 1);
-  return redis::connections_before(list.front().text, kind, pool, epoch);
+  const wire::RespTree list = server.require(0, {server.client_command(), "LIST"});
+  return redis::connections_before(list.text, kind, pool, epoch);
 }
 
 }  // namespace

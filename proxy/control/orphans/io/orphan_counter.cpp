@@ -1,6 +1,5 @@
 #include "proxy/control/orphans/io/orphan_counter.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace quorate::control {

@@ -10,9 +10,8 @@
 
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/identity.h"
+#include "backends/redis/info.h"
 #include "backends/redis/shard_poll.h"
-#include "backends/wire/memcached/memcached_text.h"
-#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
@@ -31,30 +30,6 @@ constexpr uint64_t kKeysInSample = 10'000;
 /// Limit of memcached keys that are buffered for deletion. More orphans need another listing.
 constexpr size_t kMaxKeptOrphans = 250'000;
 
-/// Returns the numbers of the lines "db3:keys=…" in the reply to INFO keyspace.
-std::vector<uint32_t> databases_in(std::string_view info) {
-  std::vector<uint32_t> databases;
-  for (size_t at = info.find("\ndb"); at != std::string_view::npos;
-       at = info.find("\ndb", at + 1)) {
-    const std::string_view rest = info.substr(at + 3, 12);
-    if (const auto number = base::parse_integer<uint32_t>(rest.substr(0, rest.find(':')))) {
-      databases.push_back(*number);
-    }
-  }
-  return databases;
-}
-
-/// Keys of binary clients may hold blanks and line ends; such keys travel in base64.
-void append_delete(std::string_view key, std::string& out) {
-  if (std::ranges::all_of(key, [](unsigned char c) { return c > ' '; })) {
-    out.append("delete ").append(key).append("\r\n");
-    return;
-  }
-  out.append("md ");
-  wire::append_base64(key, out);
-  out.append(" b\r\n");
-}
-
 BlockingClient connect_to(const relay::BackendPlan& server, const SweepOptions& order) {
   return {client::address_of(server),
           order.protocol,
@@ -68,18 +43,16 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
                         const SweepOptions& order) {
   BlockingClient connection = connect_to(server, order);
   if (order.protocol == cluster::Protocol::kRedis) {
-    return redis::read_identity(connection.ask({"iNFO", "server"})).run_id;
+    return redis::read_identity(connection.ask({"iNFO", "server"}).text).run_id;
   }
   const std::string address = client::address_of(server).text();
   if (may_store) {
-    connection.send("add " + key + " 0 600 " + std::to_string(address.size()) + "\r\n" + address +
-                    "\r\n");
-    connection.receive();
+    connection.exchange("add " + key + " 0 600 " + std::to_string(address.size()) + "\r\n" +
+                        address + "\r\n");
   }
-  connection.send("get " + key + "\r\n");
-  const std::string line = connection.receive();
-  if (line.starts_with("VALUE ")) return connection.receive();
-  return line == "END\r\n" && !may_store ? address : "";
+  const std::string reply = connection.exchange("get " + key + "\r\n");
+  if (const auto stored = memcached::value_in(reply)) return std::string(*stored);
+  return reply == "END\r\n" && !may_store ? address : "";
 }
 
 /// Reads the server's mark. Returns why it forbids deletions, or "".
@@ -89,17 +62,13 @@ std::string check_mark(const relay::BackendPlan& server, const SweepOptions& ord
   std::optional<cluster::DataMark> mark;
   if (order.protocol == cluster::Protocol::kRedis) {
     redis::ask_for_mark(request);
-    connection.send(request);
-    const std::string reply = connection.receive();
-    if (redis::is_transient_error(reply)) return reply.substr(1, reply.find('\r') - 1);
+    const std::string reply = connection.exchange(request);
+    if (redis::is_transient_error(reply)) return wire::tree_of(reply).text;
     mark = redis::mark_in(reply);
   } else {
     memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
-    connection.send(request);
-    if (connection.receive().starts_with("VALUE ")) {
-      const std::string line = connection.receive();
-      mark = cluster::parse_mark(line.substr(0, line.find('\r')));
-    }
+    const std::string reply = connection.exchange(request);
+    if (const auto value = memcached::value_in(reply)) mark = cluster::parse_mark(*value);
   }
   if (!connection.ok()) return connection.problem();
   return refusal_by_mark(server.mark_check, mark).value_or("");
@@ -132,18 +101,22 @@ class ServerSweep {
         server.ok() ? std::string(command).append(": ").append(line) : server.problem();
   }
 
+  void fail(const BlockingClient& server, std::string_view command, const wire::RespTree& reply) {
+    fail(server, command, (reply.is_error() ? "-" : "") + reply.summary());
+  }
+
   void sweep_redis() {
     BlockingClient server = connect();
     if (!order_.connection_name.empty())
       server.ask({"HELLO", "2", "SETNAME", order_.connection_name});
-    const std::string who = server.ask({"iNFO", "server"});
-    const std::string keyspace = server.ask({"iNFO", "keyspace"});
-    if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
+    const std::string who = server.ask({"iNFO", "server"}).text;
+    const wire::RespTree keyspace = server.ask({"iNFO", "keyspace"});
+    if (!keyspace.is_bulk) return fail(server, "INFO", keyspace);
     result_.problem = finder_.refusal(redis::read_identity(who).run_id).value_or("");
-    for (const uint32_t database : databases_in(keyspace)) {
+    for (const auto& [database, size] : redis::Info(keyspace.text).databases()) {
       if (!finder_.covers(database) || !goes_on()) continue;
-      const std::string reply = server.ask({"SELECT", std::to_string(database)});
-      if (!reply.starts_with('+')) return fail(server, "SELECT", reply);
+      const wire::RespTree reply = server.ask({"SELECT", std::to_string(database)});
+      if (!reply.is_ok()) return fail(server, "SELECT", reply);
       scan(server);
     }
   }
@@ -170,13 +143,9 @@ class ServerSweep {
         if (finder_.count(key, result_.counts)) words.push_back(key);
       }
       if (!order_.deletes || words.size() == 1 || !goes_on()) continue;
-      std::string command;
-      wire::append_command(command, words);
-      server.send(command);
-      const std::string count = server.receive();
-      if (!count.starts_with(':')) return fail(server, "UNLINK", count);
-      result_.counts.deleted +=
-          base::parse_integer<uint32_t>(count.substr(1, count.size() - 3)).value_or(0);
+      const wire::RespTree count = server.ask(words);
+      if (count.kind != wire::RespTree::Kind::kInteger) return fail(server, "UNLINK", count);
+      result_.counts.deleted += base::parse_integer<uint32_t>(count.text).value_or(0);
     } while (cursor != "0" && goes_on());
   }
 
@@ -216,7 +185,8 @@ class ServerSweep {
     while (!keys.empty() && server.ok() && goes_on()) {
       const size_t count = std::min(keys.size(), kKeysAtOnce);
       std::string commands;
-      for (const std::string& key : keys.first(count)) append_delete(key, commands);
+      for (const std::string& key : keys.first(count))
+        memcached::append_delete(commands, memcached::CommandSet::kMeta, key);
       keys = keys.subspan(count);
       server.send(commands);
       for (size_t i = 0; i < count; ++i) {
@@ -264,9 +234,7 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
         refusal_by_alias(finder.server(), others, order.protocol, read_identity).value_or(""));
   for (const OrphanFinder& finder : finders) {
     if (is_redis || identify(finder.server(), true).empty()) continue;
-    BlockingClient connection = connect_to(finder.server(), order);
-    connection.send("delete " + key + "\r\n");
-    connection.receive();
+    connect_to(finder.server(), order).exchange("delete " + key + "\r\n");
   }
   return refusals;
 }

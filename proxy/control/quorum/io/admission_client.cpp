@@ -5,6 +5,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/error.h"
 
@@ -49,8 +50,8 @@ void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
     }
     // The result names the server, if known, even though the server cannot be used. A missing
     // command does not pass by itself either.
-    const bool known = !exchange.result.who.run_id.empty() || reply.starts_with("-NOPERM") ||
-                       reply.starts_with("-ERR unknown");
+    const bool known = !exchange.result.who.run_id.empty() || wire::is_error(reply, "NOPERM") ||
+                       wire::is_error(reply, "ERR unknown");
     if (known) exchange.result.refusal = verdict.refusal;
     return end(exchange, known ? std::string() : verdict.refusal);
   }
@@ -67,13 +68,11 @@ void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
 void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::Replies& replies) {
   using enum AdmitTask::Action;
   const std::string& reply = replies[0];
-  if (reply.starts_with('-')) return refuse(exchange, "HGET", reply);
+  if (wire::is_error(reply)) return refuse(exchange, "HGET", reply);
   AdmitResult& result = exchange.result;
-  if (reply.starts_with('$')) {
-    const size_t line = reply.find("\r\n") + 2;
-    result.marker = reply.substr(line, reply.size() - line - 2);
-  }
-  result.is_being_emptied = replies[1].starts_with('$');
+  if (const wire::RespTree marker = wire::tree_of(reply); marker.is_bulk)
+    result.marker = marker.text;
+  result.is_being_emptied = wire::tree_of(replies[1]).is_bulk;
   result.has_migration_fence = redis::has_migration_fence(replies[2]);
   result.mark = redis::mark_in(replies[3]).value_or(cluster::DataMark());
   const AdmitTask& task = exchange.task;
@@ -116,7 +115,7 @@ void AdmissionClient::write_mark(Exchange& exchange) {
                     [this, &exchange, takes_over](const auto& replies) {
                       // A full server refuses a mark, and serves all the same.
                       for (const std::string& reply : replies) {
-                        if (takes_over && reply.starts_with('-'))
+                        if (takes_over && wire::is_error(reply))
                           return refuse(exchange, "its adoption", reply);
                       }
                       end(exchange, {});
@@ -156,7 +155,7 @@ void AdmissionClient::take_admission(Exchange& exchange, std::string_view reply)
 
 void AdmissionClient::refuse(Exchange& exchange, std::string_view what, std::string_view reply) {
   exchange.result.refusal =
-      "refuses " + redis::describe_error(what, reply.substr(1, reply.find('\r') - 1));
+      "refuses " + redis::describe_error(what, wire::tree_of(reply).summary());
   end(exchange, {});
 }
 

@@ -6,11 +6,9 @@
 #include <uv.h>
 
 #include <atomic>
-#include <memory>
-#include <set>
 
 #include "proxy/control/changes/io/operator_steps.h"
-#include "proxy/control/release/io/release_servers.h"
+#include "proxy/control/release/release_plan.h"
 
 namespace quorate::control {
 
@@ -33,9 +31,9 @@ class PoolRelease {
 
   uv_loop_t* loop_;
   OperatorSteps& steps_;
-  ReleasePlan plan_;                ///< does not change while a thread reads it
-  std::set<std::string> given_up_;  // the addresses that have failed the check
-  OperatorSteps::Answer answer_;    ///< set while a release runs
+  ReleasePlan plan_;  ///< does not change while a thread reads it
+  ReleaseReport check_;
+  OperatorSteps::Answer answer_;  ///< set while a release runs
   std::atomic<bool> is_closed_{false};
 };
 

@@ -29,7 +29,7 @@ void fence_redis(const ServerToFence& target, const std::string& pool, uint64_t 
   keys::RetryPolicy once(std::nullopt, {.interruption = [] { return std::nullopt; }});
   keys::Keyspace server(target.endpoint, once);
   const auto has_fence = [&] {
-    const keys::Reply score =
+    const wire::RespTree score =
         server.ask(0, {"ZSCORE", std::string(redis::kMigrationFenceKey), pool});
     if (score.is_error())
       throw keys::Error(server.name() + " refuses ZSCORE: " + keys::printable(score.text));
@@ -47,10 +47,7 @@ void fence_memcached(const keys::Endpoint& endpoint, const std::string& item, ui
                                 {.user = endpoint.user, .password = endpoint.password},
                                 endpoint.timeout);
   const auto ask = [&](const std::string& request) {
-    server.send(request);
-    std::string reply = server.receive();
-    // The value and "END" are two more lines.
-    for (int line = 0; line < 2 && reply.starts_with("VALUE "); ++line) reply += server.receive();
+    std::string reply = server.exchange(request);
     if (!server.ok()) throw keys::Error(endpoint.name + ": " + server.problem());
     return reply;
   };

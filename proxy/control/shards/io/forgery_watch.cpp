@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/error.h"
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
@@ -152,8 +153,8 @@ void ForgeryWatch::repair(const cluster::Backend& backend, Server& server, const
 
 void ForgeryWatch::on_repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
                              std::string_view reply) {
-  if (reply.starts_with('-')) {
-    const std::string_view error = reply.substr(1, reply.find('\r') - 1);
+  if (wire::is_error(reply)) {
+    const std::string error = wire::tree_of(reply).text;
     server.check.unrepaired = unrepaired_of(topology_.map(), backend, seen, error);
     return;
   }

@@ -32,41 +32,38 @@ ReadBack impossible(std::string why) { return {ReadBack::End::kImpossible, std::
 
 /// Returns the end for a reply that was not the expected one.
 ReadBack refusal(const client::BlockingClient& connection, std::string_view request,
-                 std::string_view reply) {
+                 const wire::RespTree& reply) {
   if (!connection.ok()) return {ReadBack::End::kInterrupted, connection.problem()};
-  return {ReadBack::End::kInterrupted,
-          fmt::format("the former primary answers {} with {}", request,
-                      redis::without_arguments(
-                          reply.substr(reply.starts_with('-') ? 1 : 0, reply.find('\r') - 1)))};
+  return {ReadBack::End::kInterrupted, fmt::format("the former primary answers {} with {}", request,
+                                                   redis::without_arguments(reply.summary()))};
 }
 
 /// Returns nullopt if the server is the former primary, and refuses all writes from now on.
 std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::string_view config,
                                     const cluster::Loss& loss) {
-  std::string reply = connection.ask({"WATCH", cluster::kViewKey});
-  if (!reply.starts_with('+')) return refusal(connection, "WATCH", reply);
+  wire::RespTree reply = connection.ask({"WATCH", cluster::kViewKey});
+  if (!reply.is_ok()) return refusal(connection, "WATCH", reply);
   std::string question;
   redis::ask_for_mark(question);
-  connection.send(question);
-  const auto mark = redis::mark_in(connection.receive());
+  const auto mark = redis::mark_in(connection.exchange(question));
   reply = connection.ask({"iNFO"});
-  const redis::ServerProgress seen = redis::read_progress(reply);
+  const redis::ServerProgress seen = redis::read_progress(reply.text);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   if (auto why = refusal_to_stop_writes(loss, seen, mark)) return impossible(*why);
   // With a lag of 0, Redis ignores min-replicas-to-write.
-  if (connection.ask({config, "GET", "min-replicas-max-lag"}).ends_with("\r\n0\r\n")) {
-    connection.ask({config, "SET", "min-replicas-max-lag", "10"});
-  }
+  constexpr std::string_view kMaxLag = "min-replicas-max-lag";
+  if (connection.ask({config, "GET", kMaxLag}).text_of(kMaxLag) == "0")
+    connection.ask({config, "SET", kMaxLag, "10"});
   const auto refuse_writes = [&] {
     return connection.ask({config, "SET", "min-replicas-to-write", "99"});
   };
   connection.ask({"MULTI"});
-  const std::string queued = refuse_writes();
+  const wire::RespTree queued = refuse_writes();
   reply = connection.ask({"EXEC"});
-  if (reply == "*1\r\n+OK\r\n") return std::nullopt;
+  if (reply.elements.size() == 1 && reply.elements[0].is_ok()) return std::nullopt;
   // A server whose memory is full queues no command.
-  if (queued.starts_with("-OOM") && refuse_writes().starts_with('+')) return std::nullopt;
-  return refusal(connection, "CONFIG SET", queued.starts_with('-') ? queued : reply);
+  if (queued.is_error("OOM") && refuse_writes().is_ok()) return std::nullopt;
+  return refusal(connection, "CONFIG SET", queued.is_error() ? queued : reply);
 }
 
 /// Returns the offset at which the lead-in begins. REQUIRES: the backlog has `tail`.
@@ -98,8 +95,8 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
                                     {.user = server.user, .password = server.password},
                                     kReadBackSilence);
   if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
-  std::string reply = connection.ask({"iNFO"});
-  const redis::ServerProgress seen = redis::read_progress(reply);
+  wire::RespTree reply = connection.ask({"iNFO"});
+  const redis::ServerProgress seen = redis::read_progress(reply.text);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   const uint64_t tail_offset = loss.findings.offset;
   if (seen.stream != loss.findings.stream || seen.backlog_begin == 0) {
@@ -115,7 +112,8 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
   }
   const uint64_t begin = lead_in_offset(seen, tail_offset);
   reply = connection.ask({"PSYNC", seen.stream, std::to_string(begin)});
-  if (!reply.starts_with("+CONTINUE")) return refusal(connection, "PSYNC", reply);
+  if (!reply.is_text() || !reply.text.starts_with("CONTINUE"))
+    return refusal(connection, "PSYNC", reply);
 
   redis::StreamTail tail(tail_offset - begin, server.database, kMaxLostFileBytes);
   LostFile lost(file);

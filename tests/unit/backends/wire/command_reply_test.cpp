@@ -286,3 +286,16 @@ TEST_CASE("neither depth nor declared sizes cost anything before their bytes com
   CHECK(parse_command_info(std::string(kMaxCommandReply + 1, 'x')).error() ==
         CommandReplyError::kMalformed);
 }
+
+TEST_CASE("a tree outlives its bytes, and tells the kind of any reply") {
+  const RespTree tree = tree_of(std::string("*4\r\n$1\r\na\r\n:7\r\n+b\r\n$2\r\nOK\r\n"));
+  CHECK(tree.text_of("a") == "7");
+  CHECK(tree.find("7") == nullptr);
+  CHECK_FALSE(tree.elements.back().is_ok());
+  CHECK(tree_of("+OK\r\n").is_ok());
+  CHECK(tree.summary() == "*4");
+  CHECK(tree_of("-NOPERM no\r\n").is_error("NOPERM"));
+  CHECK_FALSE(tree_of("+NOPERM\r\n").is_error("NOPERM"));
+  CHECK(tree_of("").summary() == "the reply is not RESP2");
+  CHECK_FALSE(is_error("_\r\n"));
+}

@@ -17,12 +17,13 @@ TEST_CASE("a blocking client keeps its first failure") {
   BlockingClient server({"", 0, redis.socket()}, config::Protocol::kRedis, kTimeout);
   server.send(redis_command({"PING"}) + redis_command({"SETRANGE", "k", "99999", "x"}));
   CHECK(server.receive() == "+PONG\r\n");
-  CHECK(server.receive() == ":100000\r\n");
+  CHECK(server.receive_tree().integer == 100000);
+  CHECK(server.ask({"INCR", "k"}).is_error("ERR value is not an integer"));
   CHECK_FALSE(server.has_input());
 
   server.set_max_reply_bytes(1000);
-  CHECK(server.ask({"GET", "k"}).empty());
-  CHECK(server.ask({"PING"}).empty());
+  CHECK(server.ask({"GET", "k"}).is_error());
+  CHECK(server.ask({"PING"}).is_error());
   CHECK(server.has_bad_reply());
   CHECK(server.problem() == "the reply is too long");
 

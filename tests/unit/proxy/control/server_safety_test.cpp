@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "backends/redis/placement_guard.h"
+#include "proxy/control/inspection/server_facts.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
 #include "proxy/control/quorum/replica_admission.h"
@@ -149,6 +150,54 @@ TEST_CASE("a release leaves a server alone that is foreign, loads, or has lost i
           CHECK(refusal_to_release({.has_shards = has_shards}, {.origins = {own}}, is_primary, seen)
                     .has_value() == (origin == kForeign || is_loading || has_lost_role));
         });
+  }
+}
+
+TEST_CASE("a release begins and ends only if --force has excused each server that fails") {
+  const ReleaseReport::Problem first{"a:1", "a:1 is loading its data"};
+  for_all<4>([&](bool force, bool fails_check, bool other_fails_later, bool is_late) {
+    ReleaseReport check;
+    if (fails_check) check.problems.push_back(first);
+    CHECK(refusal_to_begin({.force = force}, check).has_value() == (fails_check && !force));
+    ReleaseReport change{.problems = check.problems, .is_late = is_late};
+    if (other_fails_later) change.problems.push_back({"b:1", "b:1 is still syncing"});
+    CHECK(refusal_to_finish(check, change).has_value() == (other_fails_later || is_late));
+  });
+  CHECK(refusal_to_begin({}, {.problems = {first, {"b:1", "b:1 fails"}}}) ==
+        "nothing was changed, because a:1 is loading its data; and b:1 fails; --force leaves such "
+        "a server as it is");
+}
+
+TEST_CASE("a sweep begins only on a ring that owns its keys, and deletes only with a leader") {
+  for_all<5>([](bool is_random, bool migrates, bool is_busy, bool deletes, bool has_leader) {
+    cluster::ClusterMap map = cache_map();
+    cluster::Pool& pool = map.pools.begin()->second;
+    if (is_random) pool.spec.placement.distribution = ring::Distribution::kRandom;
+    if (migrates) pool.migration.emplace();
+    const auto served = std::make_shared<relay::PoolPlan>();
+    served->name = pool.spec.name;
+    relay::ServingPlan plan;
+    plan.pools = {nullptr, served};
+    const SweepSituation situation{deletes, has_leader, is_busy};
+    const bool may_begin = !is_random && !migrates && !is_busy && (has_leader || !deletes);
+    CHECK(pool_to_sweep(pool.spec.name, plan, map, situation).ok() == may_begin);
+    CHECK(pool_to_sweep("", plan, map, situation).ok() == may_begin);
+    CHECK_FALSE(pool_to_sweep("other", plan, map, situation).ok());
+  });
+}
+
+TEST_CASE("a server is accepted only in the role that its INFO shows") {
+  using enum RedisRole;
+  const auto refusal = [](std::string_view info, RedisRole role) {
+    return refusal_for(facts_in(redis::Info(info)), role);
+  };
+  for (const RedisRole role : {kPrimary, kReplica, kClusterNode, kSentinel, kShardServer}) {
+    const bool is_plain = role != kClusterNode && role != kSentinel;
+    CHECK(!refusal("role:master", role) == is_plain);
+    CHECK(!refusal("role:slave", role) == (is_plain && role != kPrimary));
+    CHECK(!refusal("min_slaves_good_slaves:0", role) == (is_plain && role != kPrimary));
+    CHECK(!refusal("cluster_enabled:1", role) == (role == kClusterNode));
+    CHECK(!refusal("sentinel_masters:0", role) == (role == kSentinel));
   }
 }
 

@@ -189,7 +189,7 @@ TEST_CASE("a blocking connection shows each fault of its server") {
   client::BlockingClient open = connect(60s);
   impose({.kind = FaultKind::kSlow, .delay = 40ms});
   const base::Instant began = common::monotonic_now();
-  CHECK(open.ask({"PING"}) == "+PONG\r\n");
+  CHECK(open.ask({"PING"}).text == "PONG");
   CHECK(common::monotonic_now() - began >= 30ms);
   impose({.kind = FaultKind::kFrozen});
   CHECK(connect(20ms).problem() == "no answer within 20ms");
@@ -197,7 +197,7 @@ TEST_CASE("a blocking connection shows each fault of its server") {
   CHECK(connect(60s).problem() == "Connection reset by peer");
   impose({.kind = FaultKind::kDead});
   CHECK(connect(60s).problem() == "cannot connect: Connection refused");
-  CHECK(open.ask({"PING"}).empty());
+  CHECK(open.ask({"PING"}).is_error());
   impose({});
   CHECK(connect(60s).ok());
 }

@@ -18,7 +18,7 @@ TEST_CASE("a proposal keeps all keys at the only primary, and overwrites only th
       const bool is_replica = i > 0 && random.below(2) == 0;
       servers[i] = is_replica
                        ? servers[random.below(i)]
-                       : SurveyedServer{.keys = random.below(2), .replid = std::to_string(i)};
+                       : SurveyedServer{{.keys = random.below(2), .replid = std::to_string(i)}};
       servers[i].is_replica = is_replica;
       servers[i].address = {"h", static_cast<uint16_t>(i + 1)};
     }

@@ -189,9 +189,9 @@ TEST_CASE("fleet: the history stays on the clock when calls are late, and ends a
 
 TEST_CASE("fleet: a server's restart or refusal is a gap in its history") {
   ServerHistory history;
-  history.add_reading(read_redis_info("$9\r\nevicted_keys:10\r\n"), 1000);
-  history.add_reading(read_redis_info("$9\r\nevicted_keys:50\r\n"), 3000);
-  history.add_reading(read_redis_info("$9\r\nevicted_keys:1\r\n"), 5000);
+  history.add_reading(read_redis_info("$15\r\nevicted_keys:10\r\n"), 1000);
+  history.add_reading(read_redis_info("$15\r\nevicted_keys:50\r\n"), 3000);
+  history.add_reading(read_redis_info("$14\r\nevicted_keys:1\r\n"), 5000);
   history.add_reading(read_redis_info("-NOPERM \x1b\r\n"), 7000);
   const auto json = nlohmann::json::parse(history.json(7000));
   CHECK(json["readings"][1]["eviction_rate"] == 20);
