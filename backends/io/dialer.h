@@ -10,7 +10,6 @@
 #include <uv.h>
 
 #include <functional>
-#include <memory>
 #include <string>
 #include <unordered_set>
 

@@ -11,7 +11,6 @@
 #include <uv.h>
 
 #include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>

@@ -2,7 +2,6 @@
 
 #include <sys/socket.h>
 
-#include <cstdint>
 #include <utility>
 
 #include "backends/tls/tally.h"

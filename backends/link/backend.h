@@ -159,38 +159,17 @@ class Backend {
   bool has_free(LinkKind kind, Flavor flavor) const;
 
   /// Returns the link for pub/sub messages. The link may be closed.
-  Link& feed() {
-    if (feed_ == nullptr) feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kFeed);
-    return *feed_;
-  }
+  Link& feed() { return single_link(feed_, Flavor::kResp2, LinkKind::kFeed); }
 
   /// Returns the link for invalidations. The link may be closed.
-  Link& tracking_link() {
-    if (tracking_ == nullptr) {
-      tracking_ = std::make_unique<Link>(number_, Flavor::kResp3, LinkKind::kTracking);
-    }
-    return *tracking_;
-  }
+  Link& tracking_link() { return single_link(tracking_, Flavor::kResp3, LinkKind::kTracking); }
 
   /// Returns the link for the acks of a replica. The link may be closed.
-  Link& ack_feed() {
-    if (ack_feed_ == nullptr) {
-      ack_feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kAcks);
-    }
-    return *ack_feed_;
-  }
+  Link& ack_feed() { return single_link(ack_feed_, Flavor::kResp2, LinkKind::kAcks); }
   /// Returns the link for the keys of sleeping pops. The link may be closed.
-  Link& waits_link() {
-    if (waits_ == nullptr)
-      waits_ = std::make_unique<Link>(number_, Flavor::kResp3, LinkKind::kWaits);
-    return *waits_;
-  }
+  Link& waits_link() { return single_link(waits_, Flavor::kResp3, LinkKind::kWaits); }
   /// Returns the link for the commands that a busy server answers. The link may be closed.
-  Link& urgent_link() {
-    if (urgent_ == nullptr)
-      urgent_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kUrgent);
-    return *urgent_;
-  }
+  Link& urgent_link() { return single_link(urgent_, Flavor::kResp2, LinkKind::kUrgent); }
   /// Returns a new link that has the socket of `closing`. forget_closed() frees that link.
   Link& linger(Link& closing);
   /// Returns true if so many replies wait for the replicas that new commands must wait.
@@ -263,6 +242,13 @@ class Backend {
     if (urgent_ != nullptr) visit(*urgent_);
     for (auto& link : lingering_) visit(*link);
   }
+  /// Returns a list of all links, for a caller that closes or retires some of them. That would
+  /// change the lists that for_each_link() walks.
+  std::vector<Link*> links() {
+    std::vector<Link*> all;
+    for_each_link([&all](Link& link) { all.push_back(&link); });
+    return all;
+  }
   /// Frees the retiring, lingering and users' main links that are closed and no longer needed.
   void forget_closed(base::Instant now);
 
@@ -280,8 +266,8 @@ class Backend {
 
   /// a shard's primary: commands wait for their outcome (relay/shards/settlement.h)
   bool has_requests_in_doubt = false;
-  bool is_busy_late =
-      false;  ///< redis: busy-reply-threshold is above its default; from a handshake
+  /// redis: busy-reply-threshold is above its default; from a handshake
+  bool is_busy_late = false;
   bool refuses_echo = false;              ///< redis: sync markers take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a sync marker got -BUSY or -LOADING lately
   /// redis: the latest refusal that no script can have written (relay/backends/script_errors.h)
@@ -315,6 +301,10 @@ class Backend {
   static constexpr uint16_t kSeparatesUsers = 256;
   void set(uint16_t flags, bool on) {
     flags_ = static_cast<uint16_t>(on ? flags_ | flags : flags_ & ~flags);
+  }
+  Link& single_link(std::unique_ptr<Link>& link, Flavor flavor, LinkKind kind) const {
+    if (link == nullptr) link = std::make_unique<Link>(number_, flavor, kind);
+    return *link;
   }
   uint32_t place_of(uint32_t place) const {
     return limits_.connections == 1 ? 0 : place % limits_.connections;

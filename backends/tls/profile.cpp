@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <cstring>
 #include <utility>
 
 #include "backends/tls/chain.h"
@@ -18,6 +17,7 @@
 #include "backends/tls/self_test.h"
 #include "backends/tls/tickets.h"
 #include "consensus/base/format.h"
+#include "consensus/base/hex.h"
 
 namespace quorate::tls {
 
@@ -87,10 +87,7 @@ bool has_folder_of_cas() {
 std::string sha256_text(const std::string& bytes) {
   uint8_t digest[32];
   EVP_Digest(bytes.data(), bytes.size(), digest, nullptr, EVP_sha256(), nullptr);
-  std::string text;
-  for (const uint8_t byte : digest)
-    text += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
-  return text;
+  return base::hex_of(digest);
 }
 
 /// Returns an empty string for a certificate that is valid at `now`.

@@ -7,6 +7,7 @@
 
 #include "backends/wire/key_walk.h"
 #include "consensus/base/assert.h"
+#include "consensus/base/hex.h"
 #include "consensus/base/text.h"
 
 namespace quorate::wire {
@@ -219,13 +220,7 @@ std::string sha256_hex(std::string_view text) {
   const int done =
       EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha256(), nullptr);
   ASSERT(done == 1);
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string hex;
-  for (unsigned i = 0; i < size; ++i) {
-    hex.push_back(kDigits[digest[i] >> 4]);
-    hex.push_back(kDigits[digest[i] & 15]);
-  }
-  return hex;
+  return base::hex_of({digest.data(), size});
 }
 
 bool AclUser::accepts(std::string_view password) const {

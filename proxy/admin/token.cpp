@@ -16,6 +16,7 @@
 #include <tuple>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/hex.h"
 #include "proxy/common/atomic_file.h"
 
 namespace quorate::admin {
@@ -50,13 +51,6 @@ bool is_private(const std::string& path) {
   const bool may_be_anybodys = ::geteuid() == 0 && !path.starts_with("/tmp/");
   return ::lstat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
          (status.st_uid == ::geteuid() || may_be_anybodys) && (status.st_mode & 022) == 0;
-}
-
-std::string hex_of(const std::array<unsigned char, 32>& bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const unsigned char byte : bytes) text += {kDigits[byte >> 4], kDigits[byte & 15]};
-  return text;
 }
 
 std::string name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".token"; }
@@ -97,7 +91,7 @@ base::Result<std::string, std::string> create_token(uint16_t port) {
   if (RAND_bytes(random.data(), static_cast<int>(random.size())) != 1) {
     return Failure{std::string("cannot get random bytes")};
   }
-  const std::string token = hex_of(random);
+  const std::string token = base::hex_of(random);
   const auto problem = write_private_file(folder + name_of(port), token);
   if (problem) return Failure{*problem};
   return token;
@@ -147,7 +141,7 @@ std::string authorization_for(std::string_view token, std::string_view ip, uint1
   ASSERT(HMAC(EVP_sha256(), token.data(), static_cast<int>(token.size()),
               reinterpret_cast<const unsigned char*>(address.data()), address.size(), digest.data(),
               nullptr) != nullptr);
-  return "Quorate-HMAC " + hex_of(digest);
+  return "Quorate-HMAC " + base::hex_of(digest);
 }
 
 bool same_token(std::string_view given, std::string_view token) {

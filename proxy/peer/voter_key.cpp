@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/hex.h"
 
 namespace quorate::peer {
 
@@ -57,14 +58,6 @@ std::optional<std::string> shared_value(const Key& private_key, const Key& publi
   return value;
 }
 
-std::string key_text(const Key& key) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const uint8_t byte : key) {
-    text.push_back(kDigits[byte >> 4]);
-    text.push_back(kDigits[byte & 15]);
-  }
-  return text;
-}
+std::string key_text(const Key& key) { return base::hex_of(key); }
 
 }  // namespace quorate::peer

@@ -47,34 +47,34 @@ struct Core {
 
   // The two sides.
   Backends backends{chunks, random, turn, pools};
-  Tracer tracer{facts.slow_log, dialects, turn, pools, backends};
-  Clients clients{chunks, dialects, turn, pools, meter, tracer};
+  Tracer tracer{{facts.slow_log, dialects, turn, pools, backends}};
+  Clients clients{{chunks, dialects, turn, pools, meter, tracer}};
   Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
   Primaries primaries{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
-  Output output{chunks, turn, pools, meter, tracer, backends, clients, memory};
+  Output output{{chunks, turn, pools, meter, tracer, backends, clients, memory}};
   Values values{facts, pools, memory};
 
   // The start of a request.
   SyncMarkers sync_markers;
-  Requests requests{chunks, turn, pools, backends, clients, sync_markers, receivers};
-  Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
-  UserLinks users{turn, pools, backends, clients, sync_markers};
-  Links links{chunks,  dialects, receivers, turn,  backends,
-              clients, memory,   requests,  users, primaries};
-  HeldRequests held{chunks, dialects,     turn,     pools, backends, clients,  memory,
-                    output, sync_markers, requests, joins, links,    primaries};
+  Requests requests{{chunks, turn, pools, backends, clients, sync_markers, receivers}};
+  Joins joins{{dialects, turn, pools, backends, clients, memory, output, requests}, receivers};
+  UserLinks users{{turn, pools, backends, clients, sync_markers}};
+  Links links{
+      {chunks, dialects, receivers, turn, backends, clients, memory, requests, users, primaries}};
+  HeldRequests held{{chunks, dialects, turn, pools, backends, clients, memory, output, sync_markers,
+                     requests, joins, links, primaries}};
 
   // The end of a request.
-  LinkCloser closer{facts,   chunks, random,       dialects, receivers, turn,  pools, backends,
-                    clients, output, sync_markers, requests, joins,     links, held,  primaries};
-  LentLinks lent{turn, pools, backends, clients, output, sync_markers, links, closer};
-  Delivery delivery{dialects, receivers, turn,   pools, meter,     backends, clients, output,
-                    requests, links,     closer, lent,  primaries, held,     joins};
-  Uploads uploads{chunks,       dialects, turn,  pools,  backends, clients,   memory, output,
-                  sync_markers, requests, links, closer, lent,     primaries, held};
-  Unfinished unfinished{dialects, turn, pools, clients, uploads};
+  LinkCloser closer{{facts, chunks, random, dialects, receivers, turn, pools, backends, clients,
+                     output, sync_markers, requests, joins, links, held, primaries}};
+  LentLinks lent{{turn, pools, backends, clients, output, sync_markers, links, closer}};
+  Delivery delivery{{dialects, receivers, turn, pools, meter, backends, clients, output, requests,
+                     links, closer, lent, primaries, held, joins}};
+  Uploads uploads{{chunks, dialects, turn, pools, backends, clients, memory, output, sync_markers,
+                   requests, links, closer, lent, primaries, held}};
+  Unfinished unfinished{{dialects, turn, pools, clients, uploads}};
 };
 
 }  // namespace quorate::relay

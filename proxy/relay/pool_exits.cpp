@@ -45,7 +45,7 @@ void PoolExits::forget(cluster::PoolId pool) {
     core_.closer.refuse_waiters(backend);
     backend.for_each_link([&links](link::Link& link) { links.push_back(&link); });
   });
-  for (link::Link* link : links) core_.closer.drop(*link, LinkLoss::kUnwanted);
+  for (link::Link* link : links) core_.closer.give_up(*link);
   core_.pauses.end(pool);
   core_.pools.forget(pool);
   core_.facts.slow_log.forget(pool);

@@ -1,8 +1,7 @@
 // PoolExits: ends one worker's service of the pools that the configuration file no longer has.
 //
-//   served ── Presence changes ──► its clients finish ── take_finished() ──► a plan without the
-//   pool
-//                                  (PoolPlan::exit_timeout)                  (forget)
+//   served ─ Presence changes ─► its clients finish ─ take_finished() ─► a plan without the pool
+//                                (PoolPlan::exit_timeout)                (forget)
 //
 // The pool stays in the plan meanwhile, so its backends answer as before. Clients of other pools
 // may finish what a rule by prefix has sent there. After forget(), a new pool may get the same id.

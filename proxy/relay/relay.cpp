@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 namespace quorate::relay {
@@ -35,26 +34,27 @@ bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan&
 
 Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : core_(worker, seed, facts),
-      disconnects_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
-                   core_.pauses, core_.joins, core_.closer, core_.uploads),
-      client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
-                     core_.tracer, core_.clients, core_.memory, core_.pauses, core_.output,
-                     core_.delivery, core_.uploads, core_.unfinished, disconnects_),
-      recovery_(core_.turn, core_.backends, core_.clients, core_.closer, core_.primaries,
-                core_.dialects, core_.receivers),
-      timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
-                core_.links, core_.closer, core_.lent, core_.primaries),
-      handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                  core_.clients, core_.links, core_.closer, core_.primaries, core_.requests,
-                  core_.uploads, base::Random(seed + 2).next()),
-      guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory,
-             core_.sync_markers, core_.joins, core_.links, core_.closer, core_.delivery),
+      disconnects_({core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
+                    core_.pauses, core_.joins, core_.closer, core_.uploads}),
+      client_reader_({core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
+                      core_.tracer, core_.clients, core_.memory, core_.pauses, core_.output,
+                      core_.delivery, core_.uploads, core_.unfinished, disconnects_}),
+      recovery_({core_.turn, core_.backends, core_.clients, core_.closer, core_.primaries,
+                 core_.dialects, core_.receivers}),
+      timeouts_({core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
+                 core_.links, core_.closer, core_.lent, core_.primaries}),
+      handshakes_(
+          {core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends, core_.clients,
+           core_.links, core_.closer, core_.primaries, core_.requests, core_.uploads},
+          base::Random(seed + 2).next()),
+      guard_({core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory,
+              core_.sync_markers, core_.joins, core_.links, core_.closer, core_.delivery}),
       acks_(core_, base::Random(seed + 1).next()),
-      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.sync_markers,
-                     core_.requests, core_.links, core_.primaries),
-      link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                   core_.clients, core_.held, core_.closer, core_.delivery, recovery_, handshakes_,
-                   guard_, acks_, core_.primaries, script_errors_) {}
+      script_errors_({core_.dialects, core_.turn, core_.backends, core_.clients, core_.sync_markers,
+                      core_.requests, core_.links, core_.primaries}),
+      link_reader_({core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
+                    core_.clients, core_.held, core_.closer, core_.delivery, recovery_, handshakes_,
+                    guard_, acks_, core_.primaries, script_errors_}) {}
 
 // --- the plan ---
 

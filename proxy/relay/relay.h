@@ -6,8 +6,7 @@
 //                                                                          | worker, backend
 //   client bytes <-- Output <----------------- Delivery <-- LinkReader <---+
 //                       ^                         |
-//                       +-- a Receiver (Joins) <--+   no reply: Timeouts, LinkRecovery ->
-//                       LinkCloser
+//                       +-- a Receiver (Joins) <--+ no reply: Timeouts, LinkRecovery --> LinkCloser
 //
 // This class passes each event to the part that handles it, and then runs the sessions that the
 // event has woken. core.h lists the parts that dialects use. Only the relay's own worker calls it.

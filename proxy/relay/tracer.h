@@ -28,10 +28,17 @@
 
 namespace quorate::relay {
 
-class Tracer {
+struct TracerDependencies {
+  SlowLog& log_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+};
+
+class Tracer : TracerDependencies {
  public:
-  Tracer(SlowLog& log, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends)
-      : log_(log), dialects_(dialects), turn_(turn), pools_(pools), backends_(backends) {}
+  explicit Tracer(const TracerDependencies& dependencies) : TracerDependencies(dependencies) {}
 
   // --- commands ---
 
@@ -134,11 +141,6 @@ class Tracer {
   Rate& rate_of(cluster::PoolId pool);
   void add_entry(const Session& session, const session::CommandTrace& trace, base::Instant ended);
 
-  SlowLog& log_;
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
   std::array<std::vector<Ring>, 32> spare_rings_;  // by CommandTraces::order
   size_t spare_traces_ = 0;
   std::vector<Rate> rates_;  // by PoolId

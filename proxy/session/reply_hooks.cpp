@@ -1,6 +1,5 @@
 #include "proxy/session/reply_hooks.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "consensus/base/assert.h"

@@ -316,6 +316,8 @@ struct Session : link::Channel, SlowPathFlags {
     return has_written && static_cast<int32_t>(last_write_slot - slot) > 0;
   }
 
+  /// Returns true if an incomplete command of the session streams to `link`.
+  bool uploads_to(const link::Link& link) const { return large != nullptr && large->link == &link; }
   /// Returns true if the current command visits several backends, or many topics, in steps.
   bool has_steps() const { return blocked != nullptr || dump != nullptr || has_topics_left(); }
   bool has_topics_left() const { return subscriber != nullptr && subscriber->rest != nullptr; }

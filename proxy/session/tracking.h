@@ -3,7 +3,6 @@
 // Monitor: a session's state after MONITOR (proxy/redis/pushes/monitors.h).
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>

@@ -10,7 +10,6 @@
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/heap.h"
-#include "proxy/redis/quorum/quorum_driver.h"
 
 namespace quorate::worker {
 
@@ -157,15 +156,11 @@ void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan,
 }
 
 void Worker::inject(std::shared_ptr<const link::FaultTable> faults) {
-  mailbox_.post([this, faults = std::move(faults)] {
-    relay_.handle(now(), [&] { faults_.set_table(faults); });
-  });
+  post_event([this, faults = std::move(faults)] { faults_.set_table(faults); });
 }
 
 void Worker::set_drain_stage(quorum::DrainStage drain_stage) {
-  mailbox_.post([this, drain_stage] {
-    relay_.handle(now(), [&] { redis_.quorum_driver().pools().set_drain_stage(drain_stage); });
-  });
+  post_event([this, drain_stage] { redis_.quorum_driver().pools().set_drain_stage(drain_stage); });
 }
 
 void Worker::report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer) {
@@ -224,43 +219,35 @@ void Worker::answer(session::ClientQuestion question,
 }
 
 void Worker::gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers) {
-  mailbox_.post([this, gathering = std::move(gathering), answers = std::move(answers)] {
-    relay_.handle(now(), [&] { redis_.client_questions().on_gathered(gathering, answers); });
+  post_event([this, gathering = std::move(gathering), answers = std::move(answers)] {
+    redis_.client_questions().on_gathered(gathering, answers);
   });
 }
 
 void Worker::take_forwards(std::vector<relay::Forward> forwards) {
-  mailbox_.post([this, forwards = std::move(forwards)]() mutable {
-    relay_.handle(now(), [&] {
-      for (relay::Forward& forward : forwards) {
-        relay::join(forward);
-        redis_.quorum_driver().forwards().on_forward(forward);
-        base::release(forward.bytes);
-        forward.room.reset();
-      }
-    });
+  post_event([this, forwards = std::move(forwards)]() mutable {
+    for (relay::Forward& forward : forwards) {
+      relay::join(forward);
+      redis_.quorum_driver().forwards().on_forward(forward);
+      base::release(forward.bytes);
+      forward.room.reset();
+    }
   });
 }
 
 void Worker::take_invalidations(std::vector<relay::RemoteInvalidation> invalidations) {
-  mailbox_.post([this, invalidations = std::move(invalidations)] {
-    relay_.handle(now(), [&] {
-      for (const relay::RemoteInvalidation& remote : invalidations)
-        redis_.invalidation_queue().on_remote(remote);
-    });
+  post_event([this, invalidations = std::move(invalidations)] {
+    for (const relay::RemoteInvalidation& remote : invalidations)
+      redis_.invalidation_queue().on_remote(remote);
   });
 }
 
 void Worker::lose_peer(cluster::SessionId session) {
-  mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.quorum_driver().forwards().on_peer_lost(session); });
-  });
+  post_event([this, session] { redis_.quorum_driver().forwards().on_peer_lost(session); });
 }
 
 void Worker::avoid_peer(cluster::SessionId session) {
-  mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.quorum_driver().forwards().on_peer_absent(session); });
-  });
+  post_event([this, session] { redis_.quorum_driver().forwards().on_peer_absent(session); });
 }
 
 void Worker::note_leaver(cluster::SessionId session) {
@@ -311,9 +298,7 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
 }
 
 void Worker::report_samples(std::function<void(std::vector<relay::Sample>)> answer) {
-  mailbox_.post([this, answer = std::move(answer)] {
-    relay_.handle(now(), [&] { answer(core_.meter.take_samples()); });
-  });
+  post_event([this, answer = std::move(answer)] { answer(core_.meter.take_samples()); });
 }
 
 void Worker::report_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer) {

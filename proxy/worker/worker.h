@@ -157,6 +157,11 @@ class Worker {
     return now_;
   }
   void read_clocks();
+  /// Runs `event()` on the worker's thread, as an event of the relay.
+  template <class Event>
+  void post_event(Event event) {
+    mailbox_.post([this, held = std::move(event)]() mutable { relay_.handle(now(), held); });
+  }
 
   void run();
   void flush();

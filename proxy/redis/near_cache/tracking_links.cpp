@@ -10,7 +10,6 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/near_cache/mutation.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
-#include "proxy/relay/backends/near_cache_link.h"
 #include "proxy/relay/shared/write_counters.h"
 
 namespace quorate::redis {
@@ -223,7 +222,7 @@ void TrackingLinks::on_plan() {
 }
 
 PoolCache* TrackingLinks::cache_of(const link::Link& link) const {
-  if (!relay::is_for_near_cache(link, *relay_.backends.pool_of(link).plan)) return nullptr;
+  if (!relay_.backends.is_for_near_cache(link)) return nullptr;
   return caches_[relay_.backends.of(link).pool()].get();
 }
 

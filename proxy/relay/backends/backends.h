@@ -79,6 +79,12 @@ class Backends {
   /// Returns the pool's primary or replica at this address, or nullptr.
   link::Backend* at_address(const PoolPlan& plan, std::string_view host, uint16_t port);
   bool is_replica(const link::Backend& backend) const;
+  /// The tracking link of a near cache differs from that of a quorum pool in two ways. It carries
+  /// reads, so sync markers apply to it. And clients do not need it, so its failures are not the
+  /// backend's.
+  bool is_for_near_cache(const link::Link& link) const {
+    return link.kind() == link::LinkKind::kTracking && !pools_[of(link).pool()].plan->is_quorum();
+  }
 
   /// Returns true if the link's oldest request may have been routed before the pause of a
   /// migration, or if the backend is paused. Such a request must not be sent again as it is.

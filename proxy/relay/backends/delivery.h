@@ -24,27 +24,28 @@
 
 namespace quorate::relay {
 
-class Delivery {
+struct DeliveryDependencies {
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Pools& pools_;
+  Meter& meter_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  Requests& requests_;
+  Links& links_;
+  LinkCloser& closer_;
+  LentLinks& lent_;
+  Primaries& primaries_;
+  HeldRequests& held_;
+  Joins& joins_;
+};
+
+class Delivery : DeliveryDependencies {
  public:
-  Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Meter& meter,
-           Backends& backends, Clients& clients, Output& output, Requests& requests, Links& links,
-           LinkCloser& closer, LentLinks& lent, Primaries& primaries, HeldRequests& held,
-           Joins& joins)
-      : dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        pools_(pools),
-        meter_(meter),
-        backends_(backends),
-        clients_(clients),
-        output_(output),
-        requests_(requests),
-        links_(links),
-        closer_(closer),
-        lent_(lent),
-        primaries_(primaries),
-        held_(held),
-        joins_(joins) {}
+  explicit Delivery(const DeliveryDependencies& dependencies)
+      : DeliveryDependencies(dependencies) {}
 
   /// Delivers a piece of the reply to the link's oldest request. The last piece finishes the
   /// request.
@@ -81,22 +82,6 @@ class Delivery {
   /// Like postpone(), for a whole reply of `size` bytes to a session that had large replies lately.
   bool postpone_whole(link::Link& link, const link::Pending& pending, Session& session,
                       size_t size);
-
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Pools& pools_;
-  Meter& meter_;
-  Backends& backends_;
-  Clients& clients_;
-  Output& output_;
-  Requests& requests_;
-  Links& links_;
-  LinkCloser& closer_;
-  LentLinks& lent_;
-  Primaries& primaries_;
-  HeldRequests& held_;
-  Joins& joins_;
 };
 
 [[gnu::always_inline]] inline void Delivery::to_client(link::Link& link, link::Pending& pending,
@@ -141,7 +126,7 @@ class Delivery {
     link.pop();
   }
   if (link.state() == link::LinkState::kRetiring && link.pendings().empty()) [[unlikely]] {
-    closer_.drop(link, LinkLoss::kUnwanted);
+    closer_.give_up(link);
     return;
   }
   if (!backend.waiters.for_queue.empty() && link.pendings().size() <= limits::kPendingPerLink / 2)

@@ -1,7 +1,6 @@
 #include "proxy/relay/backends/fence_lease.h"
 
 #include <algorithm>
-#include <vector>
 
 namespace quorate::relay {
 
@@ -22,9 +21,8 @@ void FenceLease::renew() {
     for (const auto& pool : core_.pools.plan().pools) {
       if (pool == nullptr || pool->fence_item.empty()) continue;
       for (const cluster::BackendId node : pool->nodes) {
-        std::vector<link::Link*> links;
-        core_.backends[node].for_each_link([&links](link::Link& link) { links.push_back(&link); });
-        for (link::Link* link : links) replace(core_.backends[node], *link, is_late);
+        for (link::Link* link : core_.backends[node].links())
+          replace(core_.backends[node], *link, is_late);
       }
     }
   }

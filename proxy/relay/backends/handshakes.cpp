@@ -7,7 +7,6 @@
 #include "backends/redis/handshake.h"
 #include "backends/redis/shard_poll.h"
 #include "consensus/base/text.h"
-#include "proxy/relay/backends/near_cache_link.h"
 
 namespace quorate::relay {
 
@@ -26,7 +25,7 @@ constexpr const char* kFencedOut =
 
 bool Handshakes::has_fence(const Link& link) const {
   const bool carries_commands = link.kind() == link::LinkKind::kMain ||
-                                is_for_near_cache(link, *backends_.pool_of(link).plan) ||
+                                backends_.is_for_near_cache(link) ||
                                 (link.is_lent() && !link.framer.expects_lines());
   return carries_commands && !backends_.migration_of(backends_.of(link)).fence_name.empty();
 }
@@ -162,8 +161,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     return;
   }
   if (!verdict.refusal.empty()) {
-    if (!is_for_near_cache(link, *backends_.pool_of(link).plan))
-      backend.last_refusal = verdict.refusal;
+    if (!backends_.is_for_near_cache(link)) backend.last_refusal = verdict.refusal;
     return closer_.drop(link, LinkLoss::kGreeting);
   }
   backend.learn(verdict, turn_.now());

@@ -19,23 +19,24 @@
 
 namespace quorate::relay {
 
-class Handshakes {
+struct HandshakesDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Links& links_;
+  LinkCloser& closer_;
+  Primaries& primaries_;
+  Requests& requests_;
+  Uploads& uploads_;
+};
+
+class Handshakes : HandshakesDependencies {
  public:
-  Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, Links& links, LinkCloser& closer,
-             Primaries& primaries, Requests& requests, Uploads& uploads, uint64_t worker_id)
-      : chunks_(chunks),
-        dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        links_(links),
-        closer_(closer),
-        primaries_(primaries),
-        requests_(requests),
-        uploads_(uploads),
-        worker_id_(worker_id) {}
+  Handshakes(const HandshakesDependencies& dependencies, uint64_t worker_id)
+      : HandshakesDependencies(dependencies), worker_id_(worker_id) {}
 
   /// Sends the greeting on a link whose socket has connected.
   void begin(link::Link& link);
@@ -59,17 +60,6 @@ class Handshakes {
   std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
   void on_ready(link::Backend& backend, link::Link& link);
 
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  Links& links_;
-  LinkCloser& closer_;
-  Primaries& primaries_;
-  Requests& requests_;
-  Uploads& uploads_;
   const uint64_t worker_id_;  // random
 };
 

@@ -30,6 +30,12 @@ uint16_t tick_of(base::Instant now) {
   return std::max(static_cast<uint16_t>(now.time_since_epoch() / kTick), kFirstTick);
 }
 
+std::string text_in(const base::ByteChain& bytes) {
+  std::string text(bytes.size(), '\0');
+  bytes.copy_out(0, text.size(), text.data());
+  return text;
+}
+
 }  // namespace
 
 HeldRequests::~HeldRequests() {
@@ -66,9 +72,7 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
     held.key_slot = kWholeShard;
     session.keeps_order = true;  // a retry may use another link than the session's next command
   } else if (!held.key_slot) {
-    std::string text(size, '\0');
-    held.bytes.copy_out(0, size, text.data());
-    held.key_slot = key_slot_in(session, text);
+    held.key_slot = key_slot_in(session, text_in(held.bytes));
   }
   ++session.deferred;
   held_bytes_ += size;
@@ -164,10 +168,8 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
     const auto pin = links_.pin(session, backend, session.slots.in_flight());
     if (pin.result != PinResult::kPinned) return false;
     link = session.pin;
-    std::string text(bytes.size(), '\0');
-    bytes.copy_out(0, text.size(), text.data());
     // The command's own timeout starts again on the new server.
-    pending.arrival = dialects_.of(session).blocking_deadline(text);
+    pending.arrival = dialects_.of(session).blocking_deadline(text_in(bytes));
   } else {
     link = links_.open_main(session, backend, session.flavor);
     if (link == nullptr || !link->has_room()) return false;
@@ -179,9 +181,7 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   requests_.select_database(*link, pending.detail);
   requests_.before_command(*link, pending.is_write && !pending.is_blocking);
   const SyncScope checked(sync_markers_, *link, pending.needs_sync);
-  std::string text(bytes.size(), '\0');
-  bytes.copy_out(0, text.size(), text.data());
-  dialects_.of(session).prepare_retry(session, *link, pending, text, asking);
+  dialects_.of(session).prepare_retry(session, *link, pending, text_in(bytes), asking);
   turn_.copy_borrowed(*link, chunks_);
   link->requests().append(chunks_, bytes);
   requests_.expect(*link, pending);
@@ -196,9 +196,7 @@ void HeldRequests::leave_tracking_link(Session& session, const Pending& pending,
                                        const base::ByteChain& bytes) {
   session.keeps_order = true;       // the next commands use the session's own links again
   if (pending.is_blocking) return;  // a blocking command goes to another of these links
-  std::string text(bytes.size(), '\0');
-  bytes.copy_out(0, text.size(), text.data());
-  dialects_.of(session).on_untracked(session, *joins_.slot_of(pending), text);
+  dialects_.of(session).on_untracked(session, *joins_.slot_of(pending), text_in(bytes));
 }
 
 void HeldRequests::retry(bool all) {
@@ -263,8 +261,7 @@ bool HeldRequests::awaits_primary(const Session& session, const HeldRequest& hel
 }
 
 bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
-  std::string text(held.bytes.size(), '\0');
-  held.bytes.copy_out(0, text.size(), text.data());
+  const std::string text = text_in(held.bytes);
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
   PoolRuntime& pool = pools_[from.pool()];

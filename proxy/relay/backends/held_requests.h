@@ -47,25 +47,26 @@ struct HeldRequest {
   bool needs_client = false;  ///< a write that is not sent again if its client has ended its input
 };
 
-class HeldRequests {
+struct HeldRequestsDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+  Output& output_;
+  SyncMarkers& sync_markers_;
+  Requests& requests_;
+  Joins& joins_;
+  Links& links_;
+  Primaries& primaries_;
+};
+
+class HeldRequests : HeldRequestsDependencies {
  public:
-  HeldRequests(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
-               Backends& backends, Clients& clients, Memory& memory, Output& output,
-               SyncMarkers& sync_markers, Requests& requests, Joins& joins, Links& links,
-               Primaries& primaries)
-      : chunks_(chunks),
-        dialects_(dialects),
-        turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory),
-        output_(output),
-        sync_markers_(sync_markers),
-        requests_(requests),
-        joins_(joins),
-        links_(links),
-        primaries_(primaries) {}
+  explicit HeldRequests(const HeldRequestsDependencies& dependencies)
+      : HeldRequestsDependencies(dependencies) {}
   ~HeldRequests();
   HeldRequests(const HeldRequests&) = delete;
   HeldRequests& operator=(const HeldRequests&) = delete;
@@ -146,19 +147,6 @@ class HeldRequests {
   uint16_t key_slot_in(const Session& session, std::string_view request) const;
   void give_up(HeldRequest& held);
 
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
-  Output& output_;
-  SyncMarkers& sync_markers_;
-  Requests& requests_;
-  Joins& joins_;
-  Links& links_;
-  Primaries& primaries_;
   std::deque<HeldRequest> queue_;
   size_t held_bytes_ = 0;
 };

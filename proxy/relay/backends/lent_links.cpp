@@ -33,10 +33,10 @@ void LentLinks::unpin(Session& session) {
 
 void LentLinks::drop_pin(Session& session) {
   session.holds_pin = false;
-  closer_.drop(*session.pin, LinkLoss::kUnwanted);
+  closer_.give_up(*session.pin);
 }
 
-void LentLinks::lose_pin(Session& session) { closer_.drop(*session.pin, LinkLoss::kUnwanted); }
+void LentLinks::lose_pin(Session& session) { closer_.give_up(*session.pin); }
 
 void LentLinks::finish_request(Link& lent) {
   const Pending pending = lent.pendings().front();
@@ -44,8 +44,7 @@ void LentLinks::finish_request(Link& lent) {
   Session* session = clients_.find_live(lent.owner);
   if (session == nullptr) return;
   // An upload that is still arriving is the link's last request. Earlier ones are complete.
-  if (pending.is_upload && lent.pendings().empty() && session->large != nullptr &&
-      session->large->link == &lent) {
+  if (pending.is_upload && lent.pendings().empty() && session->uploads_to(lent)) {
     session->large->answered = true;
   }
   if (session->tracking != nullptr && pending.kind == PendingKind::kClient) {
@@ -58,11 +57,11 @@ void LentLinks::finish_request(Link& lent) {
 
 void LentLinks::release_if_idle(Session& session, Link& lent) {
   if (!lent.pendings().empty()) return;
-  if (session.large != nullptr && session.large->link == &lent) return;
+  if (session.uploads_to(lent)) return;
   if (&lent == session.pin && session.holds_pin) return;
   Backend& backend = backends_.of(lent);
   if (backend.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
-    return closer_.drop(lent, LinkLoss::kUnwanted);
+    return closer_.give_up(lent);
   }
   if (session.tracking != nullptr && session.tracking->find(lent) != nullptr) {
     if (&lent == session.pin) session.set_pin(nullptr);
@@ -70,7 +69,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   }
   if (session.monitor != nullptr && lent.framer.expects_lines()) return;
   if (backend.reconnects.is_stale(lent.opening()) || lent.user != user_of(session, backend))
-    return closer_.drop(lent, LinkLoss::kUnwanted);
+    return closer_.give_up(lent);
   if (&lent == session.pin) {
     session.set_pin(nullptr);
   } else {
@@ -95,10 +94,10 @@ void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& link
   for (Link* lent : links) {
     Session* holder = lent->is_lent() ? clients_.find(lent->owner) : nullptr;
     if (holder == nullptr) continue;
-    const bool uploads = holder->large != nullptr && holder->large->link == lent;
+    const bool uploads = holder->uploads_to(*lent);
     const bool is_unread = !lent->wants_reading && !lent->pendings().empty();
     if (holder->dead) {  // a dead session needs no more replies
-      closer_.drop(*lent, LinkLoss::kUnwanted);
+      closer_.give_up(*lent);
     } else if ((uploads || is_unread) && !lent->is_gated) {
       clients_.check_stalls_soon();
       const bool is_side = lent->kind() == link::LinkKind::kSide;
@@ -133,7 +132,7 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
                                            : link::ClientLimit::kPinnedConnections,
       is_unread ? "the client did not read its reply, and lost its backend connection"
                 : "the client did not send the rest of a value, and lost its backend connection");
-  closer_.drop(lent, LinkLoss::kUnwanted);
+  closer_.give_up(lent);
   return true;
 }
 

@@ -19,18 +19,21 @@
 
 namespace quorate::relay {
 
-class LentLinks {
+struct LentLinksDependencies {
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  SyncMarkers& sync_markers_;
+  Links& links_;
+  LinkCloser& closer_;
+};
+
+class LentLinks : LentLinksDependencies {
  public:
-  LentLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
-            SyncMarkers& sync_markers, Links& links, LinkCloser& closer)
-      : turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        output_(output),
-        sync_markers_(sync_markers),
-        links_(links),
-        closer_(closer) {}
+  explicit LentLinks(const LentLinksDependencies& dependencies)
+      : LentLinksDependencies(dependencies) {}
 
   /// Releases the session's pinned link as soon as its requests are answered.
   void unpin(Session& session);
@@ -48,15 +51,6 @@ class LentLinks {
  private:
   /// Returns true if the link is free now, or will be free soon.
   bool reclaim(Session& holder, link::Link& lent, bool is_needed);
-
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  Output& output_;
-  SyncMarkers& sync_markers_;
-  Links& links_;
-  LinkCloser& closer_;
 };
 
 }  // namespace quorate::relay

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "proxy/relay/backends/near_cache_link.h"
-
 namespace quorate::relay {
 
 using link::Backend;
@@ -79,8 +77,7 @@ void LinkCloser::record(Link& link, LinkLoss loss, bool served) {
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
     link.times.not_before = turn_.now() + backend.limits().reconnect_backoff_max;
-  } else if (loss != LinkLoss::kUnwanted &&
-             !is_for_near_cache(link, *backends_.pool_of(link).plan)) {
+  } else if (loss != LinkLoss::kUnwanted && !backends_.is_for_near_cache(link)) {
     ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
     // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
     // if the next connection may end as quickly.
@@ -256,7 +253,7 @@ void LinkCloser::requeue(Link& link, const std::vector<Pending>& again, base::By
 }
 
 void LinkCloser::lose_lent(Session& session, Link& lent) {
-  if (session.large != nullptr && session.large->link == &lent) {
+  if (session.uploads_to(lent)) {
     session.large->link = nullptr;
     session.large->sink = session::LargeInput::Sink::kNowhere;
   }

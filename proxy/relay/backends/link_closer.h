@@ -39,33 +39,34 @@
 
 namespace quorate::relay {
 
-class LinkCloser {
+struct LinkCloserDependencies {
+  ProcessFacts& facts_;
+  base::ChunkPool& chunks_;
+  base::Random& random_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  SyncMarkers& sync_markers_;
+  Requests& requests_;
+  Joins& joins_;
+  Links& links_;
+  HeldRequests& held_;
+  Primaries& primaries_;
+};
+
+class LinkCloser : LinkCloserDependencies {
  public:
-  LinkCloser(ProcessFacts& facts, base::ChunkPool& chunks, base::Random& random, Dialects& dialects,
-             Receivers& receivers, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-             Output& output, SyncMarkers& sync_markers, Requests& requests, Joins& joins,
-             Links& links, HeldRequests& held, Primaries& primaries)
-      : facts_(facts),
-        chunks_(chunks),
-        random_(random),
-        dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        output_(output),
-        sync_markers_(sync_markers),
-        requests_(requests),
-        joins_(joins),
-        links_(links),
-        held_(held),
-        primaries_(primaries) {}
+  explicit LinkCloser(const LinkCloserDependencies& dependencies)
+      : LinkCloserDependencies(dependencies) {}
 
   /// Closes the link and ends or retries its requests. Does nothing if the link is closed.
   void drop(link::Link& link, LinkLoss loss);
   /// Drops a link that the proxy no longer wants. This is not counted as a failure of the backend.
-  void give_up(link::Link& lent) { drop(lent, LinkLoss::kUnwanted); }
+  void give_up(link::Link& link) { drop(link, LinkLoss::kUnwanted); }
   /// Ends a request without a reply: sends its client an error, or calls its receiver.
   void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Tells the other workers when this one has last heard the server. Returns the latest such time.
@@ -99,22 +100,6 @@ class LinkCloser {
   /// Returns true if the requests of a shard's server wait for the shard's primary.
   bool waits_for_primary(const link::Backend& backend);
 
-  ProcessFacts& facts_;
-  base::ChunkPool& chunks_;
-  base::Random& random_;
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  Output& output_;
-  SyncMarkers& sync_markers_;
-  Requests& requests_;
-  Joins& joins_;
-  Links& links_;
-  HeldRequests& held_;
-  Primaries& primaries_;
   uint32_t loss_number_ = 0;
   std::string scratch_;
 };

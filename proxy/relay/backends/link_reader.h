@@ -21,27 +21,28 @@
 
 namespace quorate::relay {
 
-class LinkReader {
+struct LinkReaderDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  HeldRequests& held_;
+  LinkCloser& closer_;
+  Delivery& delivery_;
+  LinkRecovery& recovery_;
+  Handshakes& handshakes_;
+  ReplyGuard& guard_;
+  ReplicaAcks& acks_;
+  Primaries& primaries_;
+  ScriptErrors& script_errors_;
+};
+
+class LinkReader : LinkReaderDependencies {
  public:
-  LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, HeldRequests& held, LinkCloser& closer,
-             Delivery& delivery, LinkRecovery& recovery, Handshakes& handshakes, ReplyGuard& guard,
-             ReplicaAcks& acks, Primaries& primaries, ScriptErrors& script_errors)
-      : chunks_(chunks),
-        dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        held_(held),
-        closer_(closer),
-        delivery_(delivery),
-        recovery_(recovery),
-        handshakes_(handshakes),
-        guard_(guard),
-        acks_(acks),
-        primaries_(primaries),
-        script_errors_(script_errors) {}
+  explicit LinkReader(const LinkReaderDependencies& dependencies)
+      : LinkReaderDependencies(dependencies) {}
 
   /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
   void read(link::Link& link, const char* begin, const char* end);
@@ -67,22 +68,6 @@ class LinkReader {
   /// Returns true if a client can cause a framing error on this link, by a key in a dump or by a
   /// command of an unknown form. The error is then no failure of the backend.
   bool may_be_broken_by_client(const link::Link& link);
-
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  HeldRequests& held_;
-  LinkCloser& closer_;
-  Delivery& delivery_;
-  LinkRecovery& recovery_;
-  Handshakes& handshakes_;
-  ReplyGuard& guard_;
-  ReplicaAcks& acks_;
-  Primaries& primaries_;
-  ScriptErrors& script_errors_;
 };
 
 }  // namespace quorate::relay

@@ -16,9 +16,9 @@ namespace {
 
 /// Returns a copy, because closing or retiring a link changes the backend's lists.
 std::vector<Link*> open_links_of(Backend& backend) {
-  std::vector<Link*> links;
-  backend.for_each_link([&links](Link& link) {
-    if (link.state() != LinkState::kClosed && !link.is_for_busy_server()) links.push_back(&link);
+  std::vector<Link*> links = backend.links();
+  std::erase_if(links, [](const Link* link) {
+    return link->state() == LinkState::kClosed || link->is_for_busy_server();
   });
   return links;
 }
@@ -38,13 +38,11 @@ void LinkRecovery::on_news(cluster::BackendId id, BackendNews news) {
 
 void LinkRecovery::on_removed(Backend& backend) {
   backend.set_removed();
-  std::vector<Link*> links;
-  backend.for_each_link([&links](Link& link) { links.push_back(&link); });
-  for (Link* link : links) {
+  for (Link* link : backend.links()) {
     if (link->is_feed() && primaries_.has_other_primary(backend))
       continue;  // the feed moves to the new primary
     if (link->pendings().empty()) {
-      closer_.drop(*link, LinkLoss::kUnwanted);
+      closer_.give_up(*link);
     } else if (!link->is_lent() && link->state() == LinkState::kReady) {
       backend.retire(*link);
     } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
@@ -59,9 +57,7 @@ void LinkRecovery::on_removed(Backend& backend) {
 
 void LinkRecovery::on_reused(Backend& backend, const BackendPlan& plan) {
   closer_.refuse_waiters(backend);
-  std::vector<Link*> links;
-  backend.for_each_link([&links](Link& link) { links.push_back(&link); });
-  for (Link* link : links) closer_.drop(*link, LinkLoss::kUnwanted);
+  for (Link* link : backend.links()) closer_.give_up(*link);
   backend.reuse(plan.label, plan.reuses, turn_.now());
 }
 
@@ -144,7 +140,7 @@ void LinkRecovery::reconnect_now(Backend& backend) {
   // An attempt from the time of the outage may never be answered.
   for (Link* link : open_links_of(backend)) {
     if (link->kind() == link::LinkKind::kMain && link->pendings().empty()) {
-      closer_.drop(*link, LinkLoss::kUnwanted);
+      closer_.give_up(*link);
     }
   }
   turn_.wake_at(turn_.now());
@@ -158,7 +154,7 @@ void LinkRecovery::abandon_links(Backend& backend) {
     bool has_hung_link = false;
     for (Link* link : links) {
       if (link->silent_since() < heard - link::kLateReply && !clients_.stalls(*link)) {
-        closer_.drop(*link, LinkLoss::kUnwanted);
+        closer_.give_up(*link);
         has_hung_link = true;
       }
     }
@@ -169,7 +165,7 @@ void LinkRecovery::abandon_links(Backend& backend) {
   close_waiting_links(backend);
   backend.set_down(turn_.now());
   backends_.report(backend.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);
-  for (Link* link : links) closer_.drop(*link, LinkLoss::kUnwanted);
+  for (Link* link : links) closer_.give_up(*link);
   turn_.wake_at(turn_.now());
 }
 
@@ -190,7 +186,7 @@ void LinkRecovery::on_new_users(Backend& backend) {
 void LinkRecovery::replace_link(Backend& backend, Link& link) {
   if (link.owner != base::SlabId{}) return;
   if (link.pendings().empty()) {
-    closer_.drop(link, LinkLoss::kUnwanted);
+    closer_.give_up(link);
   } else if (link.state() == LinkState::kReady) {
     backend.retire(link);
   }
@@ -204,7 +200,7 @@ void LinkRecovery::close_stale_links(Backend& backend) {
     } else if (link->kind() == link::LinkKind::kPinned) {
       const bool ends_soon = !link->pendings().empty() && !link->pendings().back().is_blocking;
       if (!ends_soon) {
-        closer_.drop(*link, LinkLoss::kUnwanted);
+        closer_.give_up(*link);
       } else if (link->state() == LinkState::kReady) {
         link->retire();
       }

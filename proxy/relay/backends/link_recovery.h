@@ -21,17 +21,20 @@
 
 namespace quorate::relay {
 
-class LinkRecovery {
+struct LinkRecoveryDependencies {
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  LinkCloser& closer_;
+  Primaries& primaries_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+};
+
+class LinkRecovery : LinkRecoveryDependencies {
  public:
-  LinkRecovery(Turn& turn, Backends& backends, Clients& clients, LinkCloser& closer,
-               Primaries& primaries, Dialects& dialects, Receivers& receivers)
-      : turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        closer_(closer),
-        primaries_(primaries),
-        dialects_(dialects),
-        receivers_(receivers) {}
+  explicit LinkRecovery(const LinkRecoveryDependencies& dependencies)
+      : LinkRecoveryDependencies(dependencies) {}
 
   void on_news(cluster::BackendId id, BackendNews news);
   /// Closes the links of a backend that the plan no longer has, after their last replies.
@@ -66,14 +69,6 @@ class LinkRecovery {
   /// Closes a link that no session has borrowed, after its last reply.
   void replace_link(link::Backend& backend, link::Link& link);
   void close_stale_links(link::Backend& backend);
-
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  LinkCloser& closer_;
-  Primaries& primaries_;
-  Dialects& dialects_;
-  Receivers& receivers_;
 };
 
 }  // namespace quorate::relay

@@ -30,21 +30,22 @@
 
 namespace quorate::relay {
 
-class Links {
+struct LinksDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+  Requests& requests_;
+  UserLinks& users_;
+  Primaries& primaries_;
+};
+
+class Links : LinksDependencies {
  public:
-  Links(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-        Backends& backends, Clients& clients, Memory& memory, Requests& requests, UserLinks& users,
-        Primaries& primaries)
-      : chunks_(chunks),
-        dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory),
-        requests_(requests),
-        users_(users),
-        primaries_(primaries) {}
+  explicit Links(const LinksDependencies& dependencies) : LinksDependencies(dependencies) {}
 
   /// Chooses the link for the session's next request to `backend`.
   OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
@@ -121,16 +122,6 @@ class Links {
   /// Returns false if the command must be refused. Otherwise queues the session for a side link.
   bool queue_for_side(Session& session, link::Backend& backend);
 
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
-  Requests& requests_;
-  UserLinks& users_;
-  Primaries& primaries_;
   std::vector<link::Link*> offering_;
   base::SlabId resumed_waiter_{};
 };

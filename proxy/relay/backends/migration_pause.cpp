@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <utility>
-#include <vector>
 
 namespace quorate::relay {
 
@@ -14,10 +13,6 @@ namespace {
 
 constexpr base::Duration kLookAtOldNames = std::chrono::milliseconds(1);
 constexpr base::Duration kGraceOfLentLinks = std::chrono::seconds(2);
-
-bool uploads_to(const Session& session, const Link& link) {
-  return session.large != nullptr && session.large->link == &link;
-}
 
 }  // namespace
 
@@ -83,9 +78,7 @@ void MigrationPause::leave_old_names() {
   has_old_names_ = false;
   core_.backends.for_each([this](Backend& backend) {
     const uint64_t fence = core_.backends.migration_of(backend).fence;
-    std::vector<Link*> links;
-    backend.for_each_link([&links](Link& link) { links.push_back(&link); });
-    for (Link* link : links) {
+    for (Link* link : backend.links()) {
       // A retiring link closes by itself.
       if (!link->takes_requests() || link->redis.fence == fence) continue;
       if (!handshakes_.has_fence(*link)) {
@@ -106,7 +99,7 @@ bool MigrationPause::leave_old_name(Link& link, uint64_t fence) {
       return true;
     }
     const bool has_state = owner->pin == &link && (owner->holds_pin || owner->is_blocked());
-    const bool uploads = uploads_to(*owner, link);
+    const bool uploads = owner->uploads_to(link);
     if (core_.turn.now() >= grace_until_ || (has_state && owner->is_blocked())) {
       if (has_state || uploads) return close_lent(link, *owner);
     } else if (uploads) {
@@ -128,7 +121,7 @@ bool MigrationPause::leave_old_name(Link& link, uint64_t fence) {
 
 bool MigrationPause::close_lent(Link& link, Session& owner) {
   auto& pendings = link.pendings();
-  const bool uploads = uploads_to(owner, link);
+  const bool uploads = owner.uploads_to(link);
   if (link.state() != LinkState::kReady || pendings.empty()) {
     core_.uploads.take_back(link);
     core_.closer.give_up(link);

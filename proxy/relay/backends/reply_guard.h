@@ -34,21 +34,23 @@
 
 namespace quorate::relay {
 
-class ReplyGuard {
+struct ReplyGuardDependencies {
+  base::ChunkPool& chunks_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+  SyncMarkers& sync_markers_;
+  Joins& joins_;
+  Links& links_;
+  LinkCloser& closer_;
+  Delivery& delivery_;
+};
+
+class ReplyGuard : ReplyGuardDependencies {
  public:
-  ReplyGuard(base::ChunkPool& chunks, Turn& turn, Backends& backends, Clients& clients,
-             Memory& memory, SyncMarkers& sync_markers, Joins& joins, Links& links,
-             LinkCloser& closer, Delivery& delivery)
-      : chunks_(chunks),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory),
-        sync_markers_(sync_markers),
-        joins_(joins),
-        links_(links),
-        closer_(closer),
-        delivery_(delivery) {}
+  explicit ReplyGuard(const ReplyGuardDependencies& dependencies)
+      : ReplyGuardDependencies(dependencies) {}
 
   /// Replaces Link::next_piece() for a link with sync markers in flight: removes the sync markers'
   /// replies, and holds the replies that wait for a sync marker. Returns kBroken also after closing
@@ -87,16 +89,6 @@ class ReplyGuard {
   bool may_hold_more(const link::Link& link, link::HeldReplies& held, const Session* session);
   Outcome limit_held(link::Link& link, link::HeldReplies& held);
 
-  base::ChunkPool& chunks_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
-  SyncMarkers& sync_markers_;
-  Joins& joins_;
-  Links& links_;
-  LinkCloser& closer_;
-  Delivery& delivery_;
   std::string scratch_;
   std::string released_;  // bytes that were held, while a link reads them
 };

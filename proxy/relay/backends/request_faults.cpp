@@ -1,7 +1,6 @@
 #include "proxy/relay/backends/request_faults.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "consensus/base/random.h"
 

@@ -31,17 +31,20 @@ struct RequestTraits {
   wire::ReplyTypes wrong_types = 0;
 };
 
-class Requests {
+struct RequestsDependencies {
+  base::ChunkPool& chunks_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  SyncMarkers& sync_markers_;
+  Receivers& receivers_;
+};
+
+class Requests : RequestsDependencies {
  public:
-  Requests(base::ChunkPool& chunks, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-           SyncMarkers& sync_markers, Receivers& receivers)
-      : chunks_(chunks),
-        turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        sync_markers_(sync_markers),
-        receivers_(receivers) {}
+  explicit Requests(const RequestsDependencies& dependencies)
+      : RequestsDependencies(dependencies) {}
 
   /// Under consistency "all", sends a marker before the first write of the turn on this link
   /// (shards/marker_tracker.h). The call must precede the command's sync markers and probes.
@@ -107,13 +110,6 @@ class Requests {
   /// Sends scratch_, which changes the link's selection.
   void send_switch(link::Link& link);
 
-  base::ChunkPool& chunks_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  SyncMarkers& sync_markers_;
-  Receivers& receivers_;
   std::string scratch_;
 };
 

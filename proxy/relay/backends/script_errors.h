@@ -13,9 +13,6 @@
 // Invariant: after judge(), Pending::runs_script is set only if the error may be the script's own.
 #pragma once
 
-#include <string>
-#include <string_view>
-
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/links.h"
 #include "proxy/relay/backends/requests.h"
@@ -26,18 +23,21 @@
 
 namespace quorate::relay {
 
-class ScriptErrors {
+struct ScriptErrorsDependencies {
+  Dialects& dialects_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  SyncMarkers& sync_markers_;
+  Requests& requests_;
+  Links& links_;
+  Primaries& primaries_;
+};
+
+class ScriptErrors : ScriptErrorsDependencies {
  public:
-  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients,
-               SyncMarkers& sync_markers, Requests& requests, Links& links, Primaries& primaries)
-      : dialects_(dialects),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        sync_markers_(sync_markers),
-        requests_(requests),
-        links_(links),
-        primaries_(primaries) {}
+  explicit ScriptErrors(const ScriptErrorsDependencies& dependencies)
+      : ScriptErrorsDependencies(dependencies) {}
 
   /// Takes the error with `code`, which answers the link's oldest request or is a part of that
   /// reply.
@@ -47,15 +47,6 @@ class ScriptErrors {
   bool is_from_server(const link::Link& link, link::ErrorCode code) const;
   bool retries_refusals(const link::Link& link) const;
   void probe_after(link::Link& link, link::ErrorCode code);
-
-  Dialects& dialects_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  SyncMarkers& sync_markers_;
-  Requests& requests_;
-  Links& links_;
-  Primaries& primaries_;
 };
 
 }  // namespace quorate::relay

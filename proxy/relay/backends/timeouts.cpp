@@ -59,8 +59,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   if (clients_.stalls(link)) {
     if (limits.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
     const base::Instant deadline = backends_.deadline_of(pendings.front(), link);
-    if (deadline <= turn_.now())
-      return closer_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
+    if (deadline <= turn_.now()) return closer_.give_up(link);  // the server has not failed
     return turn_.wake_at(deadline);
   }
 

@@ -16,20 +16,22 @@
 
 namespace quorate::relay {
 
-class Timeouts {
+struct TimeoutsDependencies {
+  base::ChunkPool& chunks_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Links& links_;
+  LinkCloser& closer_;
+  LentLinks& lent_;
+  Primaries& primaries_;
+};
+
+class Timeouts : TimeoutsDependencies {
  public:
-  Timeouts(base::ChunkPool& chunks, Receivers& receivers, Turn& turn, Backends& backends,
-           Clients& clients, Links& links, LinkCloser& closer, LentLinks& lent,
-           Primaries& primaries)
-      : chunks_(chunks),
-        receivers_(receivers),
-        turn_(turn),
-        backends_(backends),
-        clients_(clients),
-        links_(links),
-        closer_(closer),
-        lent_(lent),
-        primaries_(primaries) {}
+  explicit Timeouts(const TimeoutsDependencies& dependencies)
+      : TimeoutsDependencies(dependencies) {}
 
   /// Ends everything that is overdue at this backend, and requests the next timer event.
   void check(link::Backend& backend);
@@ -45,15 +47,6 @@ class Timeouts {
   /// Reports a late reply, because only a health check can tell a busy server from a dead host.
   void watch_silence(link::Backend& backend, const link::Link& link);
 
-  base::ChunkPool& chunks_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Backends& backends_;
-  Clients& clients_;
-  Links& links_;
-  LinkCloser& closer_;
-  LentLinks& lent_;
-  Primaries& primaries_;
   std::vector<link::Link*> open_links_;  // of the backend that is being checked
 };
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string_view>
 #include <tuple>
-#include <utility>
 
 #include "consensus/base/pacing.h"
 #include "consensus/ring/hash.h"

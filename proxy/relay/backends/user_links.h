@@ -42,15 +42,18 @@ inline link::Link& main_link_of(const Session& session, link::Backend& backend,
   return backend.main_link(flavor, session.id.place, user_of(session, backend));
 }
 
-class UserLinks {
+struct UserLinksDependencies {
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  SyncMarkers& sync_markers_;
+};
+
+class UserLinks : UserLinksDependencies {
  public:
-  UserLinks(Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-            SyncMarkers& sync_markers)
-      : turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        sync_markers_(sync_markers) {}
+  explicit UserLinks(const UserLinksDependencies& dependencies)
+      : UserLinksDependencies(dependencies) {}
 
   /// Returns the backends whose only user is no longer the only one, or is another one. Their
   /// links must be replaced. Tells each backend which users reach it under the adopted plan.
@@ -107,11 +110,6 @@ class UserLinks {
   bool finish(link::Link& link);
   void resume_sessions(bool has_new_room);
 
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  SyncMarkers& sync_markers_;
   std::map<cluster::PoolId, Users> users_;
   std::map<uint32_t, WaitingSession> sessions_;  // by the session's place
   size_t open_links_ = 0;                        // at the last check

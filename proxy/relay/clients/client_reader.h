@@ -18,26 +18,27 @@
 
 namespace quorate::relay {
 
-class ClientReader {
+struct ClientReaderDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Meter& meter_;
+  Tracer& tracer_;
+  Clients& clients_;
+  Memory& memory_;
+  Pauses& pauses_;
+  Output& output_;
+  Delivery& delivery_;
+  Uploads& uploads_;
+  Unfinished& unfinished_;
+  Disconnects& disconnects_;
+};
+
+class ClientReader : ClientReaderDependencies {
  public:
-  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
-               Tracer& tracer, Clients& clients, Memory& memory, Pauses& pauses, Output& output,
-               Delivery& delivery, Uploads& uploads, Unfinished& unfinished,
-               Disconnects& disconnects)
-      : chunks_(chunks),
-        dialects_(dialects),
-        turn_(turn),
-        pools_(pools),
-        meter_(meter),
-        tracer_(tracer),
-        clients_(clients),
-        memory_(memory),
-        pauses_(pauses),
-        output_(output),
-        delivery_(delivery),
-        uploads_(uploads),
-        unfinished_(unfinished),
-        disconnects_(disconnects) {}
+  explicit ClientReader(const ClientReaderDependencies& dependencies)
+      : ClientReaderDependencies(dependencies) {}
 
   /// Dispatches new bytes. `begin` points to the session's carry, and the new bytes follow it.
   void read(Session& session, const char* begin, const char* end);
@@ -61,20 +62,6 @@ class ClientReader {
   /// Dispatches the backlog piece by piece, as if it were read now.
   void dispatch_backlog(Session& session);
 
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Meter& meter_;
-  Tracer& tracer_;
-  Clients& clients_;
-  Memory& memory_;
-  Pauses& pauses_;
-  Output& output_;
-  Delivery& delivery_;
-  Uploads& uploads_;
-  Unfinished& unfinished_;
-  Disconnects& disconnects_;
   uint32_t first_windows_ = 0;  // in the period that ends at first_windows_until_
   base::Instant first_windows_until_{};
 };

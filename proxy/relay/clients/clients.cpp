@@ -181,7 +181,7 @@ bool Clients::stalls(const Link& link) {
   if (link.framer.in_large_reply() || !link.wants_reading) return !link.wants_reading;
   if (!link.pendings().front().is_upload || link.unsent() > 0) return false;
   const Session* session = find_live(link.owner);
-  return session != nullptr && session->large != nullptr && session->large->link == &link;
+  return session != nullptr && session->uploads_to(link);
 }
 
 void Clients::check_stalls_soon() { turn_.wake_at(turn_.now() + kStallCheck); }

@@ -23,16 +23,18 @@
 
 namespace quorate::relay {
 
-class Clients {
+struct ClientsDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Meter& meter_;
+  Tracer& tracer_;
+};
+
+class Clients : ClientsDependencies {
  public:
-  Clients(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
-          Tracer& tracer)
-      : chunks_(chunks),
-        dialects_(dialects),
-        turn_(turn),
-        pools_(pools),
-        meter_(meter),
-        tracer_(tracer) {}
+  explicit Clients(const ClientsDependencies& dependencies) : ClientsDependencies(dependencies) {}
   ~Clients();
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -125,12 +127,6 @@ class Clients {
   void check_paused_readers();
   void release_buffers(Session& session);
 
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Meter& meter_;
-  Tracer& tracer_;
   base::Slab<Session> sessions_;
   std::vector<base::SlabId> runnable_;
   base::Instant next_idle_sweep_ = base::kNever;

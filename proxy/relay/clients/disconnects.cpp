@@ -96,11 +96,11 @@ bool Disconnects::has_work_left(const Session& session) {
 void Disconnects::forget(Session& session) {
   uploads_.abandon(session);
   session.dead = true;
-  if (session.side != nullptr) closer_.drop(*session.side, LinkLoss::kUnwanted);
+  if (session.side != nullptr) closer_.give_up(*session.side);
   if (session.pin != nullptr) {
     // The end of a blocked command or a dump must not count as a failure of the backend.
     if (session.wait == Wait::kBlocked || session.dump != nullptr) discard_replies(session);
-    closer_.drop(*session.pin, LinkLoss::kUnwanted);
+    closer_.give_up(*session.pin);
   }
   receivers_.notify(&Receiver::on_session_end, session);
   clients_.erase(session);

@@ -20,19 +20,22 @@
 
 namespace quorate::relay {
 
-class Disconnects {
+struct DisconnectsDependencies {
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Pools& pools_;
+  Clients& clients_;
+  Pauses& pauses_;
+  Joins& joins_;
+  LinkCloser& closer_;
+  Uploads& uploads_;
+};
+
+class Disconnects : DisconnectsDependencies {
  public:
-  Disconnects(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Clients& clients,
-              Pauses& pauses, Joins& joins, LinkCloser& closer, Uploads& uploads)
-      : dialects_(dialects),
-        receivers_(receivers),
-        turn_(turn),
-        pools_(pools),
-        clients_(clients),
-        pauses_(pauses),
-        joins_(joins),
-        closer_(closer),
-        uploads_(uploads) {}
+  explicit Disconnects(const DisconnectsDependencies& dependencies)
+      : DisconnectsDependencies(dependencies) {}
 
   /// Handles a client that has closed its sending side.
   void on_end_of_input(Session& session);
@@ -60,15 +63,6 @@ class Disconnects {
   void forget(Session& session);
   static void discard_replies(Session& session);
 
-  Dialects& dialects_;
-  Receivers& receivers_;
-  Turn& turn_;
-  Pools& pools_;
-  Clients& clients_;
-  Pauses& pauses_;
-  Joins& joins_;
-  LinkCloser& closer_;
-  Uploads& uploads_;
   std::vector<Detached> detached_;  // sessions whose socket is gone
 };
 

@@ -1,7 +1,6 @@
 #include "proxy/relay/clients/join.h"
 
 #include <algorithm>
-#include <array>
 
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
@@ -91,28 +90,17 @@ bool render_concat(const Join& join, base::ChunkPool& pool, base::ByteChain& out
   return true;
 }
 
-bool render_sum(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
-  int64_t sum = 0;
+/// Renders the sum of the fragments' integers, or for kMinimum the least of them.
+bool render_integer(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
+  const bool is_sum = join.kind == JoinKind::kSum;
+  int64_t result = is_sum ? 0 : INT64_MAX;
   for (const Fragment& fragment : join.memory.fragments) {
     const auto value = integer_of(fragment.reply);
     if (!value) return false;
-    sum = base::saturating_add(sum, *value);
+    result = is_sum ? base::saturating_add(result, *value) : std::min(result, *value);
   }
   std::string text;
-  wire::append_integer(text, sum);
-  out.append(pool, text);
-  return true;
-}
-
-bool render_minimum(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
-  int64_t least = INT64_MAX;
-  for (const Fragment& fragment : join.memory.fragments) {
-    const auto value = integer_of(fragment.reply);
-    if (!value) return false;
-    least = std::min(least, *value);
-  }
-  std::string text;
-  wire::append_integer(text, least);
+  wire::append_integer(text, result);
   out.append(pool, text);
   return true;
 }
@@ -205,8 +193,8 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
   switch (kind) {
     case JoinKind::kElements: fits = render_elements(*this, pool, rendered); break;
     case JoinKind::kConcat: fits = render_concat(*this, pool, rendered); break;
-    case JoinKind::kSum: fits = render_sum(*this, pool, rendered); break;
-    case JoinKind::kMinimum: fits = render_minimum(*this, pool, rendered); break;
+    case JoinKind::kSum:
+    case JoinKind::kMinimum: fits = render_integer(*this, pool, rendered); break;
     case JoinKind::kEachMinimum: fits = render_each_minimum(*this, pool, rendered); break;
     case JoinKind::kFirstNonNil: fits = render_any_but_nil(*this, pool, rendered); break;
     case JoinKind::kFirstSuccess:

@@ -8,7 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
@@ -22,22 +21,24 @@
 
 namespace quorate::relay {
 
-class Joins final : public Receiver {
+struct JoinsDependencies {
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+  Output& output_;
+  Requests& requests_;
+};
+
+class Joins final : public Receiver, JoinsDependencies {
  public:
   /// A command up to this size needs no count_keys().
   static constexpr size_t kShortCommandBytes = 512;
 
-  Joins(Dialects& dialects, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
-        Memory& memory, Output& output, Requests& requests, Receivers& receivers)
-      : Receiver(receivers),
-        dialects_(dialects),
-        turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory),
-        output_(output),
-        requests_(requests) {}
+  Joins(const JoinsDependencies& dependencies, Receivers& receivers)
+      : Receiver(receivers), JoinsDependencies(dependencies) {}
 
   /// Opens a join and the reply slot that it will fill.
   Join& open(Session& session, JoinKind kind, uint32_t fragments, bool is_silent);
@@ -97,14 +98,6 @@ class Joins final : public Receiver {
   /// Keeps the join's buffers for a later join, unless they are large.
   void recycle(JoinMemory& memory);
 
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
-  Output& output_;
-  Requests& requests_;
   base::Slab<Join> open_;
   std::vector<JoinMemory> free_join_memory_;
   size_t orphaned_bytes_ = 0;  // what the joins of ended sessions may still hold

@@ -26,18 +26,20 @@ namespace quorate::relay {
 std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const Memory& memory,
                                                     size_t size);
 
-class Output {
+struct OutputDependencies {
+  base::ChunkPool& chunks_;
+  Turn& turn_;
+  Pools& pools_;
+  Meter& meter_;
+  Tracer& tracer_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+};
+
+class Output : OutputDependencies {
  public:
-  Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Meter& meter, Tracer& tracer,
-         Backends& backends, Clients& clients, Memory& memory)
-      : chunks_(chunks),
-        turn_(turn),
-        pools_(pools),
-        meter_(meter),
-        tracer_(tracer),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory) {}
+  explicit Output(const OutputDependencies& dependencies) : OutputDependencies(dependencies) {}
 
   /// The parts that fill a slot first tell the tracer where the reply comes from.
   Tracer& tracer() { return tracer_; }
@@ -116,15 +118,6 @@ class Output {
   void on_sent_while_paced(Session& session, size_t count);
   void check_subscriber_output(Session& session);
   static char type_of_push(const Session& session, std::string_view message);
-
-  base::ChunkPool& chunks_;
-  Turn& turn_;
-  Pools& pools_;
-  Meter& meter_;
-  Tracer& tracer_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
 };
 
 [[gnu::always_inline]] inline void Output::fill_slot(Session& session, uint32_t slot,

@@ -1,5 +1,4 @@
 // The part of Output that collects replies for their hooks, and runs them (session/reply_hooks.h).
-#include <algorithm>
 #include <utility>
 
 #include "proxy/relay/clients/output.h"

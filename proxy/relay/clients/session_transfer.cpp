@@ -1,6 +1,5 @@
 #include "proxy/relay/clients/session_transfer.h"
 
-#include <algorithm>
 #include <chrono>
 
 namespace quorate::relay {
@@ -119,10 +118,7 @@ MovedClient SessionTransfer::export_session(Session& session) {
 }
 
 bool import_session(Core& core, Session& session, const MovedClient& client) {
-  const auto is_resp = [](link::Flavor flavor) {
-    return flavor == link::Flavor::kResp2 || flavor == link::Flavor::kResp3;
-  };
-  if (is_resp(client.flavor) != is_resp(session.flavor)) return false;
+  if (link::is_resp(client.flavor) != link::is_resp(session.flavor)) return false;
   if (session.is_quorum() && link::database_of(client.selection) != 0) return false;
   core.receivers.notify(&Receiver::on_session_imported);
   session.created -= std::chrono::seconds(client.age_s);

@@ -18,10 +18,18 @@
 
 namespace quorate::relay {
 
-class Unfinished {
+struct UnfinishedDependencies {
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Clients& clients_;
+  Uploads& uploads_;
+};
+
+class Unfinished : UnfinishedDependencies {
  public:
-  Unfinished(Dialects& dialects, Turn& turn, Pools& pools, Clients& clients, Uploads& uploads)
-      : dialects_(dialects), turn_(turn), pools_(pools), clients_(clients), uploads_(uploads) {}
+  explicit Unfinished(const UnfinishedDependencies& dependencies)
+      : UnfinishedDependencies(dependencies) {}
 
   /// Makes sure that a sweep follows, because the session has something unfinished.
   void watch(const Session& session);
@@ -42,11 +50,6 @@ class Unfinished {
   bool is_overdue(const Session& session, std::optional<Mark> now, const Marks& before,
                   Marks& marks);
 
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Clients& clients_;
-  Uploads& uploads_;
   Marks commands_;
   Marks transactions_;
   base::Instant next_sweep_ = base::kNever;

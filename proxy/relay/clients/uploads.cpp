@@ -120,16 +120,14 @@ void Uploads::abandon(Session& session) {
   if (session.large == nullptr) return;
   if (session.large->sink == session::LargeInput::Sink::kLink) {
     session.large->is_kept = false;
-    closer_.drop(*session.large->link, LinkLoss::kUnwanted);
+    closer_.give_up(*session.large->link);
   }
   session.large.reset();
 }
 
 Session* Uploads::uploader_of(const Link& link) {
   Session* session = clients_.find_live(link.owner);
-  const bool uploads =
-      session != nullptr && session->large != nullptr && session->large->link == &link;
-  return uploads ? session : nullptr;
+  return session != nullptr && session->uploads_to(link) ? session : nullptr;
 }
 
 void Uploads::take_back(Link& link) {

@@ -22,27 +22,27 @@
 
 namespace quorate::relay {
 
-class Uploads {
+struct UploadsDependencies {
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Memory& memory_;
+  Output& output_;
+  SyncMarkers& sync_markers_;
+  Requests& requests_;
+  Links& links_;
+  LinkCloser& closer_;
+  LentLinks& lent_;
+  Primaries& primaries_;
+  HeldRequests& held_;
+};
+
+class Uploads : UploadsDependencies {
  public:
-  Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-          Clients& clients, Memory& memory, Output& output, SyncMarkers& sync_markers,
-          Requests& requests, Links& links, LinkCloser& closer, LentLinks& lent,
-          Primaries& primaries, HeldRequests& held)
-      : chunks_(chunks),
-        dialects_(dialects),
-        turn_(turn),
-        pools_(pools),
-        backends_(backends),
-        clients_(clients),
-        memory_(memory),
-        output_(output),
-        sync_markers_(sync_markers),
-        requests_(requests),
-        links_(links),
-        closer_(closer),
-        lent_(lent),
-        primaries_(primaries),
-        held_(held) {}
+  explicit Uploads(const UploadsDependencies& dependencies) : UploadsDependencies(dependencies) {}
 
   /// Sends the beginning of a large command on a lent link. consume() sends the rest. A main link
   /// cannot wait for one client, so a memcached command for such a link is gathered first.
@@ -74,22 +74,6 @@ class Uploads {
   void send(Session& session, const char* bytes, size_t count);
   void collect(Session& session, std::string_view bytes);
   void finish(Session& session);
-
-  base::ChunkPool& chunks_;
-  Dialects& dialects_;
-  Turn& turn_;
-  Pools& pools_;
-  Backends& backends_;
-  Clients& clients_;
-  Memory& memory_;
-  Output& output_;
-  SyncMarkers& sync_markers_;
-  Requests& requests_;
-  Links& links_;
-  LinkCloser& closer_;
-  LentLinks& lent_;
-  Primaries& primaries_;
-  HeldRequests& held_;
 };
 
 }  // namespace quorate::relay

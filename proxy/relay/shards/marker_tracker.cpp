@@ -1,7 +1,6 @@
 #include "proxy/relay/shards/marker_tracker.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace quorate::relay {
 

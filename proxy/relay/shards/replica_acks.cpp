@@ -293,9 +293,7 @@ void ReplicaAcks::adopt(ShardAcks& shard, const ShardPlan& plan, size_t max_byte
   servers_[before.number()].demoted_at = core_.backends.last_opening();
   if (&before != &shard.primary()) return;
   // The server is primary again, so new commands would use the connections of its earlier term.
-  std::vector<Link*> links;
-  before.for_each_link([&links](Link& link) { links.push_back(&link); });
-  for (Link* link : links) core_.closer.give_up(*link);
+  for (Link* link : before.links()) core_.closer.give_up(*link);
 }
 
 }  // namespace quorate::relay

@@ -1,6 +1,5 @@
 #include "proxy/relay/shards/settlement.h"
 
-#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>

@@ -5,12 +5,10 @@
 #include <chrono>
 #include <utility>
 
-#include "backends/wire/known_forms.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/shard.h"
 #include "proxy/relay/shards/ack_messages.h"
 
 namespace quorate::relay {

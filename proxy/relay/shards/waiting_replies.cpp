@@ -1,6 +1,5 @@
 #include "proxy/relay/shards/waiting_replies.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "consensus/base/release.h"

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/hex.h"
 
 namespace quorate::relay {
 
@@ -20,13 +21,7 @@ std::string script_name(std::string_view body) {
   unsigned size = 0;
   const int done = EVP_Digest(body.data(), body.size(), digest.data(), &size, EVP_sha1(), nullptr);
   ASSERT(done == 1);
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string name;
-  for (unsigned i = 0; i < size; ++i) {
-    name.push_back(kDigits[digest[i] >> 4]);
-    name.push_back(kDigits[digest[i] & 15]);
-  }
-  return name;
+  return base::hex_of({digest.data(), size});
 }
 
 void ScriptCache::put(uint32_t pool, std::string_view body) {

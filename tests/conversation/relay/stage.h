@@ -5,8 +5,7 @@
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
 //   pool redis A rule=m:>CD       prefix rules (rule_words.h)
 //   pool redis A compress=z: encrypt=s:@write keys=21    key policies. The stages: off, read,
-//   write;
-//                                 or the last. The keys have the ids "key2" and "key1"; ? is
+//                                 write, or the last. The keys have the ids "key2" and "key1"; ? is
 //                                 missing
 //   pool redis A leases=u:,v: near_cache=*    lists of prefixes; * means all keys
 //   pool redis A logins=app,bank  the pool's only users; they need no password
