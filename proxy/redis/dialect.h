@@ -251,7 +251,9 @@ class RedisDialect final : public relay::Dialect {
   // Events reach these receivers in this order.
   KeyWaiters key_waiters_{relay_};
   QuorumDriver quorum_driver_;
-  Subscriptions subscriptions_{relay_};
+  Topics topics_;
+  Feeds feeds_{relay_, topics_};
+  Subscriptions subscriptions_{relay_, topics_, feeds_};
   Invalidations invalidations_{relay_, invalidation_queue_, tracked_keys_, replica_broadcasts_};
   Monitors monitors_{relay_};
 
@@ -279,7 +281,7 @@ class RedisDialect final : public relay::Dialect {
 
   // Connections, blocking and transactions.
   InfoCommand info_{relay_, replies_, server_};
-  PubSub pubsub_{relay_, subscriptions_, replies_, databases_, forwarder_};
+  PubSub pubsub_{relay_, feeds_, subscriptions_, replies_, databases_, forwarder_};
   TrackingCommands tracking_{relay_, invalidations_, monitors_, replies_};
   KeyChecks key_checks_{relay_, quorum_driver_.operations()};
   KeySearch key_search_{relay_, key_checks_};

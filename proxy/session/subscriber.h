@@ -1,5 +1,5 @@
 // Subscriber: a session's subscriptions and the state of its pushes. A topic is identified by its
-// number within the worker (proxy/redis/pushes/subscriptions.h).
+// number within the worker (proxy/redis/pushes/topics.h).
 #pragma once
 
 #include <array>

@@ -13,7 +13,6 @@
 
 namespace quorate::redis {
 
-using session::TopicKind;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
@@ -121,8 +120,7 @@ void PubSub::next_step(Session& session) {
     const std::vector<std::string_view> names = next_names(cursor);
     if (!rest.unsubscribes && !rest.has_yielded) {
       // Topics that other clients have already would not make this step wait.
-      if (!subscriptions_.has_received_all(session))
-        return session.hold_later_commands(Wait::kQuestion);
+      if (!feeds_.has_received_all(session)) return session.hold_later_commands(Wait::kQuestion);
       rest.has_yielded = true;
     }
     if (rest.unsubscribes) {
@@ -176,9 +174,9 @@ DispatchResult PubSub::remove_topics(Session& session, TopicKind kind, Arguments
   if (session.subscriber != nullptr && !session.subscriber->unsubscribe_reply.empty()) {
     return finish_unsubscribe(session);
   }
-  if (!subscriptions_.has_received_all(session)) return Wait::kQuestion;
-  if (has_much(session) && !subscriptions_.have_room_for_removals(session.pool) &&
-      subscriptions_.await_room(session)) {
+  if (!feeds_.has_received_all(session)) return Wait::kQuestion;
+  if (has_much(session) && !feeds_.have_room_for_removals(session.pool) &&
+      feeds_.await_room(session)) {
     return Wait::kBackend;
   }
   text_.clear();
@@ -303,7 +301,7 @@ void PubSub::append_subscription(const Session& session, std::string_view what,
 }
 
 DispatchResult PubSub::finish_unsubscribe(Session& session) {
-  if (subscriptions_.await_removals(session)) return Wait::kQuestion;
+  if (feeds_.await_removals(session)) return Wait::kQuestion;
   const std::string unsubscribe_reply = std::exchange(session.subscriber->unsubscribe_reply, {});
   relay_.output.reply_always(session, unsubscribe_reply);
   return kDone;

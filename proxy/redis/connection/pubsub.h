@@ -1,5 +1,5 @@
-// PubSub: SUBSCRIBE, UNSUBSCRIBE, PUBLISH, their variants, and PUBSUB. Subscriptions
-// (subscriptions.h) delivers the messages.
+// PubSub: SUBSCRIBE, UNSUBSCRIBE, PUBLISH, their variants, and PUBSUB. Feeds (pushes/feeds.h)
+// brings the messages.
 //
 // The replies to SUBSCRIBE and UNSUBSCRIBE are messages too: they are pushes in RESP3, ignore
 // CLIENT REPLY OFF, and keep their order among other messages. So these commands wait for all
@@ -24,9 +24,10 @@ namespace quorate::redis {
 
 class PubSub {
  public:
-  PubSub(Core& relay, Subscriptions& subscriptions, OwnReplies& replies, Databases& databases,
-         Forwarder& forwarder)
+  PubSub(Core& relay, Feeds& feeds, Subscriptions& subscriptions, OwnReplies& replies,
+         Databases& databases, Forwarder& forwarder)
       : relay_(relay),
+        feeds_(feeds),
         subscriptions_(subscriptions),
         replies_(replies),
         databases_(databases),
@@ -59,6 +60,7 @@ class PubSub {
   DispatchResult finish_unsubscribe(Session& session);
 
   Core& relay_;
+  Feeds& feeds_;
   Subscriptions& subscriptions_;
   OwnReplies& replies_;
   Databases& databases_;

@@ -6,7 +6,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/cluster/shard.h"
-#include "proxy/redis/pushes/subscriptions.h"
+#include "proxy/redis/pushes/feeds.h"
 
 namespace quorate::redis {
 
@@ -32,18 +32,18 @@ void FeedMoves::begin(link::Backend& former, bool is_planned) {
     end(overtaken);
   }
   if (!has_open_feed(former)) return;
-  if (is_planned) subscriptions_.revive(new_primary);
+  if (is_planned) feeds_.revive(new_primary);
   if (!is_planned || !has_open_feed(new_primary)) {
     relay_.closer.give_up(former.feed());
-    return subscriptions_.close_affected_subscribers(former);
+    return fan_out_.close_affected_subscribers(former);
   }
   Move move{.former = &former,
             .new_primary = &new_primary,
             .channel = std::string(cluster::kAckChannelPrefix) + "m" +
                        std::to_string(relay_.random.next()),
             .deadline = relay_.turn.now() + kLongestFeedMove};
-  subscriptions_.send_own(former, "SUBSCRIBE", move.channel);
-  subscriptions_.send_own(new_primary, "SUBSCRIBE", move.channel);
+  feeds_.send_own(former, "SUBSCRIBE", move.channel);
+  feeds_.send_own(new_primary, "SUBSCRIBE", move.channel);
   relay_.turn.wake_at(move.deadline);
   moves_.push_back(std::move(move));
 }
@@ -55,8 +55,8 @@ bool FeedMoves::any_in(uint32_t pool) const {
 
 void FeedMoves::on_answered() {
   for (Move& move : moves_) {
-    if (move.is_published || !subscriptions_.is_confirmed(*move.former) ||
-        !subscriptions_.is_confirmed(*move.new_primary)) {
+    if (move.is_published || !feeds_.is_confirmed(*move.former) ||
+        !feeds_.is_confirmed(*move.new_primary)) {
       continue;
     }
     link::Link* link = relay_.links.for_question(*move.new_primary);
@@ -109,9 +109,9 @@ void FeedMoves::on_time() {
 
 void FeedMoves::end(const Move& move) {
   relay_.closer.give_up(move.former->feed());
-  if (!move.is_complete()) subscriptions_.close_affected_subscribers(*move.former);
+  if (!move.is_complete()) fan_out_.close_affected_subscribers(*move.former);
   if (!has_open_feed(*move.new_primary)) return;
-  subscriptions_.send_own(*move.new_primary, "UNSUBSCRIBE", move.channel);
+  feeds_.send_own(*move.new_primary, "UNSUBSCRIBE", move.channel);
   link::Link& feed = move.new_primary->feed();
   if (!move.is_paused) return;
   feed.wants_reading = true;

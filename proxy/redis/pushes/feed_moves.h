@@ -9,7 +9,7 @@
 //   new primary          m2 m3 MARK m4 …      delivered from the mark on, after m3 has left
 //
 // If the move was not planned, or a mark does not arrive in time, messages may have been missed.
-// The affected subscribers are then closed, as for any lost feed (subscriptions.h).
+// The affected subscribers are then closed, as for any lost feed (feeds.h).
 #pragma once
 
 #include <cstdint>
@@ -17,16 +17,16 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/fan_out.h"
 
 namespace quorate::redis {
 
-class Subscriptions;
+class Feeds;
 
 class FeedMoves {
  public:
-  FeedMoves(Core& relay, Subscriptions& subscriptions)
-      : relay_(relay), subscriptions_(subscriptions) {}
+  FeedMoves(Core& relay, Feeds& feeds, FanOut& fan_out)
+      : relay_(relay), feeds_(feeds), fan_out_(fan_out) {}
 
   void begin(link::Backend& former, bool is_planned);
   /// Returns true if a feed of the pool moves. The former primary would lack a new subscription.
@@ -59,7 +59,8 @@ class FeedMoves {
   void end(const Move& move);
 
   Core& relay_;
-  Subscriptions& subscriptions_;
+  Feeds& feeds_;
+  FanOut& fan_out_;
   std::vector<Move> moves_;
 };
 

@@ -2,7 +2,6 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/pushes/subscriptions.h"
 #include "proxy/redis/quorum/message_writer.h"
 
 namespace quorate::redis {
@@ -12,7 +11,7 @@ void QuorumFeeds::on_message(uint32_t pool, uint32_t topic, const FeedMessage& m
   const auto id = take_message_id(payload);
   if (!id) {
     // Keyspace events tell what quorate does on one server, not what a client has done.
-    if (!is_keyspace_channel(message.channel)) subscriptions_.deliver(pool, message.bytes);
+    if (!is_keyspace_channel(message.channel)) fan_out_.deliver(pool, message.bytes);
     return;
   }
   bytes_ = message.before_payload;
@@ -20,7 +19,7 @@ void QuorumFeeds::on_message(uint32_t pool, uint32_t topic, const FeedMessage& m
   Deduplicator& copies = pools_[pool];
   copies.on_copy(*id, topic, bytes_,
                  {.majority = majority_of_servers(*relay_.pools[pool].plan),
-                  .max_bytes = subscriptions_.max_waiting_bytes(pools_.size())},
+                  .max_bytes = fan_out_.max_waiting_bytes(pools_.size())},
                  relay_.turn.now());
   trim_scratch(bytes_);
   deliver_ready(pool, copies);
@@ -38,10 +37,10 @@ void QuorumFeeds::run() {
 }
 
 void QuorumFeeds::deliver_ready(uint32_t pool, Deduplicator& copies) {
-  while (subscriptions_.can_deliver()) {
+  while (!fan_out_.is_interrupted()) {
     const auto message = copies.next();
     if (!message) break;
-    subscriptions_.deliver(pool, *message);
+    fan_out_.deliver(pool, *message);
   }
   relay_.turn.wake_at(copies.deadline());
 }

@@ -1,7 +1,7 @@
 // QuorumFeeds: the messages of quorum pools. Each is published on all servers
 // (redis/quorum/message_writer.h), so subscribers stay while a majority of the feeds is left.
 //
-// A Deduplicator for each pool decides. Subscriptions opens the feeds, and is the only caller.
+// A Deduplicator for each pool decides. Feeds opens the feeds, and is the only caller.
 #pragma once
 
 #include <cstdint>
@@ -9,18 +9,15 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/messages/deduplicator.h"
+#include "proxy/redis/pushes/fan_out.h"
 #include "proxy/redis/pushes/feed_message.h"
 
 namespace quorate::redis {
 
-class Subscriptions;
-
 class QuorumFeeds {
  public:
-  QuorumFeeds(Core& relay, Subscriptions& subscriptions)
-      : relay_(relay), subscriptions_(subscriptions) {}
+  QuorumFeeds(Core& relay, FanOut& fan_out) : relay_(relay), fan_out_(fan_out) {}
 
   /// Takes a message of any feed of the pool. `topic` is the number of its topic.
   void on_message(uint32_t pool, uint32_t topic, const FeedMessage& message);
@@ -31,7 +28,7 @@ class QuorumFeeds {
   void deliver_ready(uint32_t pool, Deduplicator& copies);
 
   Core& relay_;
-  Subscriptions& subscriptions_;
+  FanOut& fan_out_;
   std::map<uint32_t, Deduplicator> pools_;
   std::string bytes_;
 };

@@ -5,7 +5,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/pushes/subscriptions.h"
+#include "proxy/redis/pushes/feeds.h"
 
 namespace quorate::redis {
 
@@ -65,7 +65,7 @@ void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPla
                       .view = plan.view,
                       .since = plan.since,
                       .awaited = std::span(shard.servers).subspan(1),
-                      .max_bytes = subscriptions_.max_waiting_bytes(pool.shards.size()),
+                      .max_bytes = fan_out_.max_waiting_bytes(pool.shards.size()),
                       .max_wait = shard.max_wait});
 }
 
@@ -79,7 +79,7 @@ void ShardFeeds::end(Shard& shard, std::string_view name) {
   adopt(shard, pool, *plan);  // only the primary's feed goes on
   report_gap(shard);
   while (const auto message = shard.merger.next(relay_.turn.now()))
-    subscriptions_.deliver(shard.pool, *message);
+    fan_out_.deliver(shard.pool, *message);
 }
 
 const std::vector<cluster::BackendId>& ShardFeeds::servers_of(uint32_t pool) const {
@@ -152,10 +152,10 @@ void ShardFeeds::run(Shard& shard) {
   const link::Link& of_primary = relay_.backends[shard.servers.front()].feed();
   if (!shard.merger.has_source() && of_primary.state() == link::LinkState::kReady)
     shard.merger.start();
-  while (subscriptions_.can_deliver()) {
+  while (!fan_out_.is_interrupted()) {
     const auto message = shard.merger.next(relay_.turn.now());
     if (!message) break;
-    subscriptions_.deliver(shard.pool, *message);
+    fan_out_.deliver(shard.pool, *message);
   }
   add_feeds(shard);
   watch_primary(shard);
@@ -170,7 +170,7 @@ void ShardFeeds::report_gap(Shard& shard) {
   shard.lacks_primary_since = base::kNever;
   // A script may publish on any channel, in any shard that has keys.
   if (!relay_.pools[shard.pool].plan->is_off_ring(shard.servers.front()))
-    subscriptions_.close_all_subscribers(shard.pool);
+    fan_out_.close_all_subscribers(shard.pool);
 }
 
 /// Subscribes to the markers behind all topics, so that the reply confirms the topics too.
@@ -178,10 +178,10 @@ void ShardFeeds::add_feeds(Shard& shard) {
   for (const cluster::BackendId id : shard.servers) {
     Server& server = servers_[id];
     if (server.request != 0 || (server.gets_markers && shard.merger.has(id))) continue;
-    if (!subscriptions_.has_sent_all(relay_.backends[id])) continue;
+    if (!feeds_.has_sent_all(relay_.backends[id])) continue;
     if (channel_.empty())
       base::append_number(channel_.append(cluster::kAckChannelPrefix), relay_.random.next());
-    server.request = subscriptions_.send_own(relay_.backends[id], "SUBSCRIBE", channel_);
+    server.request = feeds_.send_own(relay_.backends[id], "SUBSCRIBE", channel_);
   }
 }
 
@@ -191,7 +191,7 @@ void ShardFeeds::watch_primary(Shard& shard) {
   const bool lacks = shard.merger.has_source() && !shard.merger.is_source(shard.servers.front());
   base::Instant& since = shard.lacks_primary_since;
   if (since != base::kNever && (!lacks || now - since >= shard.max_wait)) {
-    subscriptions_.close_keyspace_subscribers(shard.pool);
+    fan_out_.close_keyspace_subscribers(shard.pool);
     since = base::kNever;
   }
   if (!lacks) return;

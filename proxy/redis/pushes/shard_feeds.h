@@ -2,7 +2,7 @@
 // each awaited replica, so its subscribers outlive any one of these servers.
 //
 // A FeedMerger for each shard decides. This class tells it about plans and feeds, publishes its
-// markers, and passes its messages on. Subscriptions opens the feeds, and is the only caller.
+// markers, and passes its messages on. Feeds opens the feeds, and is the only caller.
 #pragma once
 
 #include <cstdint>
@@ -12,17 +12,17 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/messages/feed_merger.h"
+#include "proxy/redis/pushes/fan_out.h"
 
 namespace quorate::redis {
 
-class Subscriptions;
+class Feeds;
 
 class ShardFeeds {
  public:
-  ShardFeeds(Core& relay, Subscriptions& subscriptions)
-      : relay_(relay), subscriptions_(subscriptions) {}
+  ShardFeeds(Core& relay, Feeds& feeds, FanOut& fan_out)
+      : relay_(relay), feeds_(feeds), fan_out_(fan_out) {}
 
   void on_plan();
   /// Returns the backends at which the worker subscribes, in a pool of any kind.
@@ -87,7 +87,8 @@ class ShardFeeds {
   void wake_waiters(Shard& shard);
 
   Core& relay_;
-  Subscriptions& subscriptions_;
+  Feeds& feeds_;
+  FanOut& fan_out_;
   std::map<std::pair<cluster::PoolId, std::string>, Shard> shards_;
   std::map<cluster::PoolId, std::vector<cluster::BackendId>> servers_by_pool_;
   std::vector<Server> servers_;  // by BackendId

@@ -1,0 +1,416 @@
+#include "proxy/redis/pushes/feeds.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/common/hidden_keys.h"
+#include "proxy/redis/quorum/message_writer.h"
+
+namespace quorate::redis {
+
+using link::Backend;
+using link::LinkState;
+
+namespace {
+
+constexpr std::array<std::string_view, session::kTopicKinds> kSubscribe = {
+    "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
+constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
+    "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
+
+/// A quorum pool goes on without a feed that has not answered for this long.
+constexpr base::Duration kSilentFeed = std::chrono::milliseconds(500);
+
+}  // namespace
+
+// --- the commands of clients ---
+
+Feeds::Verdict Feeds::subscribe(Session& session, std::string& refusal) {
+  const PoolPlan& pool = *relay_.pools[session.listener_pool].plan;
+  if (moves_.any_in(session.listener_pool)) {
+    relay_.primaries.resume_soon();
+    return Verdict::kNoPrimary;
+  }
+  // In a quorum pool, a majority of the feeds is enough.
+  const auto opens = [this](auto node) { return open_feed(relay_.backends[node]); };
+  const bool has_enough =
+      pool.is_quorum() &&
+      2 * static_cast<size_t>(std::ranges::count_if(pool.nodes, opens)) > pool.nodes.size();
+  for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
+    Backend& backend = relay_.backends[node];
+    const bool is_open = open_feed(backend);
+    Feed& feed = feed_of(backend);
+    for (const uint32_t number : session.subscriber->wanted) {
+      const Topic& topic = topics_[number];
+      if (!is_open) {
+        const Verdict verdict = has_enough ? Verdict::kReady : judge_closed_feed(topic, backend);
+        if (verdict == Verdict::kReady) continue;
+        return verdict;
+      }
+      if (!belongs(topic, backend)) continue;
+      if (feed.subscribe_of(number) == 0) send_subscribe(backend, feed, topic);
+      const auto error = feed.errors.find(number);
+      if (error == feed.errors.end()) continue;
+      refusal = error->second;
+      return Verdict::kRefused;
+    }
+  }
+  for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
+    for (const uint32_t number : session.subscriber->wanted) {
+      if (await_confirmation(session, relay_.backends[node], topics_[number])) {
+        return Verdict::kWait;
+      }
+    }
+  }
+  return shards_.await_joiners(session) ? Verdict::kWait : Verdict::kReady;
+}
+
+Feeds::Verdict Feeds::judge_closed_feed(const Topic& topic, const Backend& backend) {
+  const bool is_home = has_home(relay_, topic, backend);
+  if ((is_home || shards_.merges(backend)) && !relay_.primaries.has_other_primary(backend) &&
+      relay_.primaries.waits_after_failure(backend)) {
+    return Verdict::kNoPrimary;
+  }
+  return is_home && !shards_.has_source(backend) ? Verdict::kLost : Verdict::kReady;
+}
+
+/// Returns true if the session must wait for the backend to confirm the topic.
+bool Feeds::await_confirmation(Session& session, const Backend& backend, const Topic& topic) {
+  Feed& feed = feed_of(backend);
+  const uint64_t request = std::max(feed.subscribe_of(topic.number), shards_.open_request(backend));
+  if (request <= feed.answered || is_skipped(backend)) return false;
+  feed.waiters.emplace_back(feed.asked, session.id);
+  return true;
+}
+
+void Feeds::unsubscribe(const Topic& topic, Subscriber& last) {
+  for (uint32_t id = 0; id < feeds_.size(); ++id) {
+    if (feeds_[id] == nullptr || feeds_[id]->subscribe_of(topic.number) == 0) continue;
+    Backend& backend = relay_.backends[id];
+    feeds_[id]->forget(topic.number);
+    if (backend.feed().state() == LinkState::kClosed) continue;
+    send(backend, *feeds_[id], {kUnsubscribe[index_of(topic.kind)], topic.name});
+    // A feed answers in order, so its last request stands for the earlier ones.
+    std::erase_if(last.unconfirmed, [id](const auto& request) { return request.first == id; });
+    last.unconfirmed.emplace_back(id, feeds_[id]->asked);
+  }
+}
+
+bool Feeds::await_room(Session& session) {
+  return std::ranges::any_of(shards_.servers_of(session.listener_pool), [&](auto node) {
+    link::Link& feed = relay_.backends[node].feed();
+    return feed.state() != LinkState::kClosed && relay_.links.waits_for(session, feed);
+  });
+}
+
+bool Feeds::have_room_for_removals(uint32_t pool) const {
+  // Removals have room of their own, so that new subscriptions cannot keep them from their turn.
+  return std::ranges::all_of(shards_.servers_of(pool), [this](auto node) {
+    return relay_.backends[node].feed().is_within(3);
+  });
+}
+
+bool Feeds::has_received_all(Session& session) {
+  if (session.subscriber == nullptr || !session.subscriber->any()) return true;
+  Subscriber& subscriber = *session.subscriber;
+  if (!std::exchange(subscriber.has_pinged, true)) {
+    for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
+      Backend& backend = relay_.backends[node];
+      if (backend.feed().state() == LinkState::kClosed) continue;
+      Feed& feed = feed_of(backend);
+      send(backend, feed, {"Ping"});  // MONITOR hides this spelling
+      subscriber.unconfirmed.emplace_back(backend.number(), feed.asked);
+    }
+  }
+  if (await_removals(session) || shards_.await_messages(session)) return false;
+  subscriber.has_pinged = false;
+  return true;
+}
+
+bool Feeds::await_removals(Session& session) {
+  auto& unconfirmed = session.subscriber->unconfirmed;
+  while (!unconfirmed.empty()) {
+    const auto [backend, number] = unconfirmed.back();
+    Feed& feed = *feeds_[backend];
+    // The request numbers restart when a feed is lost.
+    if (feed.answered < number && number <= feed.asked && !is_skipped(relay_.backends[backend])) {
+      feed.waiters.emplace_back(feed.asked, session.id);
+      return true;
+    }
+    unconfirmed.pop_back();
+  }
+  return false;
+}
+
+void Feeds::shrink_tables() {
+  const auto size = topics_.shrink();
+  if (!size) return;
+  for (const auto& feed : feeds_) {
+    if (feed == nullptr) continue;
+    feed->subscribes.resize(std::min(feed->subscribes.size(), *size));
+    feed->subscribes.shrink_to_fit();
+  }
+}
+
+// --- feeds ---
+
+/// Returns true if the message is a cluster's copy, which the channel's own node also sends.
+bool Feeds::is_broadcast(uint32_t pool, std::string_view channel, const Backend& from) const {
+  PoolRuntime& runtime = relay_.pools[pool];
+  if (!runtime.plan->by_slot || is_keyspace_channel(channel)) return false;
+  return &relay_.backends.for_key(runtime, channel) != &from;
+}
+
+/// Returns true if the backend's feed must subscribe to the topic.
+bool Feeds::belongs(const Topic& topic, const Backend& backend) const {
+  PoolRuntime& pool = relay_.pools[topic.pool];
+  // A client's UNSUBSCRIBE must not end the worker's own subscription.
+  if (topic.kind == TopicKind::kChannel && pool.plan->is_ack_channel(topic.name)) return false;
+  if (!pool.plan->by_slot || topic.kind != TopicKind::kShard) return true;
+  return &relay_.backends.for_key(pool, topic.name) == &backend;
+}
+
+Feeds::Feed& Feeds::feed_of(const Backend& backend) {
+  if (feeds_.size() <= backend.number()) feeds_.resize(backend.number() + 1);
+  auto& feed = feeds_[backend.number()];
+  if (feed == nullptr) feed = std::make_unique<Feed>();
+  return *feed;
+}
+
+/// Returns false if the feed cannot be opened now.
+bool Feeds::open_feed(Backend& backend) {
+  if (!backend.available()) return false;
+  link::Link& link = backend.feed();
+  if (link.state() != LinkState::kClosed) return true;
+  Feed& feed = feed_of(backend);
+  // Sessions that waited for the lost connection get an error and do not wait again.
+  if (relay_.turn.now() < link.times.not_before || relay_.turn.now() == feed.lost_at) return false;
+  relay_.backends.open(link);
+  feed.behind.emplace(TopicKind::kChannel, "");
+  catch_up(backend, feed);
+  return true;
+}
+
+bool Feeds::is_silent(const Backend& backend) {
+  const Feed& feed = feed_of(backend);
+  return feed.answered < feed.asked && feed.oldest + kSilentFeed <= relay_.turn.now();
+}
+
+bool Feeds::has_majority(uint32_t pool, auto counts) {
+  const PoolPlan& plan = *relay_.pools[pool].plan;
+  if (!copies_messages(relay_, plan)) return false;
+  const auto count = std::ranges::count_if(plan.nodes, [&](cluster::BackendId node) {
+    Backend& backend = relay_.backends[node];
+    return backend.feed().state() == LinkState::kReady && counts(backend);
+  });
+  return static_cast<size_t>(count) >= majority_of_servers(plan);
+}
+
+bool Feeds::is_skipped(const Backend& backend) {
+  return is_silent(backend) &&
+         has_majority(backend.pool(), [this](const Backend& other) { return !is_silent(other); });
+}
+
+void Feeds::revive(Backend& backend) {
+  if (topics_.of_pool(backend.pool()).empty()) return;
+  if (std::ranges::count(shards_.servers_of(backend.pool()), backend.number()) == 0) return;
+  const bool was_open = backend.feed().state() != LinkState::kClosed;
+  if (!open_feed(backend) || !was_open) return;
+  Feed& feed = feed_of(backend);
+  if (!feed.behind || feed.behind->first == TopicKind::kShard)
+    feed.behind.emplace(TopicKind::kShard, "");
+  catch_up(backend, feed);
+}
+
+void Feeds::catch_up(Backend& backend, Feed& feed) {
+  if (!backend.feed().takes_commands()) return;
+  const auto topics = topics_.of_pool(backend.pool(), feed.behind->first, feed.behind->second);
+  feed.behind.reset();
+  for (const Topic& topic : topics) {
+    if (!backend.feed().takes_commands()) {
+      feed.behind.emplace(topic.kind, topic.name);
+      return;
+    }
+    if (!belongs(topic, backend)) {
+      feed.forget(topic.number);  // the server drops the subscription with the slot
+    } else if (feed.subscribe_of(topic.number) == 0 || feed.errors.contains(topic.number)) {
+      send_subscribe(backend, feed, topic);
+    }
+  }
+  shards_.on_progress(backend);
+}
+
+void Feeds::send_subscribe(Backend& backend, Feed& feed, const Topic& topic) {
+  send(backend, feed, {kSubscribe[index_of(topic.kind)], topic.name});
+  if (feed.subscribes.size() <= topic.number) feed.subscribes.resize(topic.number + 1);
+  feed.subscribes[topic.number] = feed.asked;
+  feed.subscribing.emplace_back(feed.asked, topic.number);
+  feed.errors.erase(topic.number);
+}
+
+// Each request names one topic, so that it has one reply and an error identifies its topic.
+void Feeds::send(Backend& backend, Feed& feed, std::initializer_list<std::string_view> words) {
+  bytes_.clear();
+  wire::append_command(bytes_, words);
+  relay_.requests.append(backend.feed(), bytes_);
+  if (feed.asked == feed.answered) {
+    feed.oldest = relay_.turn.now();
+    relay_.turn.wake_in(std::min(backend.limits().wait_limit(), kSilentFeed));
+  }
+  ++feed.asked;
+}
+
+bool Feeds::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (!link.is_feed() || link.framer.piece_is_push()) return false;
+  on_piece(link, piece);
+  return true;
+}
+
+void Feeds::on_backend_ready(Backend& backend, const link::Link& link) {
+  if (link.is_feed()) return shards_.on_progress(backend);
+  // An open feed needs no attention, and lent links may open many times a second.
+  if (!link.is_lent() || backend.feed().state() == LinkState::kClosed) revive(backend);
+}
+
+void Feeds::on_plan() {
+  shards_.on_plan();
+  quorum_.run();
+  relay_.backends.for_each([this](Backend& backend) {
+    if (backend.available()) revive(backend);
+  });
+}
+
+void Feeds::on_time() {
+  moves_.on_time();
+  shards_.on_time();
+  quorum_.run();
+}
+
+void Feeds::on_memory_renewed() {
+  if (!fan_out_.is_interrupted()) return;
+  fan_out_.resume();
+  shards_.run();
+  quorum_.run();
+}
+
+void Feeds::check_timeouts(Backend& backend) {
+  if (backend.number() >= feeds_.size() || feeds_[backend.number()] == nullptr) return;
+  link::Link& link = backend.feed();
+  if (link.state() == LinkState::kClosed) {
+    if (!backend.available()) return;
+    revive(backend);
+    return relay_.turn.wake_in(link.times.not_before - relay_.turn.now());
+  }
+  Feed& feed = feed_of(backend);
+  const base::Duration timeout = backend.limits().wait_limit();
+  if (feed.asked == feed.answered) return;
+  if (feed.oldest + timeout <= relay_.turn.now())
+    return relay_.closer.drop(link, relay::LinkLoss::kStuck);
+  relay_.turn.wake_at(feed.oldest + timeout);
+  relay_.turn.wake_at((is_silent(backend) ? relay_.turn.now() : feed.oldest) + kSilentFeed);
+  if (!is_skipped(backend)) return;
+  for (const auto& [number, id] : std::exchange(feed.waiters, {})) relay_.clients.on_answer(id);
+}
+
+void Feeds::on_feed_lost(Backend& backend, bool misses) {
+  Feed& feed = feed_of(backend);
+  const auto waiters = std::move(feed.waiters);
+  feed = Feed{};
+  feed.lost_at = relay_.turn.now();
+  for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
+  moves_.on_feed_lost(backend);
+  shards_.on_feed_lost(backend);
+  const bool has_others = shards_.merges(backend) || relay_.primaries.has_other_primary(backend) ||
+                          has_majority(backend.pool(), [](const Backend&) { return true; });
+  if (misses && !has_others) fan_out_.close_affected_subscribers(backend);
+  if (!backend.available()) return;
+  constexpr base::Duration kSoon = std::chrono::milliseconds(1);
+  relay_.turn.wake_in(std::max(backend.feed().times.not_before - relay_.turn.now(), kSoon));
+}
+
+// --- replies and messages on feeds ---
+
+void Feeds::on_piece(link::Link& link, const link::ReplyPiece& piece) {
+  Feed& feed = feed_of(relay_.backends[link.backend()]);
+  Backend& backend = relay_.backends[link.backend()];
+  link.requests().release_sent(relay_.chunks);
+  if (feed.behind) catch_up(backend, feed);
+  if (piece.whole()) return on_feed_reply(feed, backend, piece.view());
+  // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
+  if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
+  // The copies are one subscriber's output, and the rest of an interrupted fan-out.
+  if (feed.held.size() > limits::kSubscriberOutput ||
+      !relay_.memory.reserve(feed.reservation, 2 * feed.held.size())) {
+    feed.is_too_long = true;
+  }
+  if (!piece.last) return;
+  const base::Reservation reservation = std::move(feed.reservation);
+  const std::string whole = std::exchange(feed.held, {});
+  if (!std::exchange(feed.is_too_long, false)) return on_feed_reply(feed, backend, whole);
+  fan_out_.cut_off_subscribers(backend.pool(), whole);
+}
+
+void Feeds::on_feed_reply(Feed& feed, Backend& backend, std::string_view reply) {
+  if (reply.starts_with("-MOVED ")) {
+    return on_answered(feed, backend,
+                       "TRYAGAIN the channel's slot has moved to another node: try again");
+  }
+  if (reply.starts_with('-'))
+    return on_answered(feed, backend, reply.substr(1, reply.find("\r\n") - 1));
+  const auto message = read_feed_message(reply);
+  if (!message) return on_answered(feed, backend, {});
+  if (moves_.takes(backend, message->topic)) return;
+  on_message(backend, *message);
+  fan_out_.pace(backend.feed());
+}
+
+void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
+  const PoolPlan& pool = *relay_.pools[backend.pool()].plan;
+  const std::string_view channel = message.channel;
+  const bool is_event = message.kind != TopicKind::kShard && is_keyspace_channel(channel);
+  if (message.kind != TopicKind::kShard) {
+    if (is_broadcast(backend.pool(), channel, backend)) return;
+    if (pool.is_ack_channel(channel)) {
+      if (message.kind == TopicKind::kChannel)
+        shards_.on_own_message(backend, channel, message.payload);
+      return;
+    }
+  }
+  if (is_event && (is_event_of_hidden_key(pool, channel, message.payload) ||
+                   is_event_of_copy(pool, relay_.primaries.primary_of(backend).number(), channel,
+                                    message.payload))) {
+    return;
+  }
+  if (shards_.merges(backend)) return shards_.on_message(backend, message.bytes, is_event);
+  const Topic* topic = topics_.find(backend.pool(), message.kind, message.topic);
+  if (topic == nullptr) return;
+  if (pool.is_quorum()) return quorum_.on_message(backend.pool(), topic->number, message);
+  fan_out_.deliver(*topic, message.bytes);
+}
+
+void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
+  if (feed.answered == feed.asked) return;  // the server sent a reply without a request
+  ++feed.answered;
+  feed.oldest = relay_.turn.now();
+  if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {
+    const uint32_t topic = feed.subscribing.front().second;
+    feed.subscribing.pop_front();
+    if (feed.subscribe_of(topic) == feed.answered && !error.empty()) feed.errors[topic] = error;
+  }
+  while (!feed.waiters.empty() && feed.waiters.front().first <= feed.answered) {
+    const base::SlabId id = feed.waiters.front().second;
+    feed.waiters.pop_front();
+    relay_.clients.on_answer(id);
+  }
+  moves_.on_answered();
+  if (feed.answered != shards_.open_request(backend)) return;
+  // A refused topic without subscribers gets none: see subscribe().
+  const bool lacks_topic = std::ranges::any_of(feed.errors, [this](const auto& refused) {
+    return !topics_[refused.first].subscribers.empty();
+  });
+  shards_.on_confirmed(backend, error.empty() && !lacks_topic);
+}
+
+}  // namespace quorate::redis
