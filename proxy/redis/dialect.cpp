@@ -1,6 +1,5 @@
 #include "proxy/redis/dialect.h"
 
-#include <functional>
 #include <utility>
 
 #include "backends/redis/handshake.h"
@@ -22,12 +21,9 @@ using wire::CommandSpec;
 
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
-      tracked_keys_({.of_reader = limits::kTrackedBytesOfClient, .in_sum = limits::kTrackedBytes},
-                    std::bind_front(&InvalidationQueue::add_read, &invalidation_queue_)),
-      quorum_driver_(relay, script_gate_, key_waiters_, invalidation_queue_, tracked_keys_,
-                     std::bind_front(&QuorumBlocking::on_tried, &quorum_blocking_),
-                     std::bind_front(&KeyChecks::on_answer, &key_checks_)),
-      rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
+      shared_(
+          relay, [this](auto&&... result) { quorum_blocking_.on_tried(result...); },
+          [this](auto... answer) { blocking_.key_checks.on_answer(answer...); }) {}
 
 [[gnu::always_inline]] inline bool RedisDialect::forward_at_once(Session& session,
                                                                  const CommandSpec& spec,
@@ -68,7 +64,7 @@ RedisDialect::RedisDialect(Core& relay)
 [[gnu::noinline]] bool RedisDialect::dispatch_with_near_cache(Session& session,
                                                               const wire::CommandLookup& lookup,
                                                               std::string_view raw) {
-  if (!near_cache_.is_only_filter(session) || lookup.error != wire::CommandError::kNone ||
+  if (!filters_.near_cache.is_only_filter(session) || lookup.error != wire::CommandError::kNone ||
       relay_.pauses.any() || raw.size() > limits::kReadBytes) {
     return false;
   }
@@ -77,23 +73,19 @@ RedisDialect::RedisDialect(Core& relay)
   const bool is_listed_read =
       is_read && command.arguments.size() > 1 &&
       relay_.pools[session.pool].plan->policies.is_in_near_cache_list(command.arguments[1]);
-  if (is_listed_read && near_cache_.answer(command)) return true;
+  if (is_listed_read && filters_.near_cache.answer(command)) return true;
   const uint32_t slot = session.slots.next();
   if (!forward_at_once(session, command.spec, raw)) return false;
-  if (is_listed_read) near_cache_.on_passed(command);
-  if (!is_read) write_filter_.on_sent(command, slot);
+  if (is_listed_read) filters_.near_cache.on_passed(command);
+  if (!is_read) filters_.write_filter.on_sent(command, slot);
   return true;
 }
 
 [[gnu::always_inline]] inline void RedisDialect::drop_answers(const Session& session) {
-  failed_.end_command(session);
-  scripts_.end_command(session);
-  paused_writes_.end_command(session);
-  learned_.end_command(session);
-  keyed_.end_command(session);
-  tracking_.end_command(session);
-  exec_replies_.end_command(session);
-  last_ids_.end_command(session);
+  shared_.failed.end_command(session);
+  data_.end_command(session);
+  connection_.end_command(session);
+  blocking_.last_ids.end_command(session);
 }
 
 relay::Consumed RedisDialect::step(Session& session, const char* begin, const char* end) {
@@ -163,10 +155,10 @@ DispatchResult RedisDialect::step_held(Session& session) {
 void RedisDialect::refuse_held(Session& session, link::ClientLimit limit) {
   redis::abort_transaction(session);
   drop_answers(session);
-  replies_.send_error(session,
-                      limit == link::ClientLimit::kMaxMemory
-                          ? kNoMemoryForCommand
-                          : "ERR command is larger than max_split, and has to be held or split");
+  shared_.replies.send_error(
+      session, limit == link::ClientLimit::kMaxMemory
+                   ? kNoMemoryForCommand
+                   : "ERR command is larger than max_split, and has to be held or split");
 }
 
 std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {
@@ -176,25 +168,26 @@ std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {
 }
 
 void RedisDialect::next_step(Session& session) {
-  if (session.has_topics_left()) return pubsub_.next_step(session);
-  if (session.blocked->spec != nullptr) return pops_.next(session);
-  if (session.blocked->pops.empty()) return steps_.next(session);
+  if (session.has_topics_left()) return connection_.pubsub.next_step(session);
+  if (session.blocked->spec != nullptr) return blocking_.pops.next(session);
+  if (session.blocked->pops.empty()) return blocking_.steps.next(session);
   quorum_blocking_.try_to_pop(session);
 }
 
 void RedisDialect::forget(Session& session) {
   drop_answers(session);
-  scripts_.forget(session);
-  if (session.subscriber != nullptr) subscriptions_.forget(session);
+  data_.scripts.forget(session);
+  if (session.subscriber != nullptr) shared_.subscriptions.forget(session);
 }
 
 bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
                           std::string_view reply) {
-  if (pending.shape == relay::kLeasedGet) return lease_waits_.take_reply(session, link, reply);
-  if (pending.shape == relay::kPop) return pops_.on_reply(session, reply);
-  if (pending.is_blocking) return unblocker_.replace_reply(session, pending, reply);
+  if (pending.shape == relay::kLeasedGet)
+    return filters_.lease_waits.take_reply(session, link, reply);
+  if (pending.shape == relay::kPop) return blocking_.pops.on_reply(session, reply);
+  if (pending.is_blocking) return blocking_.unblocker.replace_reply(session, pending, reply);
   if (reply.starts_with('*')) return retries_.on_executed(session, link, reply);
-  return scripts_.retry(session, link, pending, reply);
+  return data_.scripts.retry(session, link, pending, reply);
 }
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
@@ -219,13 +212,13 @@ link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::
     return judge_greeting_reply(link.flavor(), reply,
                                 relay_.backends.plan_of(link.backend()).run_id);
   }
-  return quorum_driver_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link,
-                                               reply);
+  return shared_.quorum_driver.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link,
+                                                      reply);
 }
 
 OrWait<Pick> RedisDialect::pick_tracked(Session& session, link::Backend& backend,
                                         link::Link*& link) {
-  return invalidations_.pick(session, backend, link);
+  return shared_.invalidations.pick(session, backend, link);
 }
 
 std::optional<std::string> RedisDialect::first_key_of(std::string_view request) const {
@@ -234,7 +227,7 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   const auto lookup = wire::look_up_command(framed.arguments);
   const auto spec = lookup.error == wire::CommandError::kNone
                         ? *lookup.spec
-                        : learned_.recall(lookup, framed.arguments);
+                        : data_.learned.recall(lookup, framed.arguments);
   if (!spec) return std::nullopt;
   const wire::KeyWalk keys(*spec, framed.arguments);
   if (keys.empty()) return std::nullopt;
@@ -246,7 +239,7 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   const auto lookup = wire::look_up_command(forwarded_.arguments);
   const auto spec = lookup.error == wire::CommandError::kNone
                         ? *lookup.spec
-                        : learned_.recall(lookup, forwarded_.arguments);
+                        : data_.learned.recall(lookup, forwarded_.arguments);
   return spec && is_exempt_from_acks(plan, *spec, forwarded_.arguments);
 }
 
@@ -254,8 +247,9 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
                                                                   const wire::CommandLookup& lookup,
                                                                   std::string_view raw) {
   if (session.has_policies && dispatch_with_near_cache(session, lookup, raw)) return kDone;
-  if (sentinel_.is_needed()) [[unlikely]] {
-    if (const Stop stop = sentinel_.run(session, lookup, request_.arguments)) return *stop;
+  if (connection_.sentinel.is_needed()) [[unlikely]] {
+    if (const Stop stop = connection_.sentinel.run(session, lookup, request_.arguments))
+      return *stop;
   }
   const DispatchResult progress = relay_.tracer.trace(session, raw, [&] {
     return lookup.error == wire::CommandError::kNone
@@ -265,7 +259,7 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   if (!progress.is_done()) return progress;
   drop_answers(session);
   if (session.tracking != nullptr) [[unlikely]]
-    tracking_.end_tracked_command(session, lookup.spec);
+    connection_.tracking.end_tracked_command(session, lookup.spec);
   return kDone;
 }
 

@@ -15,48 +15,27 @@
 #include <string_view>
 
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/own_replies.h"
-#include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/connection/client_commands.h"
-#include "proxy/redis/connection/pubsub.h"
-#include "proxy/redis/connection/quorate_command.h"
-#include "proxy/redis/connection/transactions.h"
-#include "proxy/redis/connection/users.h"
-#include "proxy/redis/data/databases.h"
-#include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/data/learned_commands.h"
-#include "proxy/redis/data/paused_writes.h"
-#include "proxy/redis/data/replica_reads.h"
-#include "proxy/redis/filters/filter.h"
+#include "proxy/redis/parts/connection_families.h"
+#include "proxy/redis/parts/filters.h"
 #include "proxy/redis/quorum/quorum_router.h"
 #include "proxy/redis/router.h"
 
 namespace quorate::redis {
 
-class Dispatcher {
+struct DispatcherDependencies {
+  Core& relay_;
+  SharedParts& shared_;
+  DataFamilies& data_;
+  ConnectionFamilies& connection_;
+  const Filters& filters_;
+  Router& router_;
+  QuorumRouter& quorum_router_;
+};
+
+class Dispatcher : DispatcherDependencies {
  public:
-  Dispatcher(Core& relay, OwnReplies& replies, Databases& databases, Forwarder& forwarder,
-             Users& users, PausedWrites& paused_writes, LearnedCommands& learned,
-             ReplicaReads& replica_reads, PubSub& pubsub, ClientCommands& client,
-             QuorateCommand& quorate, Transactions& transactions, Router& router,
-             QuorumRouter& quorum_router, const FilterChain& listener_filters,
-             const FilterChain& pool_filters)
-      : relay_(relay),
-        replies_(replies),
-        databases_(databases),
-        forwarder_(forwarder),
-        users_(users),
-        paused_writes_(paused_writes),
-        learned_(learned),
-        replica_reads_(replica_reads),
-        pubsub_(pubsub),
-        client_(client),
-        quorate_(quorate),
-        transactions_(transactions),
-        router_(router),
-        quorum_router_(quorum_router),
-        listener_filters_(listener_filters),
-        pool_filters_(pool_filters) {}
+  explicit Dispatcher(const DispatcherDependencies& dependencies)
+      : DispatcherDependencies(dependencies) {}
 
   /// Dispatches a known command with the right arity.
   DispatchResult dispatch(const Command& command);
@@ -82,22 +61,6 @@ class Dispatcher {
   /// `command.raw` may be a script that a filter has put in the place of the command.
   [[gnu::always_inline]] inline DispatchResult route(const Command& command);
 
-  Core& relay_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  Forwarder& forwarder_;
-  Users& users_;
-  PausedWrites& paused_writes_;
-  LearnedCommands& learned_;
-  ReplicaReads& replica_reads_;
-  PubSub& pubsub_;
-  ClientCommands& client_;
-  QuorateCommand& quorate_;
-  Transactions& transactions_;
-  Router& router_;
-  QuorumRouter& quorum_router_;
-  const FilterChain& listener_filters_;
-  const FilterChain& pool_filters_;
   std::string text_;  // scratch buffer
 };
 

@@ -17,16 +17,19 @@
 
 namespace quorate::redis {
 
-class LargeCommands {
+struct LargeCommandsDependencies {
+  Core& relay_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Users& users_;
+  SplitCommands& split_;
+  WriteFilter& write_filter_;
+};
+
+class LargeCommands : LargeCommandsDependencies {
  public:
-  LargeCommands(Core& relay, OwnReplies& replies, Databases& databases, Users& users,
-                SplitCommands& split, WriteFilter& write_filter)
-      : relay_(relay),
-        replies_(replies),
-        databases_(databases),
-        users_(users),
-        split_(split),
-        write_filter_(write_filter) {}
+  explicit LargeCommands(const LargeCommandsDependencies& dependencies)
+      : LargeCommandsDependencies(dependencies) {}
 
   /// `start` is the framed beginning of the command, and `raw` has the bytes of that beginning.
   /// `rest` has the bytes that have arrived behind `raw`.
@@ -55,13 +58,6 @@ class LargeCommands {
                          const wire::Request& start, std::string_view raw);
   /// Directs the command's remaining bytes to `sink`.
   void read_rest(Session& session, const wire::Request& start, Sink sink);
-
-  Core& relay_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  Users& users_;
-  SplitCommands& split_;
-  WriteFilter& write_filter_;
 };
 
 }  // namespace quorate::redis

@@ -25,21 +25,23 @@
 
 namespace quorate::redis {
 
-class Blocking {
+struct BlockingDependencies {
+  Core& relay_;
+  Invalidations& invalidations_;
+  BlockingRounds& rounds_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  WriteMarks& marks_;
+  BlockingSteps& steps_;
+  Unblocker& unblocker_;
+  ShardPops& pops_;
+  LastStreamIds& last_ids_;
+};
+
+class Blocking : BlockingDependencies {
  public:
-  Blocking(Core& relay, Invalidations& invalidations, BlockingRounds& rounds, OwnReplies& replies,
-           Databases& databases, WriteMarks& marks, BlockingSteps& steps, Unblocker& unblocker,
-           ShardPops& pops, LastStreamIds& last_ids)
-      : relay_(relay),
-        invalidations_(invalidations),
-        rounds_(rounds),
-        replies_(replies),
-        databases_(databases),
-        marks_(marks),
-        steps_(steps),
-        unblocker_(unblocker),
-        pops_(pops),
-        last_ids_(last_ids) {}
+  explicit Blocking(const BlockingDependencies& dependencies)
+      : BlockingDependencies(dependencies) {}
 
   /// Starts any blocking command except WAIT and WAITAOF.
   DispatchResult block(const Command& command);
@@ -54,17 +56,6 @@ class Blocking {
   link::Backend& any_to_wait_on(const Session& session);
   DispatchResult block_on_one(const Command& command, link::Backend& backend);
   DispatchResult block_on_several(const Command& command);
-
-  Core& relay_;
-  Invalidations& invalidations_;
-  BlockingRounds& rounds_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  WriteMarks& marks_;
-  BlockingSteps& steps_;
-  Unblocker& unblocker_;
-  ShardPops& pops_;
-  LastStreamIds& last_ids_;
 };
 
 }  // namespace quorate::redis

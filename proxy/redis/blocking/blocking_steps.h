@@ -30,16 +30,19 @@
 
 namespace quorate::redis {
 
-class BlockingSteps {
+struct BlockingStepsDependencies {
+  Core& relay_;
+  KeyWaiters& waiters_;
+  BlockingRounds& rounds_;
+  KeySearch& search_;
+  Forwarder& forwarder_;
+  WriteMarks& marks_;
+};
+
+class BlockingSteps : BlockingStepsDependencies {
  public:
-  BlockingSteps(Core& relay, KeyWaiters& waiters, BlockingRounds& rounds, KeySearch& search,
-                Forwarder& forwarder, WriteMarks& marks)
-      : relay_(relay),
-        waiters_(waiters),
-        rounds_(rounds),
-        search_(search),
-        forwarder_(forwarder),
-        marks_(marks) {}
+  explicit BlockingSteps(const BlockingStepsDependencies& dependencies)
+      : BlockingStepsDependencies(dependencies) {}
 
   /// Sends the next step of session.blocked, or ends the command.
   void next(Session& session);
@@ -68,12 +71,6 @@ class BlockingSteps {
   /// Ends a pop with nil, and WAIT with its count.
   void end_waiting(Session& session);
 
-  Core& relay_;
-  KeyWaiters& waiters_;
-  BlockingRounds& rounds_;
-  KeySearch& search_;
-  Forwarder& forwarder_;
-  WriteMarks& marks_;
   std::string text_;  // scratch buffer
 };
 

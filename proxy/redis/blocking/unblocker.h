@@ -14,8 +14,7 @@ namespace quorate::redis {
 
 class Unblocker final : public QuestionReceiver {
  public:
-  Unblocker(Core& relay, BlockingRounds& rounds)
-      : QuestionReceiver(relay), relay_(relay), rounds_(rounds) {}
+  Unblocker(Core& relay, BlockingRounds& rounds) : QuestionReceiver(relay), rounds_(rounds) {}
 
   /// Ends the session's blocking command as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
   void unblock(Session& session, bool with_error);
@@ -36,7 +35,6 @@ class Unblocker final : public QuestionReceiver {
   void on_no_answer(Session& session, link::Backend& backend,
                     const link::Pending& question) override;
 
-  Core& relay_;
   BlockingRounds& rounds_;
   std::string text_;  // scratch buffer
 };

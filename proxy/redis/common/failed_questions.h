@@ -8,7 +8,7 @@
 
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/per_command.h"
-#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/question_receiver.h"
 
 namespace quorate::redis {
 
@@ -37,6 +37,19 @@ class FailedQuestions {
 
  private:
   PerCommand<Failure> failures_;
+};
+
+/// A QuestionReceiver whose lost questions make their commands fail.
+class FailingQuestionReceiver : public QuestionReceiver {
+ protected:
+  FailingQuestionReceiver(Core& relay, FailedQuestions& failed)
+      : QuestionReceiver(relay), failed_(failed) {}
+
+  void on_no_answer(Session& session, link::Backend& backend, const link::Pending&) override {
+    failed_.on_lost(session, backend);
+  }
+
+  FailedQuestions& failed_;
 };
 
 }  // namespace quorate::redis

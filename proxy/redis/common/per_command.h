@@ -1,6 +1,6 @@
 // PerCommand: a value that a command family keeps for the waiting command of each session, such as
 // a backend's answer. The value must be erased when the command is done or the session ends, so
-// RedisDialect::drop_answers() must call every family that has a PerCommand.
+// RedisDialect::drop_answers() must reach every family that has a PerCommand.
 #pragma once
 
 #include <cstdint>

@@ -92,8 +92,4 @@ void PoolServer::on_answer(Session*, link::Link& link, const link::Pending&,
   relay_.backends.of(link).learn(judge_greeting_reply(link.flavor(), answer), relay_.turn.now());
 }
 
-void PoolServer::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
-  failed_.on_lost(session, backend);
-}
-
 }  // namespace quorate::redis

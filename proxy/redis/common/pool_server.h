@@ -13,15 +13,13 @@
 #include "backends/redis/server_release.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/failed_questions.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
-class PoolServer final : public QuestionReceiver {
+class PoolServer final : public FailingQuestionReceiver {
  public:
-  PoolServer(Core& relay, FailedQuestions& failed)
-      : QuestionReceiver(relay), relay_(relay), failed_(failed) {}
+  PoolServer(Core& relay, FailedQuestions& failed) : FailingQuestionReceiver(relay, failed) {}
 
   /// Returns Wait::kQuestion while the worker makes its first connection to the pool. Returns
   /// nothing if a backend is connected, or if none can be reached.
@@ -43,11 +41,6 @@ class PoolServer final : public QuestionReceiver {
   std::vector<link::Backend*> described(const Session& session) const;
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Backend& backend,
-                    const link::Pending& question) override;
-
-  Core& relay_;
-  FailedQuestions& failed_;
 };
 
 }  // namespace quorate::redis

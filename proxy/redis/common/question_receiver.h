@@ -12,7 +12,7 @@ namespace quorate::redis {
 
 class QuestionReceiver : public Receiver {
  public:
-  explicit QuestionReceiver(Core& relay) : Receiver(relay.receivers), core_(relay) {}
+  explicit QuestionReceiver(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
 
   void on_reply(link::Link& link, link::Pending& question, const link::ReplyPiece& piece) final;
   void on_no_reply(link::Backend& backend, const link::Pending& question, RequestEnd end) final;
@@ -27,6 +27,8 @@ class QuestionReceiver : public Receiver {
   /// Returns false if no backend takes a request now. Sends a question to any backend of the pool.
   bool ask_any_backend(const Session& session, std::string_view bytes);
 
+  Core& relay_;
+
  private:
   /// Takes the answer. `session` is nullptr if the session is gone.
   virtual void on_answer(Session* session, link::Link& link, const link::Pending& question,
@@ -38,8 +40,6 @@ class QuestionReceiver : public Receiver {
                                 const link::Pending& question) {
     on_no_answer(session, backend, question);
   }
-
-  Core& core_;
 };
 
 }  // namespace quorate::redis

@@ -15,17 +15,20 @@
 
 namespace quorate::redis {
 
-class ClientCommands {
+struct ClientCommandsDependencies {
+  Core& relay_;
+  OwnReplies& replies_;
+  PoolServer& server_;
+  Users& users_;
+  ClientModes& modes_;
+  TrackingCommands& tracking_;
+  ClientQuestions& client_questions_;
+};
+
+class ClientCommands : ClientCommandsDependencies {
  public:
-  ClientCommands(Core& relay, OwnReplies& replies, PoolServer& server, Users& users,
-                 ClientModes& modes, TrackingCommands& tracking, ClientQuestions& client_questions)
-      : relay_(relay),
-        replies_(replies),
-        server_(server),
-        users_(users),
-        modes_(modes),
-        tracking_(tracking),
-        client_questions_(client_questions) {}
+  explicit ClientCommands(const ClientCommandsDependencies& dependencies)
+      : ClientCommandsDependencies(dependencies) {}
 
   /// Returns nothing if the call may be judged now. Sets `lookup` to the newer subcommand that the
   /// call names, if the pool's server has it. REQUIRES: the built-in table lacks the subcommand.
@@ -50,13 +53,6 @@ class ClientCommands {
   DispatchResult client_pause(const Command& command);
   DispatchResult client_unblock(const Command& command);
 
-  Core& relay_;
-  OwnReplies& replies_;
-  PoolServer& server_;
-  Users& users_;
-  ClientModes& modes_;
-  TrackingCommands& tracking_;
-  ClientQuestions& client_questions_;
   std::string text_;  // scratch buffer
 };
 

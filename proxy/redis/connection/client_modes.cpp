@@ -59,8 +59,4 @@ void ClientModes::on_answer(Session* session, link::Link&, const link::Pending& 
   session->own_details().confirmed_modes |= question.detail;
 }
 
-void ClientModes::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
-  failed_.on_lost(session, backend);
-}
-
 }  // namespace quorate::redis

@@ -12,19 +12,14 @@
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
-class ClientModes final : public QuestionReceiver {
+class ClientModes final : public FailingQuestionReceiver {
  public:
   ClientModes(Core& relay, FailedQuestions& failed, OwnReplies& replies, PoolServer& server)
-      : QuestionReceiver(relay),
-        relay_(relay),
-        failed_(failed),
-        replies_(replies),
-        server_(server) {}
+      : FailingQuestionReceiver(relay, failed), replies_(replies), server_(server) {}
 
   /// Returns nothing if the command may run: it turns no mode on, or a backend has accepted the
   /// mode. Otherwise the command waits, or is refused.
@@ -35,11 +30,7 @@ class ClientModes final : public QuestionReceiver {
  private:
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Backend& backend,
-                    const link::Pending& question) override;
 
-  Core& relay_;
-  FailedQuestions& failed_;
   OwnReplies& replies_;
   PoolServer& server_;
 };

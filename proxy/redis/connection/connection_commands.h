@@ -14,17 +14,20 @@
 
 namespace quorate::redis {
 
-class ConnectionCommands {
+struct ConnectionCommandsDependencies {
+  Core& relay_;
+  Subscriptions& subscriptions_;
+  Invalidations& invalidations_;
+  Monitors& monitors_;
+  OwnReplies& replies_;
+  PoolServer& server_;
+  Users& users_;
+};
+
+class ConnectionCommands : ConnectionCommandsDependencies {
  public:
-  ConnectionCommands(Core& relay, Subscriptions& subscriptions, Invalidations& invalidations,
-                     Monitors& monitors, OwnReplies& replies, PoolServer& server, Users& users)
-      : relay_(relay),
-        subscriptions_(subscriptions),
-        invalidations_(invalidations),
-        monitors_(monitors),
-        replies_(replies),
-        server_(server),
-        users_(users) {}
+  explicit ConnectionCommands(const ConnectionCommandsDependencies& dependencies)
+      : ConnectionCommandsDependencies(dependencies) {}
 
   DispatchResult auth(const Command& command);
   DispatchResult hello(const Command& command);
@@ -38,13 +41,6 @@ class ConnectionCommands {
   bool switch_flavor(Session& session, link::Flavor flavor);
   DispatchResult send_hello_reply(Session& session);
 
-  Core& relay_;
-  Subscriptions& subscriptions_;
-  Invalidations& invalidations_;
-  Monitors& monitors_;
-  OwnReplies& replies_;
-  PoolServer& server_;
-  Users& users_;
   std::string text_;  // scratch buffer
 };
 

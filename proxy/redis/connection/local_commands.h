@@ -21,22 +21,24 @@
 
 namespace quorate::redis {
 
-class LocalCommands {
+struct LocalCommandsDependencies {
+  Core& relay_;
+  QuorumDriver& quorum_driver_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Forwarder& forwarder_;
+  Users& users_;
+  InfoCommand& info_;
+  PubSub& pubsub_;
+  ClientCommands& client_;
+  ConnectionCommands& connection_;
+  ClusterEmulation& cluster_;
+};
+
+class LocalCommands : LocalCommandsDependencies {
  public:
-  LocalCommands(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies, Databases& databases,
-                Forwarder& forwarder, Users& users, InfoCommand& info, PubSub& pubsub,
-                ClientCommands& client, ConnectionCommands& connection, ClusterEmulation& cluster)
-      : relay_(relay),
-        quorum_driver_(quorum_driver),
-        replies_(replies),
-        databases_(databases),
-        forwarder_(forwarder),
-        users_(users),
-        info_(info),
-        pubsub_(pubsub),
-        client_(client),
-        connection_(connection),
-        cluster_(cluster) {}
+  explicit LocalCommands(const LocalCommandsDependencies& dependencies)
+      : LocalCommandsDependencies(dependencies) {}
 
   /// Returns nothing if the command may run, or be queued for EXEC. Otherwise the command waits, or
   /// is refused.
@@ -51,17 +53,6 @@ class LocalCommands {
   /// because a server that runs a script may accept no new connection.
   std::optional<Use> use_for_ping(const Session& session);
 
-  Core& relay_;
-  QuorumDriver& quorum_driver_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  Forwarder& forwarder_;
-  Users& users_;
-  InfoCommand& info_;
-  PubSub& pubsub_;
-  ClientCommands& client_;
-  ConnectionCommands& connection_;
-  ClusterEmulation& cluster_;
   std::string text_;  // scratch buffer
 };
 

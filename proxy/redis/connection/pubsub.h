@@ -22,16 +22,18 @@
 
 namespace quorate::redis {
 
-class PubSub {
+struct PubSubDependencies {
+  Core& relay_;
+  Feeds& feeds_;
+  Subscriptions& subscriptions_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Forwarder& forwarder_;
+};
+
+class PubSub : PubSubDependencies {
  public:
-  PubSub(Core& relay, Feeds& feeds, Subscriptions& subscriptions, OwnReplies& replies,
-         Databases& databases, Forwarder& forwarder)
-      : relay_(relay),
-        feeds_(feeds),
-        subscriptions_(subscriptions),
-        replies_(replies),
-        databases_(databases),
-        forwarder_(forwarder) {}
+  explicit PubSub(const PubSubDependencies& dependencies) : PubSubDependencies(dependencies) {}
 
   DispatchResult subscribe(const Command& command, session::TopicKind kind);
   DispatchResult unsubscribe(const Command& command, session::TopicKind kind);
@@ -59,12 +61,6 @@ class PubSub {
   /// Sends the reply to UNSUBSCRIBE when the backends have stopped sending the topics' messages.
   DispatchResult finish_unsubscribe(Session& session);
 
-  Core& relay_;
-  Feeds& feeds_;
-  Subscriptions& subscriptions_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  Forwarder& forwarder_;
   PublishCommands quorum_publish_{relay_, replies_};
   std::string text_;  // scratch buffer
 };

@@ -39,24 +39,25 @@
 
 namespace quorate::redis {
 
-class Transactions {
+struct TransactionsDependencies {
+  Core& relay_;
+  Invalidations& invalidations_;
+  ReadTransactions& reads_;
+  OwnReplies& replies_;
+  PoolServer& server_;
+  Forwarder& forwarder_;
+  Scripts& scripts_;
+  PausedWrites& paused_writes_;
+  LocalCommands& local_;
+  ExecReplies& exec_replies_;
+  ScriptGate& gate_;
+  Rerouter& rerouter_;
+};
+
+class Transactions : TransactionsDependencies {
  public:
-  Transactions(Core& relay, Invalidations& invalidations, ReadTransactions& reads,
-               OwnReplies& replies, PoolServer& server, Forwarder& forwarder, Scripts& scripts,
-               PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies,
-               ScriptGate& gate, Rerouter& rerouter)
-      : relay_(relay),
-        invalidations_(invalidations),
-        reads_(reads),
-        replies_(replies),
-        server_(server),
-        forwarder_(forwarder),
-        scripts_(scripts),
-        paused_writes_(paused_writes),
-        local_(local),
-        exec_replies_(exec_replies),
-        gate_(gate),
-        rerouter_(rerouter) {}
+  explicit Transactions(const TransactionsDependencies& dependencies)
+      : TransactionsDependencies(dependencies) {}
 
   /// The Pending::opcode of WATCH, and of a command that a server queues.
   static constexpr uint16_t kWatching = 1;
@@ -130,18 +131,6 @@ class Transactions {
   void drop(Session& session);
   void end(Session& session);
 
-  Core& relay_;
-  Invalidations& invalidations_;
-  ReadTransactions& reads_;
-  OwnReplies& replies_;
-  PoolServer& server_;
-  Forwarder& forwarder_;
-  Scripts& scripts_;
-  PausedWrites& paused_writes_;
-  LocalCommands& local_;
-  ExecReplies& exec_replies_;
-  ScriptGate& gate_;
-  Rerouter& rerouter_;
   std::string text_;  // scratch buffer
 };
 

@@ -121,8 +121,4 @@ void Databases::on_answer(Session* session, link::Link& link, const link::Pendin
   }
 }
 
-void Databases::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
-  failed_.on_lost(session, backend);
-}
-
 }  // namespace quorate::redis

@@ -10,20 +10,15 @@
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidations.h"
 
 namespace quorate::redis {
 
-class Databases final : public QuestionReceiver {
+class Databases final : public FailingQuestionReceiver {
  public:
   Databases(Core& relay, Invalidations& invalidations, FailedQuestions& failed, OwnReplies& replies)
-      : QuestionReceiver(relay),
-        relay_(relay),
-        invalidations_(invalidations),
-        failed_(failed),
-        replies_(replies) {}
+      : FailingQuestionReceiver(relay, failed), invalidations_(invalidations), replies_(replies) {}
 
   DispatchResult select(const Command& command);
   /// Returns nothing if the command may run. Refuses MOVE, SWAPDB and COPY with DB in a pool that
@@ -46,12 +41,8 @@ class Databases final : public QuestionReceiver {
   DispatchResult try_select(Session& session, link::Link& link, uint16_t database);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Backend& backend,
-                    const link::Pending& question) override;
 
-  Core& relay_;
   Invalidations& invalidations_;
-  FailedQuestions& failed_;
   OwnReplies& replies_;
 };
 

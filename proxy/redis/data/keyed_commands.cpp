@@ -91,8 +91,4 @@ void KeyedCommands::on_answer(Session* session, link::Link&, const link::Pending
   keys_[*session] = bulks_of(answer);
 }
 
-void KeyedCommands::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
-  failed_.on_lost(session, backend);
-}
-
 }  // namespace quorate::redis

@@ -9,20 +9,17 @@
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/per_command.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/scripts.h"
 
 namespace quorate::redis {
 
-class KeyedCommands final : public QuestionReceiver {
+class KeyedCommands final : public FailingQuestionReceiver {
  public:
   KeyedCommands(Core& relay, FailedQuestions& failed, OwnReplies& replies, Forwarder& forwarder,
                 Scripts& scripts)
-      : QuestionReceiver(relay),
-        relay_(relay),
-        failed_(failed),
+      : FailingQuestionReceiver(relay, failed),
         replies_(replies),
         forwarder_(forwarder),
         scripts_(scripts) {}
@@ -37,11 +34,7 @@ class KeyedCommands final : public QuestionReceiver {
   DispatchResult send_by_getkeys(const Command& command);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Backend& backend,
-                    const link::Pending& question) override;
 
-  Core& relay_;
-  FailedQuestions& failed_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
   Scripts& scripts_;

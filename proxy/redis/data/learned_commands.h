@@ -27,8 +27,7 @@ namespace quorate::redis {
 
 class LearnedCommands final : public QuestionReceiver {
  public:
-  LearnedCommands(Core& relay, OwnReplies& replies)
-      : QuestionReceiver(relay), relay_(relay), replies_(replies) {}
+  LearnedCommands(Core& relay, OwnReplies& replies) : QuestionReceiver(relay), replies_(replies) {}
 
   /// Returns nothing and sets `spec` if a backend accepts the call. Otherwise the command waits, or
   /// is refused. `listed` is the verdict of the built-in table. `spec` is valid during this
@@ -83,7 +82,6 @@ class LearnedCommands final : public QuestionReceiver {
   void on_no_answer(Session& session, link::Backend& backend,
                     const link::Pending& question) override;
 
-  Core& relay_;
   OwnReplies& replies_;
   std::unordered_map<std::string, std::vector<Learned>> by_name_;
   size_t learned_count_ = 0;  // the entries of by_name_; at most limits::kLearnedCommands

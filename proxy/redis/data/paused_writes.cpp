@@ -69,8 +69,4 @@ void PausedWrites::on_answer(Session* session, link::Link&, const link::Pending&
   function.only_reads = wire::has_function_flag(answer, function.name, "no-writes");
 }
 
-void PausedWrites::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
-  failed_.on_lost(session, backend);
-}
-
 }  // namespace quorate::redis

@@ -8,15 +8,13 @@
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/per_command.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
-class PausedWrites final : public QuestionReceiver {
+class PausedWrites final : public FailingQuestionReceiver {
  public:
-  PausedWrites(Core& relay, FailedQuestions& failed)
-      : QuestionReceiver(relay), relay_(relay), failed_(failed) {}
+  PausedWrites(Core& relay, FailedQuestions& failed) : FailingQuestionReceiver(relay, failed) {}
 
   /// Returns nothing if the command may run. REQUIRES: the pool's writes are paused.
   Stop check(const Command& command);
@@ -37,11 +35,7 @@ class PausedWrites final : public QuestionReceiver {
   Stop check_function(const Command& command);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Backend& backend,
-                    const link::Pending& question) override;
 
-  Core& relay_;
-  FailedQuestions& failed_;
   PerCommand<Function> functions_;
 };
 

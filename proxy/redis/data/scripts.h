@@ -19,7 +19,6 @@
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/per_command.h"
-#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/script_guards.h"
@@ -27,14 +26,12 @@
 
 namespace quorate::redis {
 
-class Scripts final : public QuestionReceiver {
+class Scripts final : public FailingQuestionReceiver {
  public:
   Scripts(Core& relay, ScriptGuards& guards, FailedQuestions& failed, OwnReplies& replies,
           Forwarder& forwarder, ScriptGate& gate)
-      : QuestionReceiver(relay),
-        relay_(relay),
+      : FailingQuestionReceiver(relay, failed),
         guards_(guards),
-        failed_(failed),
         replies_(replies),
         forwarder_(forwarder),
         gate_(gate) {}
@@ -97,9 +94,7 @@ class Scripts final : public QuestionReceiver {
     end_load(session, backend);
   }
 
-  Core& relay_;
   ScriptGuards& guards_;
-  FailedQuestions& failed_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
   ScriptGate& gate_;

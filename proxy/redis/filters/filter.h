@@ -1,6 +1,6 @@
 // Filter: one step in the dispatch of a command. A filter refuses, answers, changes or passes the
 // command. FilterChain keeps a list of filters for each pool, and Dispatcher runs two chains.
-// RedisDialect owns the filters, and gives their order.
+// Filters (parts/filters.h) owns the filters, and gives their order.
 //
 // The fast path of RedisDialect passes no filter. It takes a small command with one key that does
 // not begin with '~'. A filter that must see such commands needs Session::restricted.

@@ -30,17 +30,19 @@
 
 namespace quorate::redis {
 
-class PrefixRouter final : public Filter {
+struct PrefixRouterDependencies {
+  Core& relay_;
+  Invalidations& invalidations_;
+  OwnReplies& replies_;
+  PausedWrites& paused_writes_;
+  CrossPoolCommands& commands_;
+  CrossPoolListings& listings_;
+};
+
+class PrefixRouter final : public Filter, PrefixRouterDependencies {
  public:
-  PrefixRouter(Core& relay, Invalidations& invalidations, OwnReplies& replies,
-               PausedWrites& paused_writes, CrossPoolCommands& commands,
-               CrossPoolListings& listings)
-      : relay_(relay),
-        invalidations_(invalidations),
-        replies_(replies),
-        paused_writes_(paused_writes),
-        commands_(commands),
-        listings_(listings) {}
+  explicit PrefixRouter(const PrefixRouterDependencies& dependencies)
+      : PrefixRouterDependencies(dependencies) {}
 
   bool is_needed(const PoolPlan& pool) const override { return pool.routes_keys; }
   DispatchResult run(const Command& command, const Next& next) override;
@@ -59,12 +61,6 @@ class PrefixRouter final : public Filter {
   void note_sent_elsewhere(const Command& command);
   const PoolPlan& plan_of(cluster::PoolId pool) const { return *relay_.pools[pool].plan; }
 
-  Core& relay_;
-  Invalidations& invalidations_;
-  OwnReplies& replies_;
-  PausedWrites& paused_writes_;
-  CrossPoolCommands& commands_;
-  CrossPoolListings& listings_;
   uint32_t slot_ = 0;  // the reply slot of the command that is being dispatched
 };
 

@@ -25,16 +25,18 @@
 
 namespace quorate::redis {
 
-class ScriptKeyFilter final : public Filter, public Receiver {
+struct ScriptKeyFilterDependencies {
+  Core& relay_;
+  ScriptGuards& guards_;
+  ScriptCalls& calls_;
+  OwnReplies& replies_;
+  Scripts& scripts_;
+};
+
+class ScriptKeyFilter final : public Filter, public Receiver, ScriptKeyFilterDependencies {
  public:
-  ScriptKeyFilter(Core& relay, ScriptGuards& guards, ScriptCalls& calls, OwnReplies& replies,
-                  Scripts& scripts)
-      : Receiver(relay.receivers),
-        relay_(relay),
-        guards_(guards),
-        calls_(calls),
-        replies_(replies),
-        scripts_(scripts) {}
+  explicit ScriptKeyFilter(const ScriptKeyFilterDependencies& dependencies)
+      : Receiver(dependencies.relay_.receivers), ScriptKeyFilterDependencies(dependencies) {}
 
   bool is_needed(const PoolPlan& pool) const override {
     return pool.guards_placement() || pool.routes_keys;
@@ -71,11 +73,6 @@ class ScriptKeyFilter final : public Filter, public Receiver {
   DispatchResult send(const Command& command, std::string_view script,
                       std::optional<std::string_view> key, const Next& next);
 
-  Core& relay_;
-  ScriptGuards& guards_;
-  ScriptCalls& calls_;
-  OwnReplies& replies_;
-  Scripts& scripts_;
   std::unordered_map<uint64_t, Script> known_;  // by a hash of the call's form; kMaxKnownForms
   std::string key_;                             // scratch buffers
   std::string frame_;

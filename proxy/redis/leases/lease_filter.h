@@ -25,16 +25,18 @@ bool is_lock_command(Arguments arguments);
 std::optional<std::string> refusal_of_lock(const Core& relay, const Session& session,
                                            Arguments arguments);
 
-class LeaseFilter final : public Filter {
+struct LeaseFilterDependencies {
+  Core& relay_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  CrossPoolCommands& splitter_;
+  const LeaseWaits& waits_;
+};
+
+class LeaseFilter final : public Filter, LeaseFilterDependencies {
  public:
-  LeaseFilter(Core& relay, OwnReplies& replies, Databases& databases, CrossPoolCommands& splitter,
-              const LeaseWaits& waits)
-      : relay_(relay),
-        replies_(replies),
-        databases_(databases),
-        splitter_(splitter),
-        waits_(waits),
-        fill_counter_(relay) {}
+  explicit LeaseFilter(const LeaseFilterDependencies& dependencies)
+      : LeaseFilterDependencies(dependencies) {}
 
   bool is_needed(const PoolPlan& pool) const override { return pool.has_leases(); }
   DispatchResult run(const Command& command, const Next& next) override;
@@ -46,12 +48,7 @@ class LeaseFilter final : public Filter {
   DispatchResult send(const Command& command, LeaseClass kind, const wire::KeyWalk& keys);
   DispatchResult forward(const Command& command, LeaseClass kind, link::Backend& backend);
 
-  Core& relay_;
-  OwnReplies& replies_;
-  Databases& databases_;
-  CrossPoolCommands& splitter_;
-  const LeaseWaits& waits_;
-  FillCounter fill_counter_;
+  FillCounter fill_counter_{relay_};
   std::string call_;
 };
 

@@ -43,11 +43,7 @@ class Invalidations final : public QuestionReceiver {
 
   Invalidations(Core& relay, InvalidationQueue& queue, TrackedKeys& tracked,
                 ReplicaBroadcasts& broadcasts)
-      : QuestionReceiver(relay),
-        relay_(relay),
-        queue_(queue),
-        tracked_(tracked),
-        broadcasts_(broadcasts) {}
+      : QuestionReceiver(relay), queue_(queue), tracked_(tracked), broadcasts_(broadcasts) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -114,7 +110,6 @@ class Invalidations final : public QuestionReceiver {
 
   std::optional<uint32_t> slot_behind(const Source& source) const;
 
-  Core& relay_;
   InvalidationQueue& queue_;
   TrackedKeys& tracked_;
   ReplicaBroadcasts& broadcasts_;

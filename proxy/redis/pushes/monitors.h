@@ -21,7 +21,7 @@ namespace quorate::redis {
 
 class Monitors final : public QuestionReceiver {
  public:
-  explicit Monitors(Core& relay) : QuestionReceiver(relay), relay_(relay) {}
+  explicit Monitors(Core& relay) : QuestionReceiver(relay) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -53,7 +53,6 @@ class Monitors final : public QuestionReceiver {
   static Feed* feed_of(Session& session, const link::Backend& backend);
   Wait listen_to_all(Session& session);
 
-  Core& relay_;
   std::vector<base::SlabId> sessions_;
   std::string refusal_;
 };

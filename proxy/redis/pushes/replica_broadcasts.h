@@ -22,7 +22,7 @@ namespace quorate::redis {
 class ReplicaBroadcasts final : public QuestionReceiver {
  public:
   ReplicaBroadcasts(Core& relay, InvalidationQueue& queue)
-      : QuestionReceiver(relay), relay_(relay), queue_(queue) {}
+      : QuestionReceiver(relay), queue_(queue) {}
 
   /// Returns the prefix that the servers watch for a client's prefix.
   static std::string servers_prefix(std::string_view prefix);
@@ -41,7 +41,6 @@ class ReplicaBroadcasts final : public QuestionReceiver {
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
 
-  Core& relay_;
   InvalidationQueue& queue_;
 };
 
