@@ -1,30 +1,13 @@
 #include "backends/memcached/handshake.h"
 
-#include <array>
 #include <string>
 
+#include "backends/memcached/own_requests.h"
 #include "backends/wire/memcached/memcached_binary.h"
 
 namespace quorate::memcached {
 
-namespace {
-
 using wire::BinaryOpcode;
-
-/// Appends a request without extras: header, key, value.
-void append_request(std::string& out, BinaryOpcode opcode, std::string_view key,
-                    std::string_view value) {
-  std::array<char, wire::kBinaryHeaderBytes> header{};
-  const size_t body = key.size() + value.size();
-  header[0] = static_cast<char>(wire::kBinaryRequestMagic);
-  header[1] = static_cast<char>(opcode);
-  header[2] = static_cast<char>(key.size() >> 8);
-  header[3] = static_cast<char>(key.size());
-  for (size_t i = 0; i < 4; ++i) header[8 + i] = static_cast<char>(body >> (24 - 8 * i));
-  out.append(header.data(), header.size()).append(key).append(value);
-}
-
-}  // namespace
 
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials) {
   link::Greeting result;
@@ -33,7 +16,7 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
     std::string secret;
     if (binary) {
       secret.append(1, '\0').append(credentials.user).append(1, '\0').append(credentials.password);
-      append_request(result.bytes, BinaryOpcode::kSaslAuth, "PLAIN", secret);
+      append_packet(result.bytes, BinaryOpcode::kSaslAuth, {}, "PLAIN", secret);
     } else {
       secret.append(credentials.user).append(" ").append(credentials.password);
       // A server without authentication stores this as an item, so the item is sent as expired.
@@ -43,7 +26,7 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
     ++result.replies;
   }
   if (binary) {
-    append_request(result.bytes, BinaryOpcode::kVersion, {}, {});
+    append_packet(result.bytes, BinaryOpcode::kVersion);
   } else {
     result.bytes.append("version\r\n");
   }

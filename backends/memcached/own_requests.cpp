@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "backends/wire/memcached/memcached_binary.h"
 #include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
@@ -23,16 +22,6 @@ std::string big_endian(uint32_t number) {
   std::string bytes;
   for (int shift = 24; shift >= 0; shift -= 8) bytes += static_cast<char>(number >> shift);
   return bytes;
-}
-
-void append_packet(std::string& out, wire::BinaryOpcode opcode, std::string_view extras = {},
-                   std::string_view key = {}, std::string_view value = {}) {
-  out += static_cast<char>(wire::kBinaryRequestMagic);
-  out += static_cast<char>(opcode);
-  out += big_endian(static_cast<uint32_t>(key.size() << 16 | extras.size() << 8));
-  out.append(2, '\0');
-  out += big_endian(static_cast<uint32_t>(extras.size() + key.size() + value.size()));
-  out.append(12, '\0').append(extras).append(key).append(value);
 }
 
 struct Packet {
@@ -57,6 +46,16 @@ std::optional<Packet> take_packet(std::string_view& reply) {
 }
 
 }  // namespace
+
+void append_packet(std::string& out, wire::BinaryOpcode opcode, std::string_view extras,
+                   std::string_view key, std::string_view value) {
+  out += static_cast<char>(wire::kBinaryRequestMagic);
+  out += static_cast<char>(opcode);
+  out += big_endian(static_cast<uint32_t>(key.size() << 16 | extras.size() << 8));
+  out.append(2, '\0');
+  out += big_endian(static_cast<uint32_t>(extras.size() + key.size() + value.size()));
+  out.append(12, '\0').append(extras).append(key).append(value);
+}
 
 bool is_plain_key(std::string_view key) {
   return key.find_first_of(std::string_view(" \r\n\0", 4)) == std::string_view::npos;

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "backends/link/reply_framer.h"
+#include "backends/wire/memcached/memcached_binary.h"
 
 namespace quorate::memcached {
 
@@ -36,6 +37,10 @@ inline constexpr std::string_view kFenceItemPrefix = "~q:fence:";
 bool is_plain_key(std::string_view key);
 /// Returns false for a key of the binary protocol that is too long in base64.
 bool has_meta_form(std::string_view key);
+
+/// Appends a request of the binary protocol.
+void append_packet(std::string& out, wire::BinaryOpcode opcode, std::string_view extras = {},
+                   std::string_view key = {}, std::string_view value = {});
 
 // --- in every command set ---
 

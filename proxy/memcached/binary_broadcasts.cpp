@@ -64,11 +64,9 @@ DispatchResult BinaryBroadcasts::send(Session& session, const wire::BinaryReques
   Broadcast broadcast(relay_);
   const bool is_write = !only_reads(request.loud);
   const auto pick = broadcast.pick(session, is_write);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, request, broadcast.first());
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable)
+    return replies_.refuse(session, request, broadcast.first());
   relay::Join& join = broadcast.open(session, kind, is_write, false);
   join.opcode = static_cast<uint16_t>(request.opcode);
   join.opaque = request.opaque;

@@ -2,24 +2,14 @@
 
 #include <algorithm>
 #include <memory>
-#include <utility>
 
-#include "consensus/base/release.h"
 #include "proxy/memcached/binary_request.h"
 #include "proxy/relay/clients/command_audit.h"
 
 namespace quorate::memcached {
 
-using session::LargeInput;
 using wire::BinaryOpcode;
 using wire::BinaryStatusCode;
-
-template <class Send>
-DispatchResult BinaryDialect::check_deletes(Session& session, Send send) {
-  return deletes_.run(
-      session, {&request_.key, 1}, access_of(request_), send,
-      [&](const link::Backend& backend) { return replies_.refuse(session, request_, backend); });
-}
 
 // --- framing ---
 
@@ -65,13 +55,8 @@ DispatchResult BinaryDialect::begin_large(Session& session, const char* frame) {
     session.closing = true;
     return kDone;
   }
-  if (names_item(request_) && relay_.values.find(session, request_.key))
-    return begin_listed(session, frame);
-  if (codec_.delays_upload(session)) return session::Wait::kAnswered;
-  const DispatchResult progress = check_deletes(session, [&] { return begin_upload(session); });
-  if (progress.is_done() && session.large == nullptr)  // the request was refused
-    session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
-  return progress;
+  return begin_value(session, frame, value,
+                     names_item(request_) && relay_.values.find(session, request_.key));
 }
 
 DispatchResult BinaryDialect::begin_upload(Session& session) {
@@ -80,11 +65,8 @@ DispatchResult BinaryDialect::begin_upload(Session& session) {
   link::Link* link = nullptr;
   const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));
   const auto pick = relay_.links.pick(session, backend, use, link);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, request_, backend);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kLink);
   text_.clear();
   wire::append_loud(request_, text_);
@@ -93,44 +75,9 @@ DispatchResult BinaryDialect::begin_upload(Session& session) {
   return kDone;
 }
 
-DispatchResult BinaryDialect::begin_listed(Session& session, const char* frame) {
-  const session::CountedBytes value{request_.value_size};
-  const auto exceeded =
-      relay_.values.limit_for(session, request_.size + static_cast<size_t>(request_.value_size));
-  if (!exceeded) {
-    CodecFilter::collect(session, value, {frame, request_.size});
-    return kDone;
-  }
-  const DispatchResult progress = filter(session, frame, exceeded);
-  if (progress.is_done())
-    session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
-  return progress;
-}
-
-DispatchResult BinaryDialect::step_held(Session& session) {
-  auto large = std::move(session.large);
-  frame_again(large->held);
-  request_.size = large->held.size();
-  const DispatchResult progress = filter(session, large->held.data());
-  if (text_.capacity() > limits::kMiB) base::release(text_);
-  if (!progress.is_done()) session.large = std::move(large);
-  return progress;
-}
-
-void BinaryDialect::refuse_held(Session& session, link::ClientLimit limit) {
-  frame_again(session.large->held);
-  if (!filter(session, session.large->held.data(), limit).is_done()) codec_.answer_refusal();
-}
-
 void BinaryDialect::frame_again(std::string_view request) {
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_binary_request(request.data(), request.data() + request.size(), limits, request_);
-}
-
-void BinaryDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!replicas_.wants(false)) return;
-  frame_again(request);
-  replicas_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char* begin,
@@ -150,11 +97,6 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
   return codec_.run(session, request_, frame, exceeded, [&](const char* changed) {
     return check_deletes(session, [&] { return dispatch(session, changed); });
   });
-}
-
-DispatchResult BinaryDialect::dispatch_slow_path(Session& session, const char* frame) {
-  if (codec_.is_needed(session)) return filter(session, frame);
-  return check_deletes(session, [&] { return dispatch(session, frame); });
 }
 
 [[gnu::always_inline]] inline DispatchResult BinaryDialect::dispatch(Session& session,
@@ -189,11 +131,8 @@ DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, c
   const auto use =
       request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, request_, backend);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   const std::string_view bytes = forwarded_form(frame);
   const relay::SyncScope checked(relay_.sync_markers, *link, has_odd_topic(request_));
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());

@@ -11,19 +11,15 @@
 
 #include "proxy/memcached/binary_broadcasts.h"
 #include "proxy/memcached/binary_replies.h"
-#include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/common_dialect.h"
-#include "proxy/memcached/deletes/delete_filter.h"
 #include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
-#include "proxy/memcached/shards/cache_replicas.h"
 
 namespace quorate::memcached {
 
-class BinaryDialect final : public CommonDialect {
+class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequest> {
  public:
-  BinaryDialect(relay::Core& relay, CacheReplicas& replicas, DeleteFilter& deletes)
-      : CommonDialect(relay), relay_(relay), replicas_(replicas), deletes_(deletes) {}
+  using CommonDialect::CommonDialect;
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t) const override {
@@ -33,15 +29,18 @@ class BinaryDialect final : public CommonDialect {
     return text_of_packet(start);
   }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  DispatchResult step_held(Session& session) override;
-  void on_gathered(link::Link& link, std::string_view request) override;
-  void refuse_held(Session& session, link::ClientLimit limit) override;
+  DispatchResult step_held(Session& session) override { return dispatch_value(session, {}); }
+  void refuse_held(Session& session, link::ClientLimit limit) override {
+    refuse_value(session, limit);
+  }
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   relay::RequestEnd end) override;
   void render_join(const Session& session, const relay::Join& join, base::ByteChain& out) override;
 
  private:
+  friend CommonDialect;
+
   /// The shape of every request: Pending::opcode and detail hold the client's opcode and opaque.
   static constexpr uint8_t kReopcode = relay::kOwnShapes;
 
@@ -50,22 +49,15 @@ class BinaryDialect final : public CommonDialect {
   DispatchResult begin_large(Session& session, const char* frame);
   /// Begins to stream a large value to its server.
   DispatchResult begin_upload(Session& session);
-  /// Collects the large value of a listed key, or refuses it.
-  DispatchResult begin_listed(Session& session, const char* frame);
   /// Frames a request that was accepted before, up to its value.
   void frame_again(std::string_view request);
   /// Dispatches through the codec. `exceeded` is the limit that the value was dropped for.
   DispatchResult filter(Session& session, const char* frame,
                         std::optional<link::ClientLimit> exceeded = {});
-  /// Calls `send` through the DeleteFilter.
-  template <class Send>
-  DispatchResult check_deletes(Session& session, Send send);
-  /// Returns true if the codec or the DeleteFilter must see the session's requests.
-  [[gnu::always_inline]] bool needs_filters(const Session& session) const {
-    return (session.routes_keys || session.has_policies) &&
-           (deletes_.is_used() || codec_.is_needed(session));
+  std::span<const std::string_view> keys() const { return {&request_.key, 1}; }
+  DispatchResult refuse(Session& session, const link::Backend& backend) {
+    return replies_.refuse(session, request_, backend);
   }
-  DispatchResult dispatch_slow_path(Session& session, const char* frame);
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   DispatchResult to_all(Session& session, const char* frame);
@@ -73,16 +65,10 @@ class BinaryDialect final : public CommonDialect {
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;
 
-  relay::Core& relay_;
-  CacheReplicas& replicas_;
-  DeleteFilter& deletes_;
-  wire::BinaryRequest request_;  // the request being dispatched
-  std::string text_;
   uint32_t last_opaque_ = 0;
   BinaryReplies replies_{relay_};
   SaslLogins logins_{relay_, replies_};
   BinaryBroadcasts broadcasts_{relay_, replies_, replicas_};
-  CodecFilter codec_{relay_};
 };
 
 }  // namespace quorate::memcached

@@ -36,11 +36,8 @@ DispatchResult MetaCommands::send(Session& session, const wire::TextRequest& req
   link::Link* link = nullptr;
   const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, backend, false);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return replies_.refuse(session, backend, false);
   if (request.has_foreign_flag) link->sync.ran_unknown = true;
   relay::RequestTraits checked = traits_of(request);
   const char flag = flag_to_add(request);

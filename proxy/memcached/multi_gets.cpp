@@ -53,11 +53,9 @@ DispatchResult MultiGets::send(Session& session, std::string_view head,
     part.line.append("\r\n");
     const auto use = part_count_ == 1 ? relay::Use::kAny : relay::Use::kShared;
     const auto pick = relay_.links.pick(session, *part.backend, use, part.link);
-    switch (pick.result) {
-      case relay::Pick::kWait: return pick.wait;
-      case relay::Pick::kUnavailable: return replies_.refuse(session, *part.backend, false);
-      case relay::Pick::kLink: break;
-    }
+    if (pick.result == relay::Pick::kWait) return pick.wait;
+    if (pick.result == relay::Pick::kUnavailable)
+      return replies_.refuse(session, *part.backend, false);
   }
   if (part_count_ == 1) {
     relay_.requests.forward(session, *parts_[0].link, parts_[0].line.data(), parts_[0].line.size(),

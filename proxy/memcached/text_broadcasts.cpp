@@ -83,12 +83,9 @@ DispatchResult TextBroadcasts::send(Session& session, const wire::TextRequest& r
   const relay::JoinKind kind = adds_up ? relay::JoinKind::kTextStats : relay::JoinKind::kTextFirst;
   Broadcast broadcast(relay_);
   const auto pick = broadcast.pick(session, may_write(request));
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable:
-      return replies_.refuse(session, broadcast.first(), request.noreply);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable)
+    return replies_.refuse(session, broadcast.first(), request.noreply);
   relay::Join& join = broadcast.open(session, kind, may_write(request), request.noreply);
   if (!request.words.empty()) join.memory.keys = request.words[0];
   broadcast.send(session, join, forwarded_form(request, frame, text_), is_checked);

@@ -15,16 +15,7 @@
 
 namespace quorate::memcached {
 
-using session::LargeInput;
 using wire::TextVerb;
-
-template <class Send>
-DispatchResult TextDialect::check_deletes(Session& session, Send send) {
-  return deletes_.run(session, request_.keys, access_of(request_), send,
-                      [&](const link::Backend& backend) {
-                        return replies_.refuse(session, backend, request_.noreply);
-                      });
-}
 
 // --- framing ---
 
@@ -122,11 +113,11 @@ DispatchResult TextDialect::begin_large(Session& session, const char* frame) {
     session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
     return replies_.finish(session, "ERROR");
   }
-  if (relay_.values.find(session, request_.key())) return begin_listed(session, frame);
-  if (codec_.delays_upload(session)) return session::Wait::kAnswered;
-  const DispatchResult progress = check_deletes(session, [&] { return begin_upload(session); });
-  if (progress.is_done() && session.large == nullptr)  // the request was refused
-    session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
+  const bool is_listed = static_cast<bool>(relay_.values.find(session, request_.key()));
+  const DispatchResult progress = begin_value(session, frame, scanner, is_listed);
+  if (is_listed && request_.noreply && session.large != nullptr &&
+      session.large->sink == LargeInput::Sink::kHold)
+    session.large->request.shape = relay::kSilent;
   return progress;
 }
 
@@ -138,11 +129,8 @@ DispatchResult TextDialect::begin_upload(Session& session) {
                        ? relay::Use::kLarge
                        : relay::use_for_large(static_cast<size_t>(request_.value_size));
   const auto pick = relay_.links.pick(session, backend, use, link);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, backend, request_.noreply);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kLink);
   text_.clear();
   wire::append_canonical(request_, text_);
@@ -151,30 +139,9 @@ DispatchResult TextDialect::begin_upload(Session& session) {
   return kDone;
 }
 
-DispatchResult TextDialect::begin_listed(Session& session, const char* frame) {
-  const wire::TextDataScanner scanner(request_.value_size);
-  const auto exceeded =
-      relay_.values.limit_for(session, request_.size + static_cast<size_t>(request_.value_size));
-  if (!exceeded) {
-    CodecFilter::collect(session, scanner, {frame, request_.size});
-    if (request_.noreply) session.large->request.shape = relay::kSilent;
-    return kDone;
-  }
-  const DispatchResult progress = filter(session, frame, exceeded);
-  if (progress.is_done())
-    session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
-  return progress;
-}
-
 void TextDialect::frame_again(std::string_view request) {
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_text_request(request.data(), request.data() + request.size(), limits, request_);
-}
-
-void TextDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!replicas_.wants(false)) return;
-  frame_again(request);
-  replicas_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* begin,
@@ -216,16 +183,8 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
 }
 
 DispatchResult TextDialect::step_held(Session& session) {
-  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner)) {
-    auto large = std::move(session.large);
-    frame_again(large->held.append("\r\n"));
-    request_.size = large->held.size();
-    const DispatchResult progress = filter(session, large->held.data());
-    if (text_.capacity() > limits::kMiB) base::release(text_);
-    large->held.resize(large->held.size() - 2);
-    if (!progress.is_done()) session.large = std::move(large);
-    return progress;
-  }
+  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner))
+    return dispatch_value(session, "\r\n");
   keys_.clear();
   keys_.reserve(session.large->key_sizes.size());
   const char* key = session.large->held.data();
@@ -248,11 +207,8 @@ DispatchResult TextDialect::step_held(Session& session) {
 }
 
 void TextDialect::refuse_held(Session& session, link::ClientLimit limit) {
-  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner)) {
-    frame_again(session.large->held);
-    if (!filter(session, session.large->held.data(), limit).is_done()) codec_.answer_refusal();
-    return;
-  }
+  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner))
+    return refuse_value(session, limit);
   replies_.send(
       session,
       limit == link::ClientLimit::kMaxMemory
@@ -278,11 +234,6 @@ DispatchResult TextDialect::filter(Session& session, const char* frame,
       return is_large ? to_owner(session, changed) : dispatch(session, changed);
     });
   });
-}
-
-DispatchResult TextDialect::dispatch_slow_path(Session& session, const char* frame) {
-  if (codec_.is_needed(session)) return filter(session, frame);
-  return check_deletes(session, [&] { return dispatch(session, frame); });
 }
 
 [[gnu::always_inline]] inline DispatchResult TextDialect::dispatch(Session& session,
@@ -351,11 +302,8 @@ DispatchResult TextDialect::to_one(Session& session, link::Backend& backend, con
   const auto use =
       request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);
-  switch (pick.result) {
-    case relay::Pick::kWait: return pick.wait;
-    case relay::Pick::kUnavailable: return replies_.refuse(session, backend, request_.noreply);
-    case relay::Pick::kLink: break;
-  }
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   const std::string_view bytes = forwarded_form(request_, frame, text_);
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits_of(request_));
   if (replicas_.wants(request_.verb <= TextVerb::kGets)) [[unlikely]]
