@@ -366,9 +366,7 @@ base::Result<std::shared_ptr<const AclUsers>, std::string> parse_acl_users(std::
   read->text = text;
   size_t number = 0;
   while (!text.empty()) {
-    const size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    std::string_view line = base::cut_at(text, '\n');
     ++number;
     const auto wrong = [number](const std::string& what) {
       return base::Failure{"line " + std::to_string(number) + ": " + what};

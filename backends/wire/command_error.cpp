@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/text.h"
 
 namespace quorate::wire {
 namespace {
@@ -15,8 +16,6 @@ void append_echo(std::string& out, std::string_view text, size_t longest) {
   text = text.substr(0, std::min(longest, text.find('\0')));
   for (const char c : text) out += c == '\r' || c == '\n' ? ' ' : c;
 }
-
-char ascii_upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c & ~0x20) : c; }
 
 }  // namespace
 
@@ -42,7 +41,7 @@ void append_unknown_subcommand(std::string& out, std::span<const std::string_vie
   out += "-ERR unknown subcommand '";
   append_echo(out, args[1], kLongestEcho);
   out += "'. Try ";
-  std::ranges::transform(args[0], std::back_inserter(out), ascii_upper);
+  std::ranges::transform(args[0], std::back_inserter(out), base::ascii_upper);
   out += " HELP.\r\n";
 }
 

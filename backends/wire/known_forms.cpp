@@ -10,15 +10,6 @@ namespace quorate::wire {
 
 namespace {
 
-std::vector<std::string_view> listed_words(std::string_view list) {
-  std::vector<std::string_view> words;
-  while (!list.empty()) {
-    words.push_back(list.substr(0, list.find(' ')));
-    list.remove_prefix(std::min(list.size(), words.back().size() + 1));
-  }
-  return words;
-}
-
 struct KnownOption {
   std::string_view word;
   char operands;  // a digit, 'k', '*' or '~'; see the column "forms" of command_traits.inc
@@ -35,7 +26,8 @@ const auto kKnownOptions = [] {
   for (size_t command = 0; command < table.size(); ++command) {
     const char* options = kCommandTraits[command].forms.options;
     if (options == nullptr) continue;
-    for (const std::string_view text : listed_words(options)) {
+    for (std::string_view rest = options; !rest.empty();) {
+      const std::string_view text = base::cut_at(rest, ' ');
       const std::string_view word = text.substr(0, text.find(':'));
       table[command].push_back({word, word == text ? '0' : text.back()});
     }

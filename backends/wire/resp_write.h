@@ -50,6 +50,22 @@ inline void append_map(std::string& out, size_t count, bool resp3) {
   }
 }
 inline void append_null(std::string& out, bool resp3) { out.append(resp3 ? "_\r\n" : "$-1\r\n"); }
+inline std::string_view null_array(bool resp3) { return resp3 ? "_\r\n" : "*-1\r\n"; }
+
+/// Appends one pair of a map.
+inline void append_pair(std::string& out, std::string_view name, std::string_view value) {
+  append_bulk(out, name);
+  append_bulk(out, value);
+}
+void append_pair(std::string& out, std::string_view name, std::integral auto value) {
+  append_bulk(out, name);
+  append_integer(out, static_cast<int64_t>(value));
+}
+/// Appends a container of strings as an array of bulks.
+void append_bulks(std::string& out, const auto& strings) {
+  append_array(out, strings.size());
+  for (const std::string_view one : strings) append_bulk(out, one);
+}
 
 /// Appends text for humans: a verbatim string in RESP3, a bulk in RESP2.
 inline void append_verbatim(std::string& out, std::string_view text, bool resp3) {
@@ -60,11 +76,16 @@ inline void append_verbatim(std::string& out, std::string_view text, bool resp3)
 
 /// Appends a command as an array of bulks.
 inline void append_command(std::string& out, std::span<const std::string_view> arguments) {
-  append_array(out, arguments.size());
-  for (const std::string_view argument : arguments) append_bulk(out, argument);
+  append_bulks(out, arguments);
 }
 inline void append_command(std::string& out, std::initializer_list<std::string_view> arguments) {
   append_command(out, std::span(arguments.begin(), arguments.size()));
+}
+/// Returns a command as an array of bulks.
+inline std::string encode_command(std::initializer_list<std::string_view> arguments) {
+  std::string out;
+  append_command(out, arguments);
+  return out;
 }
 
 }  // namespace quorate::wire

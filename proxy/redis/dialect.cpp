@@ -224,10 +224,7 @@ OrWait<Pick> RedisDialect::pick_tracked(Session& session, link::Backend& backend
 std::optional<std::string> RedisDialect::first_key_of(std::string_view request) const {
   wire::Request framed;
   if (!frame_again(request, framed)) return std::nullopt;
-  const auto lookup = wire::look_up_command(framed.arguments);
-  const auto spec = lookup.error == wire::CommandError::kNone
-                        ? *lookup.spec
-                        : data_.learned.recall(lookup, framed.arguments);
+  const auto spec = data_.learned.recall(framed.arguments);
   if (!spec) return std::nullopt;
   const wire::KeyWalk keys(*spec, framed.arguments);
   if (keys.empty()) return std::nullopt;
@@ -236,10 +233,7 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
 
 bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_view request) {
   if (!frame_again(request, forwarded_)) return false;
-  const auto lookup = wire::look_up_command(forwarded_.arguments);
-  const auto spec = lookup.error == wire::CommandError::kNone
-                        ? *lookup.spec
-                        : data_.learned.recall(lookup, forwarded_.arguments);
+  const auto spec = data_.learned.recall(forwarded_.arguments);
   return spec && is_exempt_from_acks(plan, *spec, forwarded_.arguments);
 }
 

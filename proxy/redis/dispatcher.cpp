@@ -1,6 +1,7 @@
 #include "proxy/redis/dispatcher.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/command_class.h"
@@ -9,19 +10,92 @@
 #include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/audited_commands.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/byzantine/served_commands.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/drill/canary_commands.h"
 #include "proxy/redis/leases/lease_filter.h"
 #include "proxy/redis/prefixes/target_pools.h"
+#include "proxy/relay/clients/command_audit.h"
 
 namespace quorate::redis {
 
 using wire::CommandFlag;
 using wire::CommandSpec;
 using wire::RedisCommand;
+
+namespace {
+
+/// Returns true for the commands that go into the audit log.
+bool concerns_audit(wire::RedisCommand id) {
+  using enum wire::RedisCommand;
+  return id == kFlushall || id == kFlushdb || id == kSwapdb || id == kConfigSet || id == kExec;
+}
+
+std::string_view audited_name(wire::RedisCommand id) {
+  using enum wire::RedisCommand;
+  return id == kFlushall  ? "FLUSHALL"
+         : id == kFlushdb ? "FLUSHDB"
+         : id == kSwapdb  ? "SWAPDB"
+                          : "CONFIG SET";
+}
+
+/// Returns the names of the settings of CONFIG SET. Their values may be passwords.
+std::string names_of_settings(Arguments arguments) {
+  constexpr size_t kLongestName = 48;
+  std::string names;
+  // If a word is missing, a value may stand in the place of a name.
+  if (arguments.size() % 2 != 0) return names;
+  for (size_t i = 2; i < arguments.size(); i += 2) {
+    const std::string name = base::lower(arguments[i].substr(0, kLongestName));
+    const bool is_name = name.find_first_not_of("abcdefghijklmnopqrstuvwxyz-_.") == name.npos;
+    if (!relay::add_details(names, is_name ? name : "?")) break;
+  }
+  return names;
+}
+
+std::string audited_detail(const Command& command) {
+  const auto number = [&command](size_t index) {
+    const auto database = base::parse_integer<uint16_t>(command.arguments[index]);
+    return database ? std::to_string(*database) : "?";
+  };
+  switch (command.spec.id) {
+    case wire::RedisCommand::kFlushdb:
+      return "database " + std::to_string(link::database_of(command.session.database));
+    case wire::RedisCommand::kSwapdb: return "databases " + number(1) + " and " + number(2);
+    case wire::RedisCommand::kConfigSet: return names_of_settings(command.arguments);
+    default: return {};
+  }
+}
+
+/// Calls `dispatch`, and records the command if the proxy has passed it on. A queued command is
+/// recorded with its EXEC. REQUIRES: concerns_audit().
+DispatchResult dispatch_with_audit(Core& relay, const Command& command,
+                                   const std::function<DispatchResult()>& dispatch) {
+  Session& session = command.session;
+  const relay::CommandAudit audit(relay, session);
+  if (command.spec.id == wire::RedisCommand::kExec) {
+    if (!in_multi(session) || session.transaction->watch_lost) return dispatch();
+    const auto queued = session.transaction->audited;
+    const DispatchResult progress = dispatch();
+    if (in_multi(session)) return progress;  // EXEC waits, and comes again
+    for (const auto& [name, one] : queued) audit.record(name, one.detail, one.count);
+    return progress;
+  }
+  const DispatchResult progress = dispatch();
+  if (!progress.is_done() || audit.is_refused()) return progress;
+  if (in_multi(session)) {
+    auto& queued = session.transaction->audited[audited_name(command.spec.id)];
+    relay::add_details(queued.detail, audited_detail(command));
+    ++queued.count;
+  } else {
+    audit.record(audited_name(command.spec.id), audited_detail(command));
+  }
+  return progress;
+}
+
+}  // namespace
 
 DispatchResult Dispatcher::dispatch(const Command& command) {
   Session& session = command.session;
@@ -69,10 +143,7 @@ DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLook
     }
   }
   connection_.transactions.on_refused(session, lookup.spec);
-  text_.clear();
-  wire::append_command_error(text_, lookup, arguments);
-  relay_.output.reply_own_error(session, text_);
-  return kDone;
+  return shared_.replies.refuse_call(session, lookup, arguments);
 }
 
 Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::string_view raw) {

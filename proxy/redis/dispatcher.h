@@ -60,8 +60,6 @@ class Dispatcher : DispatcherDependencies {
   DispatchResult dispatch_in_pool(const Command& command);
   /// `command.raw` may be a script that a filter has put in the place of the command.
   [[gnu::always_inline]] inline DispatchResult route(const Command& command);
-
-  std::string text_;  // scratch buffer
 };
 
 }  // namespace quorate::redis

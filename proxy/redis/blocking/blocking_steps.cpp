@@ -240,7 +240,7 @@ void BlockingSteps::append_part(const BlockedCommand& blocked, std::string& out)
 
 void BlockingSteps::end_waiting(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
-  if (!blocked.is_wait) return rounds_.end(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
+  if (!blocked.is_wait) return rounds_.end(session, wire::null_array(is_resp3(session)));
   text_.clear();
   // After CLIENT UNBLOCK, nothing is known about the backends that were not asked.
   const bool is_known = blocked.next != 0 && blocked.next == blocked.backends.size();

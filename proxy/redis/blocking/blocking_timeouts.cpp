@@ -118,7 +118,7 @@ std::string with_timeout(RedisCommand command, std::span<const std::string_view>
 
 std::string_view nothing_of(RedisCommand command, bool resp3) {
   if (command == RedisCommand::kWait) return ":0\r\n";
-  return resp3 ? "_\r\n" : "*-1\r\n";
+  return wire::null_array(resp3);
 }
 
 }  // namespace quorate::redis

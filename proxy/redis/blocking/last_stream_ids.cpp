@@ -29,8 +29,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     if (was_asked || read.words[key.index + streams] != "$") continue;
     link::Link* link = relay_.links.for_question(session, backend);
     if (link == nullptr) break;
-    std::string question;
-    wire::append_command(question, {"xINFO", "STREAM", arguments[key.index]});
+    const std::string question = wire::encode_command({"xINFO", "STREAM", arguments[key.index]});
     relay_.requests.select_database(*link, session.database);
     relay_.requests.send(*link, question, *this,
                          {.owner = session.id,
@@ -40,8 +39,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     ++read.open_questions;
   }
   if (read.open_questions != 0) return Wait::kQuestion;
-  wire::append_command(request,
-                       std::vector<std::string_view>(read.words.begin(), read.words.end()));
+  wire::append_bulks(request, read.words);
   return std::nullopt;
 }
 

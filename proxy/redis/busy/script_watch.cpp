@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "backends/redis/handshake.h"
 #include "backends/redis/redirection.h"
 
 namespace quorate::redis {
@@ -19,7 +20,6 @@ constexpr base::Duration kPauseAfterBusy = std::chrono::milliseconds(20);
 /// An application that makes more new scripts per second has one for each call. These do not wait.
 constexpr uint32_t kNewScriptsPerSecond = 16;
 constexpr base::Duration kLookAtBlockage = std::chrono::milliseconds(200);
-constexpr std::string_view kPing = "*1\r\n$4\r\nPing\r\n";
 
 /// A module can make a server answer -BUSY, too, but then names no command that ends it.
 bool tells_of_busy_script(std::string_view reply) {
@@ -182,7 +182,7 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
   if (!goes_on) return false;
   if (now >= watch.next_ping) {
     watch.next_ping = base::kNever;
-    urgent_.ask(backend, std::string(kPing), std::bind_front(&ScriptWatch::on_ping, this, id));
+    urgent_.ask(backend, std::string(kProbe), std::bind_front(&ScriptWatch::on_ping, this, id));
   }
   relay_.turn.wake_at(std::min(watch.next_ping, now + kCandidateWindow));
   return true;
@@ -228,7 +228,7 @@ void ScriptWatch::ping_blocked_servers() {
       on_ping_of_blocked(id, {});
     } else if (blockage.next_ping <= relay_.turn.now()) {
       blockage.next_ping = base::kNever;
-      urgent_.ask(server, std::string(kPing),
+      urgent_.ask(server, std::string(kProbe),
                   std::bind_front(&ScriptWatch::on_ping_of_blocked, this, id));
     } else if (blockage.next_ping != base::kNever) {
       relay_.turn.wake_at(blockage.next_ping);

@@ -1,14 +1,18 @@
 #include "proxy/redis/codec/codec_filter.h"
 
 #include <algorithm>
+#include <array>
+#include <cstdint>
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
-#include "proxy/redis/codec/command_classes.h"
+#include "consensus/cluster/key_policies.h"
+#include "proxy/redis/common/command.h"
 #include "proxy/redis/filters/command_hooks.h"
 
 namespace quorate::redis {
 
+using wire::AclCategory;
 using wire::RedisCommand;
 
 namespace {
@@ -31,6 +35,105 @@ bool is_learned(const Command& command) {
   // The proxy knows these newer commands itself.
   return !wire::is_option(command.arguments[0], "CLIENT") &&
          !wire::is_option(command.arguments[0], "WAITAOF");
+}
+
+// What the value codec does with each Redis command on a listed key. Under encryption, a command is
+// refused unless it is known to carry no plaintext. Under compression, a command is refused if it
+// may look into a string.
+
+struct CodecClass {
+  enum class Reply : uint8_t {
+    kUnchanged,
+    kValue,
+    kValues,  ///< an array with the value of each key
+    kLength,  ///< STRLEN: the server gets GET
+  };
+
+  bool is_refused = false;
+  bool moves_value = false;  ///< RENAME and COPY: all keys must be listed alike
+  uint8_t value = 0;         ///< the distance from a key to its value; 0 without a value
+  Reply reply = Reply::kUnchanged;
+};
+
+/// Newer options, such as IFEQ, compare the stored value, and may carry plaintext.
+CodecClass class_of_set(Arguments arguments) {
+  CodecClass result{.value = 1};
+  for (size_t i = 3; i < arguments.size(); ++i) {
+    const auto is = [&](std::string_view option) { return wire::is_option(arguments[i], option); };
+    if (is("GET")) {
+      result.reply = CodecClass::Reply::kValue;
+    } else if (is("EX") || is("PX") || is("EXAT") || is("PXAT")) {
+      ++i;
+    } else if (!is("NX") && !is("XX") && !is("KEEPTTL")) {
+      return {.is_refused = true};
+    }
+  }
+  return result;
+}
+
+bool is_of_other_type(const wire::CommandSpec& spec) {
+  return std::ranges::any_of(
+      std::array{AclCategory::kHash, AclCategory::kList, AclCategory::kSet, AclCategory::kSortedset,
+                 AclCategory::kGeo, AclCategory::kStream},
+      [&](AclCategory category) { return spec.categories.has(category); });
+}
+
+/// Returns the class of a command that names a key with this policy.
+CodecClass codec_class_of(const Command& command, cluster::KeyPolicy policy) {
+  using Reply = CodecClass::Reply;
+  const bool is_encrypted = policy.encrypt.has_value();
+  switch (command.spec.id) {
+    case RedisCommand::kSet: return class_of_set(command.arguments);
+    case RedisCommand::kSetnx:
+    case RedisCommand::kMset:
+    case RedisCommand::kMsetnx: return {.value = 1};
+    case RedisCommand::kSetex:
+    case RedisCommand::kPsetex: return {.value = 2};
+    case RedisCommand::kGetset: return {.value = 1, .reply = Reply::kValue};
+    case RedisCommand::kGet:
+    case RedisCommand::kGetex:
+    case RedisCommand::kGetdel: return {.reply = Reply::kValue};
+    case RedisCommand::kMget: return {.reply = Reply::kValues};
+    case RedisCommand::kStrlen: return {.reply = Reply::kLength};
+
+    case RedisCommand::kDel:
+    case RedisCommand::kUnlink:
+    case RedisCommand::kExists:
+    case RedisCommand::kTouch:
+    case RedisCommand::kType:
+    case RedisCommand::kWatch:
+    case RedisCommand::kMove:
+    case RedisCommand::kDump:
+    case RedisCommand::kObjectEncoding:
+    case RedisCommand::kObjectFreq:
+    case RedisCommand::kObjectIdletime:
+    case RedisCommand::kObjectRefcount:
+    case RedisCommand::kMemoryUsage:
+    case RedisCommand::kExpire:
+    case RedisCommand::kExpireat:
+    case RedisCommand::kPexpire:
+    case RedisCommand::kPexpireat:
+    case RedisCommand::kPersist:
+    case RedisCommand::kTtl:
+    case RedisCommand::kPttl:
+    case RedisCommand::kExpiretime:
+    case RedisCommand::kPexpiretime: return {};
+
+    case RedisCommand::kGetrange: return {.is_refused = !command.session.is_raw};
+    case RedisCommand::kRename:
+    case RedisCommand::kRenamenx:
+    case RedisCommand::kCopy: return {.is_refused = is_encrypted, .moves_value = true};
+
+    // A number is never compressed.
+    case RedisCommand::kIncr:
+    case RedisCommand::kIncrby:
+    case RedisCommand::kIncrbyfloat:
+    case RedisCommand::kDecr:
+    case RedisCommand::kDecrby:
+    case RedisCommand::kRestore:
+    case RedisCommand::kRestoreAsking: return {.is_refused = is_encrypted};
+    default: return {.is_refused = is_encrypted || !is_of_other_type(command.spec)};
+  }
 }
 
 /// Returns true if the command may store plaintext under its key. DEL and EXPIRE do not.
@@ -91,16 +194,9 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
   }
   if (command.spec.id != RedisCommand::kSort && command.spec.id != RedisCommand::kSortRo)
     return std::nullopt;
-  for (size_t i = 2; i + 1 < arguments.size(); ++i) {
-    if (wire::is_option(arguments[i], "STORE")) {
-      ++i;
-    } else if (wire::is_option(arguments[i], "BY") || wire::is_option(arguments[i], "GET")) {
-      const std::string_view pattern = arguments[++i];
-      const size_t star = pattern.find('*');
-      if (star == pattern.npos) continue;
-      const auto any = relay_.values.of_any_key(command.session, pattern.substr(0, star));
-      if (any.has_policy()) return refusal_under(command, any, "with a pattern for keys");
-    }
+  for (const SortPattern& pattern : sort_patterns_of(command)) {
+    const auto any = relay_.values.of_any_key(command.session, pattern.start);
+    if (any.has_policy()) return refusal_under(command, any, "with a pattern for keys");
   }
   return std::nullopt;
 }

@@ -24,24 +24,11 @@ link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosse
 }
 
 std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Command& command) {
-  // A renamed SORT is a learned command: it has this name, but no RedisCommand.
-  const bool sorts = command.spec.name == "sort" || command.spec.name == "sort_ro";
-  if (!sorts || !pool.hides_sharding()) return std::nullopt;
-  const Arguments arguments = command.arguments;
-  for (size_t i = 2; i + 1 < arguments.size(); ++i) {
-    const bool is_by = wire::is_option(arguments[i], "BY");
-    if (wire::is_option(arguments[i], "STORE")) {
-      ++i;
-    } else if (is_by || wire::is_option(arguments[i], "GET")) {
-      // A pattern without a star reads no key: "BY nosort", "GET #".
-      const std::string_view pattern = arguments[++i];
-      const size_t star = pattern.find('*');
-      if (star == std::string_view::npos) continue;
-      if (pool.placement.keeps_with(pattern.substr(0, star), arguments[1])) continue;
-      return std::string(is_by ? "ERR BY" : "ERR GET") +
-             " option of SORT denied in a pool of several backends when keys formed by the pattern "
-             "may be on different backends. Put the key's hash tag in front of the pattern's star.";
-    }
+  for (const auto& [option, start] : sort_patterns_of(command)) {
+    if (!pool.hides_sharding() || pool.placement.keeps_with(start, command.arguments[1])) continue;
+    return "ERR " + std::string(option) +
+           " option of SORT denied in a pool of several backends when keys formed by the pattern "
+           "may be on different backends. Put the key's hash tag in front of the pattern's star.";
   }
   return std::nullopt;
 }

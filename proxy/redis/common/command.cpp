@@ -1,6 +1,26 @@
 #include "proxy/redis/common/command.h"
 
+#include "backends/wire/key_walk.h"
+
 namespace quorate::redis {
+
+std::vector<SortPattern> sort_patterns_of(const Command& command) {
+  // A renamed SORT is a learned command: it has this name, but no RedisCommand.
+  if (command.spec.name != "sort" && command.spec.name != "sort_ro") return {};
+  std::vector<SortPattern> patterns;
+  const Arguments arguments = command.arguments;
+  for (size_t i = 2; i + 1 < arguments.size(); ++i) {
+    const bool is_by = wire::is_option(arguments[i], "BY");
+    if (wire::is_option(arguments[i], "STORE")) {
+      ++i;
+    } else if (is_by || wire::is_option(arguments[i], "GET")) {
+      const std::string_view pattern = arguments[++i];
+      const size_t star = pattern.find('*');
+      if (star != pattern.npos) patterns.push_back({is_by ? "BY" : "GET", pattern.substr(0, star)});
+    }
+  }
+  return patterns;
+}
 
 JoinKind join_kind(wire::ReplyJoin how) {
   switch (how) {

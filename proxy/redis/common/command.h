@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/wire/command_traits.h"
 #include "backends/wire/known_forms.h"
@@ -78,6 +79,14 @@ inline void trim_scratch(std::string& buffer) {
   if (buffer.capacity() > limits::kMiB) [[unlikely]]
     base::release(buffer);
 }
+
+/// A pattern of SORT that has a star. Any other pattern reads no key: "BY nosort", "GET #".
+struct SortPattern {
+  std::string_view option;  ///< "BY" or "GET"
+  std::string_view start;   ///< the text before the star
+};
+/// Returns nothing unless the command is SORT or SORT_RO, which a server may have renamed.
+std::vector<SortPattern> sort_patterns_of(const Command& command);
 
 /// Returns the kind of join that combines replies as `how` demands.
 JoinKind join_kind(wire::ReplyJoin how);

@@ -8,8 +8,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
-
 DispatchResult OwnReplies::send(Session& session, std::string_view reply) {
   relay_.output.reply(session, reply);
   return kDone;
@@ -40,9 +38,10 @@ DispatchResult OwnReplies::refuse_and_abort(Session& session, std::string_view e
   return refuse(session, error);
 }
 
-DispatchResult OwnReplies::refuse_arity(Session& session, const CommandSpec& spec) {
+DispatchResult OwnReplies::refuse_call(Session& session, const wire::CommandLookup& lookup,
+                                       Arguments arguments) {
   text_.clear();
-  wire::append_wrong_arity(text_, spec);
+  wire::append_command_error(text_, lookup, arguments);
   relay_.output.reply_own_error(session, text_);
   return kDone;
 }
@@ -54,13 +53,6 @@ DispatchResult OwnReplies::refuse_form(const Command& command, std::string_view 
                     .append("'. Try ")
                     .append(container)
                     .append(" HELP."));
-}
-
-DispatchResult OwnReplies::refuse_subcommand(Session& session, Arguments arguments) {
-  text_.clear();
-  wire::append_unknown_subcommand(text_, arguments);
-  relay_.output.reply_own_error(session, text_);
-  return kDone;
 }
 
 DispatchResult OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend,

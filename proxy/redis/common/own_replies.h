@@ -28,10 +28,14 @@ class OwnReplies {
   DispatchResult refuse(Session& session, std::string_view error);
   /// Refuses the command, and makes the EXEC of an open transaction fail.
   DispatchResult refuse_and_abort(Session& session, std::string_view error);
-  DispatchResult refuse_arity(Session& session, const wire::CommandSpec& spec);
+  /// Refuses a call with the error of its lookup.
+  DispatchResult refuse_call(Session& session, const wire::CommandLookup& lookup,
+                             Arguments arguments);
+  DispatchResult refuse_arity(Session& session, const wire::CommandSpec& spec) {
+    return refuse_call(session, {&spec, wire::CommandError::kWrongArity}, {});
+  }
   /// Refuses a subcommand of `container` that has the wrong arguments.
   DispatchResult refuse_form(const Command& command, std::string_view container);
-  DispatchResult refuse_subcommand(Session& session, Arguments arguments);
   /// Refuses a command that got no link to `backend`, with the most specific reason. In a pool with
   /// PoolPlan::closes_if_unavailable(), a lost backend closes the client instead. So it does if the
   /// command `blocks`.

@@ -13,8 +13,7 @@ namespace quorate::redis {
 /// Sends the request, and drops its reply.
 inline void load_script_quietly(Core& relay, Session& session, link::Link& link,
                                 std::string_view body) {
-  std::string request;
-  wire::append_command(request, {"SCRIPT", "LOAD", body});
+  const std::string request = wire::encode_command({"SCRIPT", "LOAD", body});
   const relay::SyncScope checked(relay.sync_markers, link, true);
   relay.requests.forward_quietly(session, link, request, link.redis.database);
 }

@@ -31,11 +31,9 @@ void probe_before_script(Core& relay, link::Link& link, const wire::CommandSpec&
     return relay.requests.send_probe(link, probe_without_keys(may_write(spec)), distance);
   const wire::KeyWalk keys(spec, arguments);
   if (keys.empty()) return;  // every node runs such a script
-  size_t count = 1;
-  for ([[maybe_unused]] const auto key : keys) ++count;
   thread_local std::string probe;
   probe.clear();
-  wire::append_array(probe, count);
+  wire::append_array(probe, 1 + keys.size());
   wire::append_bulk(probe, "EXISTS");
   for (const auto key : keys) wire::append_bulk(probe, arguments[key.index]);
   relay.requests.send_probe(link, probe, distance);

@@ -130,7 +130,10 @@ DispatchResult ClientCommands::client_reply(const Command& command) {
 
 DispatchResult ClientCommands::run_newer(const Command& command) {
   const auto newer = wire::find_newer_client_command(command.arguments[1]);
-  if (!newer) return replies_.refuse_subcommand(command.session, command.arguments);
+  if (!newer)
+    return replies_.refuse_call(command.session,
+                                {&command.spec, wire::CommandError::kUnknownSubcommand},
+                                command.arguments);
   note_command(command.session, *newer);
   switch (*newer) {
     case NewerClientCommand::kSetinfo: return client_setinfo(command);

@@ -29,8 +29,7 @@ Stop ClientModes::confirm(const Command& command) {
     abort_transaction(session);
     return replies_.refuse_unavailable(session, *backend);
   }
-  std::string question;
-  wire::append_command(question, {"CLIENT", mode->word, "ON"});
+  const std::string question = wire::encode_command({"CLIENT", mode->word, "ON"});
   ask(session, *link, question, mode->bit);
   // The server may refuse, so the connection goes back to the state that is certain.
   const link::Selection before = link->redis.database;

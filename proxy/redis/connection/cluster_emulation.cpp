@@ -156,21 +156,15 @@ void append_slots(std::string& out, const ShownCluster& shown) {
 }
 
 void append_shard_node(std::string& out, const ShownCluster& shown, size_t index, bool resp3) {
-  const auto add = [&out](std::string_view name, std::string_view value) {
-    wire::append_bulk(out, name);
-    wire::append_bulk(out, value);
-  };
   const relay::ClusterNode& node = shown.nodes[index];
   wire::append_map(out, 7, resp3);
-  add("id", node.id);
-  wire::append_bulk(out, "port");
-  wire::append_integer(out, node.port);
-  add("ip", node.host);
-  add("endpoint", node.host);
-  add("role", shown.is_replica(index) ? "replica" : "master");
-  wire::append_bulk(out, "replication-offset");
-  wire::append_integer(out, 0);
-  add("health", "online");
+  wire::append_pair(out, "id", node.id);
+  wire::append_pair(out, "port", node.port);
+  wire::append_pair(out, "ip", node.host);
+  wire::append_pair(out, "endpoint", node.host);
+  wire::append_pair(out, "role", shown.is_replica(index) ? "replica" : "master");
+  wire::append_pair(out, "replication-offset", 0);
+  wire::append_pair(out, "health", "online");
 }
 
 void append_shards(std::string& out, const ShownCluster& shown, bool resp3) {

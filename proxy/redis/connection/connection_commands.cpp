@@ -20,15 +20,11 @@ constexpr std::string_view kWrongPassword =
 
 void append_module(std::string& out, const link::ServerModule& module, bool resp3) {
   wire::append_map(out, 4, resp3);
-  wire::append_bulk(out, "name");
-  wire::append_bulk(out, module.name);
-  wire::append_bulk(out, "ver");
-  wire::append_integer(out, module.version);
-  wire::append_bulk(out, "path");
-  wire::append_bulk(out, module.path);
+  wire::append_pair(out, "name", module.name);
+  wire::append_pair(out, "ver", module.version);
+  wire::append_pair(out, "path", module.path);
   wire::append_bulk(out, "args");
-  wire::append_array(out, module.arguments.size());
-  for (const std::string& argument : module.arguments) wire::append_bulk(out, argument);
+  wire::append_bulks(out, module.arguments);
 }
 
 }  // namespace
@@ -161,28 +157,23 @@ DispatchResult ConnectionCommands::send_hello_reply(Session& session) {
   const link::ServerDescription server =
       session.authenticated ? server_.description(session) : link::ServerDescription();
   wire::append_map(text_, server.zone.empty() ? 7 : 8, is_resp3(session));
-  wire::append_bulk(text_, "server");
-  wire::append_bulk(text_, server.name);
-  wire::append_bulk(text_, "version");
-  wire::append_bulk(text_, server_.version(session));
-  wire::append_bulk(text_, "proto");
-  wire::append_integer(text_, is_resp3(session) ? 3 : 2);
-  wire::append_bulk(text_, "id");
-  wire::append_integer(text_, static_cast<int64_t>(session.client_id));
-  wire::append_bulk(text_, "mode");
-  wire::append_bulk(text_, !session.authenticated  ? "sentinel"
-                           : pool.emulates_cluster ? "cluster"
-                                                   : "standalone");
-  wire::append_bulk(text_, "role");
-  wire::append_bulk(text_, emulated_primary(session, pool) != nullptr ? "replica" : "master");
+  wire::append_pair(text_, "server", server.name);
+  wire::append_pair(text_, "version", server_.version(session));
+  wire::append_pair(text_, "proto", is_resp3(session) ? 3 : 2);
+  wire::append_pair(text_, "id", session.client_id);
+  wire::append_pair(text_, "mode",
+                    !session.authenticated  ? "sentinel"
+                    : pool.emulates_cluster ? "cluster"
+                                            : "standalone");
+  wire::append_pair(text_, "role",
+                    emulated_primary(session, pool) != nullptr ? "replica" : "master");
   wire::append_bulk(text_, "modules");
   wire::append_array(text_, server.modules.size());
   for (const link::ServerModule& module : server.modules) {
     append_module(text_, module, is_resp3(session));
   }
   if (!server.zone.empty()) {
-    wire::append_bulk(text_, "availability_zone");
-    wire::append_bulk(text_, server.zone);
+    wire::append_pair(text_, "availability_zone", server.zone);
   }
   return replies_.send(session, text_);
 }

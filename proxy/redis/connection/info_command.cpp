@@ -91,11 +91,8 @@ DispatchResult InfoCommand::send(const Command& command) {
     if (pool.plan->distrusts_backends()) break;
     link::Link* link = nullptr;
     const auto pick = relay_.links.pick(session, relay_.backends[node], Use::kShared, link);
-    switch (pick.result) {
-      case Pick::kWait: return pick.wait;
-      case Pick::kUnavailable: break;
-      case Pick::kLink: links_.push_back(link); break;
-    }
+    if (pick.result == Pick::kWait) return pick.wait;
+    if (pick.result == Pick::kLink) links_.push_back(link);
   }
   if (links_.empty()) {
     text_.clear();

@@ -94,14 +94,8 @@ std::string human(uint64_t bytes) {
 std::string merged_fields(std::string_view one, std::string_view other) {
   std::string merged;
   while (!one.empty()) {
-    const auto cut = [](std::string_view& text) {
-      const size_t comma = text.find(',');
-      const std::string_view field = text.substr(0, comma);
-      text.remove_prefix(comma == std::string_view::npos ? text.size() : comma + 1);
-      return field;
-    };
-    const std::string_view a = cut(one);
-    const std::string_view b = cut(other);
+    const std::string_view a = base::cut_at(one, ',');
+    const std::string_view b = base::cut_at(other, ',');
     const size_t equals = a.find('=');
     if (!merged.empty()) merged.push_back(',');
     const auto number_of = [](std::string_view text) {

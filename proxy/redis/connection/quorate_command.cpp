@@ -1,6 +1,7 @@
 #include "proxy/redis/connection/quorate_command.h"
 
-#include <charconv>
+#include <fmt/format.h>
+
 #include <chrono>
 #include <vector>
 
@@ -10,46 +11,6 @@
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
-
-namespace {
-
-std::string_view word_for(cluster::BackendState state) {
-  switch (state) {
-    case cluster::BackendState::kUp: return "up";
-    case cluster::BackendState::kEjected: return "ejected";
-    case cluster::BackendState::kJoining: return "joining";
-    case cluster::BackendState::kDraining: return "draining";
-    case cluster::BackendState::kRemoved: return "removed";
-  }
-  return "?";
-}
-
-std::string hexadecimal(uint64_t number) {
-  char digits[16];
-  const auto [end, error] = std::to_chars(digits, digits + sizeof digits, number, 16);
-  return {digits, end};
-}
-
-/// Writes names and values as a RESP3 map, or as a flat RESP2 array.
-class MapWriter {
- public:
-  MapWriter(std::string& out, bool resp3) : out_(out), resp3_(resp3) {}
-  void open(size_t count) { wire::append_map(out_, count, resp3_); }
-  void add(std::string_view name, std::string_view value) {
-    wire::append_bulk(out_, name);
-    wire::append_bulk(out_, value);
-  }
-  void add(std::string_view name, uint64_t value) {
-    wire::append_bulk(out_, name);
-    wire::append_integer(out_, static_cast<int64_t>(value));
-  }
-
- private:
-  std::string& out_;
-  bool resp3_;
-};
-
-}  // namespace
 
 DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
   if (in_multi(session)) {
@@ -85,30 +46,29 @@ void QuorateCommand::append_status(const Session& session) {
   const auto group = facts.group.load();
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool resp3 = is_resp3(session);
-  MapWriter answer(text_, resp3);
   const auto shards = facts.shards.load();
   const auto sharded = shards->pools.find(pool.name);
   const auto incident = group->incidents.find(pool.name);
   const bool has_incident = incident != group->incidents.end();
-  answer.open((sharded != shards->pools.end() ? 15 : 12) + (has_incident ? 1 : 0));
-  if (has_incident) answer.add("incident", incident->second);
-  answer.add("version", facts.version);
-  answer.add("role", group->role);
-  answer.add("cluster", group->cluster);
-  answer.add("member", group->member);
-  answer.add("leader", group->leader);
-  answer.add("has_leader", group->has_leader ? 1 : 0);
-  answer.add("term", group->term);
-  answer.add("applied", group->applied);
-  answer.add("lag", group->behind);
-  answer.add("pool", pool.name);
-  answer.add("epoch", pool.epoch);
+  wire::append_map(text_, (sharded != shards->pools.end() ? 15 : 12) + (has_incident ? 1 : 0),
+                   resp3);
+  if (has_incident) wire::append_pair(text_, "incident", incident->second);
+  wire::append_pair(text_, "version", facts.version);
+  wire::append_pair(text_, "role", group->role);
+  wire::append_pair(text_, "cluster", group->cluster);
+  wire::append_pair(text_, "member", group->member);
+  wire::append_pair(text_, "leader", group->leader);
+  wire::append_pair(text_, "has_leader", group->has_leader ? 1 : 0);
+  wire::append_pair(text_, "term", group->term);
+  wire::append_pair(text_, "applied", group->applied);
+  wire::append_pair(text_, "lag", group->behind);
+  wire::append_pair(text_, "pool", pool.name);
+  wire::append_pair(text_, "epoch", pool.epoch);
   if (sharded != shards->pools.end()) {
-    answer.add("failovers", sharded->second.failovers);
-    answer.add("last_loss", sharded->second.last_loss);
+    wire::append_pair(text_, "failovers", sharded->second.failovers);
+    wire::append_pair(text_, "last_loss", sharded->second.last_loss);
     wire::append_bulk(text_, "warnings");
-    wire::append_array(text_, sharded->second.warnings.size());
-    for (const std::string& warning : sharded->second.warnings) wire::append_bulk(text_, warning);
+    wire::append_bulks(text_, sharded->second.warnings);
   }
   wire::append_bulk(text_, "backends");
   std::vector<const relay::BackendPlan*> backends;
@@ -124,19 +84,19 @@ void QuorateCommand::append_backends(std::span<const relay::BackendPlan* const> 
   const auto shards = relay_.facts.shards.load();
   wire::append_array(text_, backends.size());
   for (const relay::BackendPlan* backend : backends) {
-    MapWriter one(text_, resp3);
     const auto found = shards->servers.find(backend->serial);
     const auto* server = found != shards->servers.end() ? &found->second : nullptr;
-    one.open(server == nullptr ? 3 : server->lag ? 7 : 5);
-    one.add("name", backend->name);
-    one.add("address", backend->label);
-    one.add("state", word_for(backend->state));
+    wire::append_map(text_, server == nullptr ? 3 : server->lag ? 7 : 5, resp3);
+    wire::append_pair(text_, "name", backend->name);
+    wire::append_pair(text_, "address", backend->label);
+    wire::append_pair(text_, "state", to_string(backend->state));
     if (server == nullptr) continue;
-    one.add("shard", server->shard);
-    one.add("role", server->role);
+    wire::append_pair(text_, "shard", server->shard);
+    wire::append_pair(text_, "role", server->role);
     if (!server->lag) continue;
-    one.add("lag_bytes", server->lag->bytes);
-    one.add("lag_ms", static_cast<uint64_t>(server->lag->time / std::chrono::milliseconds(1)));
+    wire::append_pair(text_, "lag_bytes", server->lag->bytes);
+    wire::append_pair(text_, "lag_ms",
+                      static_cast<uint64_t>(server->lag->time / std::chrono::milliseconds(1)));
   }
 }
 
@@ -145,17 +105,16 @@ void QuorateCommand::append_route(const PoolPlan& pool, std::string_view key, bo
   const auto how = pool.placement.explain(key);
   const relay::BackendPlan* backend =
       how.node ? relay_.pools.plan().backends[pool.nodes[*how.node]].get() : nullptr;
-  MapWriter answer(text_, resp3);
-  answer.open(8);
-  answer.add("pool", pool.name);
-  answer.add("epoch", pool.epoch);
-  answer.add("hashed", how.hashed);
-  answer.add("hash", hexadecimal(how.hash));
-  answer.add("token", how.token ? hexadecimal(*how.token) : "");
+  wire::append_map(text_, 8, resp3);
+  wire::append_pair(text_, "pool", pool.name);
+  wire::append_pair(text_, "epoch", pool.epoch);
+  wire::append_pair(text_, "hashed", how.hashed);
+  wire::append_pair(text_, "hash", fmt::format("{:x}", how.hash));
+  wire::append_pair(text_, "token", how.token ? fmt::format("{:x}", *how.token) : "");
   // A key has no owner in a random distribution.
-  answer.add("backend", backend != nullptr ? backend->name : "");
-  answer.add("address", backend != nullptr ? backend->label : "");
-  answer.add("state", backend != nullptr ? word_for(backend->state) : "");
+  wire::append_pair(text_, "backend", backend != nullptr ? backend->name : "");
+  wire::append_pair(text_, "address", backend != nullptr ? backend->label : "");
+  wire::append_pair(text_, "state", backend != nullptr ? to_string(backend->state) : "");
 }
 
 void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key, bool resp3) {
@@ -163,14 +122,13 @@ void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key,
   const uint16_t number = table.slot_of(key);
   const cluster::SlotView& slot = table.slot(number);
   const cluster::ReplicaSession* owner = table.find_session(slot.owner);
-  MapWriter answer(text_, resp3);
-  answer.open(7);
-  answer.add("pool", pool.name);
-  answer.add("epoch", pool.epoch);
-  answer.add("hashed", pool.placement.explain(key).hashed);
-  answer.add("slot", number);
-  answer.add("owner", owner != nullptr ? std::string_view(owner->name) : "");
-  answer.add("moving", slot.phase == cluster::SlotPhase::kJoint ? 1 : 0);
+  wire::append_map(text_, 7, resp3);
+  wire::append_pair(text_, "pool", pool.name);
+  wire::append_pair(text_, "epoch", pool.epoch);
+  wire::append_pair(text_, "hashed", pool.placement.explain(key).hashed);
+  wire::append_pair(text_, "slot", number);
+  wire::append_pair(text_, "owner", owner != nullptr ? std::string_view(owner->name) : "");
+  wire::append_pair(text_, "moving", slot.phase == cluster::SlotPhase::kJoint ? 1 : 0);
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& place : slot.replica_set.all()) {
     if (place.backend == cluster::kNobody) continue;

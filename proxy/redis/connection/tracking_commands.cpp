@@ -134,13 +134,11 @@ DispatchResult TrackingCommands::client_trackinginfo(Session& session) {
   wire::append_bulk(text_, "flags");
   wire::append_header(text_, is_resp3(session) ? '~' : '*', static_cast<int64_t>(flags.size()));
   for (const std::string_view flag : flags) wire::append_bulk(text_, flag);
-  wire::append_bulk(text_, "redirect");
-  wire::append_integer(text_, redirect_of(session));
+  wire::append_pair(text_, "redirect", redirect_of(session));
   wire::append_bulk(text_, "prefixes");
   std::vector<std::string> prefixes = options.prefixes;
   std::ranges::sort(prefixes);
-  wire::append_array(text_, prefixes.size());
-  for (const std::string& prefix : prefixes) wire::append_bulk(text_, prefix);
+  wire::append_bulks(text_, prefixes);
   return replies_.send(session, text_);
 }
 
@@ -158,13 +156,7 @@ DispatchResult TrackingCommands::monitor(const Command& command) {
     return kDone;  // a server does not reply to a second MONITOR
   }
   const auto verdict = monitors_.begin(session);
-  switch (verdict.result) {
-    case Monitors::Verdict::kReady: return replies_.ok(session);
-    case Monitors::Verdict::kWait: return verdict.wait;
-    case Monitors::Verdict::kRefused: return replies_.refuse(session, monitors_.refusal());
-    case Monitors::Verdict::kUnavailable: break;
-  }
-  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->nodes.front()]);
+  return finish(session, verdict, monitors_.refusal());
 }
 
 void TrackingCommands::on_located(const Session& session,
@@ -188,7 +180,6 @@ void TrackingCommands::end_tracked_command(Session& session, const wire::Command
 
 DispatchResult TrackingCommands::turn_on(Session& session, TrackingOptions options,
                                          const std::vector<std::string>& prefixes) {
-  PoolRuntime& pool = relay_.pools[session.pool];
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   if (session.is_quorum()) {
     const auto conflict = conflict_of(options, !prefixes.empty(), session.tracking.get());
@@ -208,14 +199,19 @@ DispatchResult TrackingCommands::turn_on(Session& session, TrackingOptions optio
                            "ERR the prefixes of CLIENT TRACKING are too long, or too many");
   }
   const auto verdict = invalidations_.turn_on(session, std::move(options), prefixes);
+  return finish(session, verdict, invalidations_.refusal());
+}
+
+DispatchResult TrackingCommands::finish(Session& session, OrWait<Invalidations::Verdict> verdict,
+                                        std::string_view refusal) {
   switch (verdict.result) {
     case Invalidations::Verdict::kReady: return replies_.ok(session);
     case Invalidations::Verdict::kWait: return verdict.wait;
-    case Invalidations::Verdict::kRefused:
-      return replies_.refuse(session, invalidations_.refusal());
+    case Invalidations::Verdict::kRefused: return replies_.refuse(session, refusal);
     case Invalidations::Verdict::kUnavailable: break;
   }
-  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->nodes.front()]);
+  return replies_.refuse_unavailable(
+      session, relay_.backends[relay_.pools[session.pool].plan->nodes.front()]);
 }
 
 void TrackingCommands::locate(Session& session, uint64_t client_id) {

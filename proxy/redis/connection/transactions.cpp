@@ -232,7 +232,7 @@ DispatchResult Transactions::exec(const Command& command) {
     return replies_.refuse(session, error);
   }
   if (transaction.watch_lost) {
-    relay_.output.reply(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
+    relay_.output.reply(session, wire::null_array(is_resp3(session)));
     drop(session);  // a later WATCH may have reached a server
     return kDone;
   }

@@ -2,6 +2,7 @@
 // one request.
 #include <string>
 
+#include "backends/wire/resp_write.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/script_probes.h"
@@ -77,7 +78,7 @@ std::string_view Transactions::substitute_reply(const Session& session,
                                                 const link::Pending& pending) {
   if (pending.opcode == kWatching) return kOkReply;
   if (pending.opcode != kWatchedExec) return {};
-  return is_resp3(session) ? "_\r\n" : "*-1\r\n";
+  return wire::null_array(is_resp3(session));
 }
 
 }  // namespace quorate::redis

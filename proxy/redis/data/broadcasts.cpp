@@ -29,7 +29,10 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
     parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr});
   }
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[nodes.front()]);
-  if (const Stop stop = pick_links(session)) return *stop;
+  for (Part& part : parts_) {
+    if (const Stop stop = databases_.pick(session, *part.backend, Use::kShared, part.link))
+      return *stop;
+  }
   for (const auto& part : parts_) before_command(relay_, *part.link, command);
   if (const uint32_t requests = requests_to_hide_keys(relay_, *pool.plan, spec.id)) {
     return send_and_hide_keys(command, requests);
@@ -77,15 +80,6 @@ DispatchResult Broadcasts::send_and_hide_keys(const Command& command, uint32_t r
     relay_.joins.forward_fragment(session, *part.link, join, fragment++, false);
   }
   return kDone;
-}
-
-Stop Broadcasts::pick_links(Session& session) {
-  for (Part& part : parts_) {
-    if (const Stop stop = databases_.pick(session, *part.backend, Use::kShared, part.link)) {
-      return stop;
-    }
-  }
-  return std::nullopt;
 }
 
 }  // namespace quorate::redis

@@ -29,8 +29,6 @@ class Broadcasts {
 
   /// Sends so many requests to each part; see proxy/redis/common/hidden_keys.h.
   DispatchResult send_and_hide_keys(const Command& command, uint32_t requests);
-  /// Returns nothing if every part has a link.
-  Stop pick_links(Session& session);
 
   Core& relay_;
   OwnReplies& replies_;

@@ -76,8 +76,7 @@ void Forwarder::send_config_get(const Command& command, link::Link& link) {
 }
 
 void Forwarder::send_quietly(Session& session, std::string_view command) {
-  std::string bytes;
-  wire::append_command(bytes, {command});
+  const std::string bytes = wire::encode_command({command});
   relay_.requests.forward_quietly(session, *session.pin, bytes, session.database);
 }
 

@@ -1,6 +1,7 @@
 #include "proxy/redis/data/keyed_commands.h"
 
 #include "backends/wire/key_walk.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/backend_queries.h"
@@ -13,15 +14,9 @@ namespace {
 /// Returns the bulk strings of a RESP2 array. Other elements are skipped.
 std::vector<std::string> bulks_of(std::string_view reply) {
   std::vector<std::string> bulks;
-  size_t at = reply.find('$');
-  while (at != std::string_view::npos) {
-    const size_t line_end = reply.find("\r\n", at);
-    if (line_end == std::string_view::npos) break;
-    const auto length = base::parse_integer<int64_t>(reply.substr(at + 1, line_end - at - 1));
-    const size_t begin = line_end + 2;
-    if (!length || *length < 0 || begin + static_cast<size_t>(*length) > reply.size()) break;
-    bulks.emplace_back(reply.substr(begin, static_cast<size_t>(*length)));
-    at = reply.find('$', begin + static_cast<size_t>(*length));
+  wire::RespCursor cursor(reply);
+  for (wire::RespElement element; cursor.read(element);) {
+    if (element.is_bulk()) bulks.emplace_back(element.text);
   }
   return bulks;
 }

@@ -65,8 +65,9 @@ Stop LearnedCommands::resolve(Session& session, const CommandLookup& listed, Arg
   return std::nullopt;
 }
 
-std::optional<CommandSpec> LearnedCommands::recall(const CommandLookup& listed,
-                                                   Arguments arguments) const {
+std::optional<CommandSpec> LearnedCommands::recall(Arguments arguments) const {
+  const CommandLookup listed = wire::look_up_command(arguments);
+  if (listed.error == CommandError::kNone) return *listed.spec;
   const auto cached = by_name_.find(base::lower(arguments.front()));
   if (cached == by_name_.end()) return std::nullopt;
   for (const Learned& learned : cached->second) {
@@ -152,10 +153,7 @@ bool LearnedCommands::is_spoken_for(const link::Backend& backend,
 DispatchResult LearnedCommands::refuse(Session& session, const CommandLookup& verdict,
                                        Arguments arguments) {
   abort_transaction(session);
-  text_.clear();
-  wire::append_command_error(text_, verdict, arguments);
-  relay_.output.reply_own_error(session, text_);
-  return kDone;
+  return replies_.refuse_call(session, verdict, arguments);
 }
 
 void LearnedCommands::remember(const link::Backend& backend, const std::string& name,

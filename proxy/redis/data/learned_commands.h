@@ -34,9 +34,9 @@ class LearnedCommands final : public QuestionReceiver {
   /// dispatch.
   Stop resolve(Session& session, const wire::CommandLookup& listed, Arguments arguments,
                wire::CommandSpec& spec);
-  /// Returns the description of a call that was accepted earlier, if the cache still has it.
-  std::optional<wire::CommandSpec> recall(const wire::CommandLookup& listed,
-                                          Arguments arguments) const;
+  /// Returns the description of a call that was accepted earlier: the built-in one, or a learned
+  /// one if the cache still has it.
+  std::optional<wire::CommandSpec> recall(Arguments arguments) const;
 
   void end_command(const Session& session) { inquiries_.erase(session); }
   /// Expires the answers of removed backends, because other backends may get their ids.

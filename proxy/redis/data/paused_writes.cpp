@@ -54,8 +54,7 @@ Stop PausedWrites::check_function(const Command& command) {
     return Wait::kPaused;
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;  // FUNCTION LOAD may be in flight
-  std::string question;
-  wire::append_command(question, {"FUNCTION", "LIST"});
+  const std::string question = wire::encode_command({"FUNCTION", "LIST"});
   if (!ask_any_backend(session, question)) return Wait::kPaused;
   functions_[session].name = command.arguments[1];
   return Wait::kQuestion;

@@ -70,8 +70,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   link::Link* link = relay_.links.for_question(session, backend);
   if (link == nullptr) return std::nullopt;  // sending the command will report the failure
   if (relay_.links.waits_for(session, *link)) return Wait::kBackend;
-  std::string question;
-  wire::append_command(question, {"SCRIPT", "LOAD", *body});
+  const std::string question = wire::encode_command({"SCRIPT", "LOAD", *body});
   loading_[session] = std::move(name);
   const relay::SyncScope checked(relay_.sync_markers, *link, true);
   ask(session, *link, question, link->redis.database);
@@ -105,8 +104,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
       !is_alone || link.state() != link::LinkState::kReady || !link.has_room()) {
     return false;
   }
-  std::string question;
-  wire::append_command(question, {"SCRIPT", "EXISTS", name});
+  const std::string question = wire::encode_command({"SCRIPT", "EXISTS", name});
   ask(session, link, question, link.redis.database, kAsksExistence);
   missing_[session] = {pending, std::move(bytes), name};
   return true;

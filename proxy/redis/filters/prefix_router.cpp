@@ -39,21 +39,9 @@ bool steers_transaction(const Command& command) {
 /// Returns true if SORT may build the name of a key that another pool than `pool` has.
 bool sorts_by_other_pool(const PoolPlan& listener_pool, cluster::PoolId pool,
                          const Command& command) {
-  if (command.spec.name != "sort" && command.spec.name != "sort_ro") return false;
-  const Arguments arguments = command.arguments;
-  for (size_t i = 2; i + 1 < arguments.size(); ++i) {
-    if (wire::is_option(arguments[i], "STORE")) {
-      ++i;
-    } else if (wire::is_option(arguments[i], "BY") || wire::is_option(arguments[i], "GET")) {
-      const std::string_view pattern = arguments[++i];
-      const size_t star = pattern.find('*');
-      if (star == std::string_view::npos) continue;
-      if (target_pools_of_start(listener_pool, pattern.substr(0, star)) !=
-          std::vector<TargetPool>{{pool}})
-        return true;
-    }
-  }
-  return false;
+  return std::ranges::any_of(sort_patterns_of(command), [&](const SortPattern& pattern) {
+    return target_pools_of_start(listener_pool, pattern.start) != std::vector<TargetPool>{{pool}};
+  });
 }
 
 /// Returns true if CLIENT TRACKING asks for broadcasts about keys that other pools have.

@@ -61,10 +61,7 @@ void Rerouter::add(Session& session, PoolRuntime& pool, std::string_view command
   for (wire::Request framed; !commands.empty(); commands.remove_prefix(framed.size)) {
     if (!frame_again(commands, framed)) return;
     const Arguments arguments = framed.arguments;
-    const auto lookup = wire::look_up_command(arguments);
-    const auto spec = lookup.error == wire::CommandError::kNone
-                          ? *lookup.spec
-                          : learned_.recall(lookup, arguments);
+    const auto spec = learned_.recall(arguments);
     if (!spec) {
       owners.needs_all_keys = true;
       continue;

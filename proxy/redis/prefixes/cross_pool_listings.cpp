@@ -246,8 +246,7 @@ void CrossPoolListings::render(const Core& relay, const Session& session, const 
     wire::append_array(out, 2);
     wire::append_bulk(out, std::to_string(*cursor));
   }
-  wire::append_array(out, keys.size());
-  for (const std::string_view key : keys) wire::append_bulk(out, key);
+  wire::append_bulks(out, keys);
 }
 
 }  // namespace quorate::redis

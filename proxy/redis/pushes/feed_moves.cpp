@@ -62,8 +62,7 @@ void FeedMoves::on_answered() {
     link::Link* link = relay_.links.for_question(*move.new_primary);
     if (link == nullptr) continue;
     move.is_published = true;
-    std::string bytes;
-    wire::append_command(bytes, {"PUBLISH", move.channel, "mark"});
+    const std::string bytes = wire::encode_command({"PUBLISH", move.channel, "mark"});
     relay_.requests.append(*link, bytes);
     relay_.requests.expect(*link, {.detail = link->redis.database, .arrival = relay_.turn.now()});
   }

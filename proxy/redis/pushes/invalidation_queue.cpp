@@ -44,10 +44,7 @@ void InvalidationQueue::add(Session& session, std::optional<uint32_t> behind,
 
 void InvalidationQueue::add_key(Session& session, std::optional<uint32_t> behind,
                                 std::string_view key) {
-  std::string keys;
-  wire::append_array(keys, 1);
-  wire::append_bulk(keys, key);
-  add(session, behind, keys);
+  add(session, behind, wire::encode_command({key}));
 }
 
 void InvalidationQueue::add_all(Session& session) {

@@ -110,9 +110,8 @@ void Invalidations::give_up(Session& session, const Connection& connection) {
   Link* link = connection.link;
   if (link == nullptr) return;
   if (link != session.pin || !session.holds_pin) return relay_.closer.give_up(*link);
-  bytes_.clear();
-  wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
-  relay_.requests.forward_quietly(session, *link, bytes_, session.database);
+  relay_.requests.forward_quietly(
+      session, *link, wire::encode_command({"CLIENT", "TRACKING", "OFF"}), session.database);
 }
 
 // --- connections ---
@@ -140,9 +139,7 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
     }
   }
   if (!in_resp3 && source.resp3_id == 0) {
-    bytes_.clear();
-    wire::append_command(bytes_, {"CLIENT", "ID"});
-    ask(session, *source.resp3.link, bytes_, kClientId, 0);
+    ask(session, *source.resp3.link, wire::encode_command({"CLIENT", "ID"}), kClientId, 0);
     source.resp3.is_asked = true;
   } else {
     ask_to_track(session, source, connection);
@@ -235,9 +232,9 @@ void Invalidations::on_tracked(Session& session, Source& source, Connection& con
   // If the client has changed its protocol, the other connection would repeat every invalidation.
   Connection& other = &connection == &source.resp2 ? source.resp3 : source.resp2;
   if (std::exchange(other.confirmed, 0) != 0) {
-    bytes_.clear();
-    wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
-    relay_.requests.forward_quietly(session, *other.link, bytes_, session.database);
+    relay_.requests.forward_quietly(session, *other.link,
+                                    wire::encode_command({"CLIENT", "TRACKING", "OFF"}),
+                                    session.database);
   }
   if (std::exchange(source.is_untracked, false)) queue_.add(session, slot_behind(source), {});
 }
@@ -280,9 +277,8 @@ void Invalidations::end_caching(Session& session) {
     for (Link* link : {source.resp2.link, source.resp3.link}) {
       if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
       // The command was refused. A PING keeps CLIENT CACHING from applying to the next command.
-      bytes_.clear();
-      wire::append_command(bytes_, {"Ping"});
-      relay_.requests.forward_quietly(session, *link, bytes_, session.database);
+      relay_.requests.forward_quietly(session, *link, wire::encode_command({"Ping"}),
+                                      session.database);
     }
   }
 }

@@ -15,6 +15,7 @@
 #include "backends/link/backend.h"
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/invalidations.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {
@@ -23,12 +24,7 @@ class Monitors final : public QuestionReceiver {
  public:
   explicit Monitors(Core& relay) : QuestionReceiver(relay) {}
 
-  enum class Verdict : uint8_t {
-    kReady,
-    kWait,         ///< dispatch the command again later
-    kUnavailable,  ///< no backend is available
-    kRefused,      ///< refusal() has the error, without its "-"
-  };
+  using Verdict = Invalidations::Verdict;
   /// Runs MONITOR. Returns kReady once all available backends have confirmed.
   OrWait<Verdict> begin(Session& session);
   const std::string& refusal() const { return refusal_; }

@@ -74,8 +74,7 @@ bool ReplicaBroadcasts::asks_for_value(Session& session, link::Link& link, std::
     return false;
   }
   reported_by.push_back(link.backend());
-  std::string question;
-  wire::append_command(question, {"GET", key});
+  const std::string question = wire::encode_command({"GET", key});
   ask(session, link, question);
   return true;
 }

@@ -31,10 +31,7 @@ void append_instance(std::string& out, bool resp3, std::string_view name,
       {"name", name}, {"ip", proxy.host}, {"port", port}, {"runid", proxy.id}, {"flags", flags}};
   wire::append_map(out, common.size() + more.size(), resp3);
   for (const InstanceFields& fields : {common, more}) {
-    for (const auto& [field, value] : fields) {
-      wire::append_bulk(out, field);
-      wire::append_bulk(out, value);
-    }
+    for (const auto& [field, value] : fields) wire::append_pair(out, field, value);
   }
 }
 
@@ -47,7 +44,7 @@ void append_master(std::string& out, const SentinelView& view, bool resp3) {
                    {"quorum", "1"}});
 }
 
-void append_no_master(std::string& out, bool resp3) { out.append(resp3 ? "_\r\n" : "*-1\r\n"); }
+void append_no_master(std::string& out, bool resp3) { out.append(wire::null_array(resp3)); }
 
 /// After nil, a client asks the next Sentinel.
 void append_master_address(std::string& out, const SentinelView& view, bool resp3) {

@@ -62,8 +62,7 @@ void append_slow_command(std::string& out, const relay::SlowCommand& entry, bool
   wire::append_integer(out, static_cast<int64_t>(entry.id));
   wire::append_integer(out, entry.time / std::chrono::seconds(1));
   wire::append_integer(out, in_microseconds(entry.duration()));
-  wire::append_array(out, words.size());
-  for (const std::string& word : words) wire::append_bulk(out, word);
+  wire::append_bulks(out, words);
   wire::append_bulk(out, entry.client_address);
   wire::append_bulk(out, entry.client_name);
 }
