@@ -4,10 +4,10 @@
 #include <chrono>
 #include <span>
 
-#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/common/tracking_link.h"
 
 namespace quorate::redis {
 
@@ -126,13 +126,8 @@ void PopQueues::sleep(const Session& session) {
 link::Link* PopQueues::link_to(link::Backend& backend) {
   if (!backend.available()) return nullptr;
   link::Link& link = backend.waits_link();
-  if (link.state() == link::LinkState::kClosed && relay_.backends.ensure_open(link)) {
-    text_.clear();
-    wire::append_command(text_, {"cLIENT", "TRACKING", "ON"});
-    relay_.requests.send(link, text_, *this, {.arrival = relay_.turn.now()});
-  }
-  return link.takes_requests() && link.takes_commands() ? &link
-                                                        : relay_.links.for_question(backend);
+  const bool is_open = open_tracking_link(relay_, link, *this, {.name = "cLIENT"});
+  return is_open && link.takes_commands() ? &link : relay_.links.for_question(backend);
 }
 
 PopQueues::Check* PopQueues::check(Queue& queue) {
@@ -227,15 +222,12 @@ void PopQueues::invalidate(Queue& queue, base::Duration delay) {
 bool PopQueues::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (link.kind() != link::LinkKind::kWaits || !link.framer.piece_is_push()) return false;
   const cluster::PoolId pool = relay_.backends.of(link).pool();
-  wire::RespCursor cursor(piece.view());
-  wire::RespElement element;
-  // The keys follow the header and the word "invalidate". A flush has none.
-  if (!piece.whole() || !cursor.read(element) || cursor.skip().empty() || !cursor.read(element) ||
-      !element.is_array()) {
+  auto keys = invalidated_keys(piece);
+  if (!keys) {
     on_keys_moved(pool);
     return true;
   }
-  while (cursor.read(element)) {
+  for (wire::RespElement element; keys->read(element);) {
     for (auto entry = queues_.lower_bound({pool, std::string(element.text)});
          entry != queues_.end() && entry->first.pool == pool && entry->first.key == element.text;
          ++entry) {

@@ -5,11 +5,10 @@
 
 #include "backends/redis/server_release.h"
 #include "backends/redis/shard_poll.h"
-#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/tracking_link.h"
 #include "proxy/redis/near_cache/mutation.h"
-#include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/relay/shared/write_counters.h"
 
 namespace quorate::redis {
@@ -40,15 +39,11 @@ bool has_expiring_fields(const link::Backend& backend) {
 bool TrackingLinks::prepare(link::Backend& backend) {
   link::Link& link = backend.tracking_link();
   if (link.state() == link::LinkState::kClosed) {
-    if (!backend.available() || relay_.turn.now() < states_[backend.number()].not_before ||
-        !relay_.backends.ensure_open(link)) {
-      return false;
-    }
-    request_.clear();
-    wire::append_command(
-        request_,
-        {"CLIENT", "TRACKING", base::mutated(NearMutation::kLinkWithoutTracking) ? "OFF" : "ON"});
-    send(backend, Request::kTracking, wire::kStatusReply, {});
+    if (relay_.turn.now() < states_[backend.number()].not_before) return false;
+    const TrackingRequest request{
+        .turns_on = !base::mutated(NearMutation::kLinkWithoutTracking),
+        .pending = pending_of(backend, Request::kTracking, wire::kStatusReply, {})};
+    if (!open_tracking_link(relay_, link, *this, request)) return false;
   }
   return link.takes_requests() && link.takes_commands() &&
          link.pendings().size() < kMaxTrackingRequests;
@@ -58,18 +53,15 @@ void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
   entry.renew_if_busy = entry.renew_if_used = base::kNever;
   const auto checked =
       relay::SyncScope::if_shared_by_users(relay_.sync_markers, backend.tracking_link());
-  request_.clear();
-  wire::append_command(request_, {"PTTL", entry.key});
-  send(backend, Request::kTtl, wire::kIntegerReply, entry.id);
+  send(backend, {"PTTL", entry.key},
+       pending_of(backend, Request::kTtl, wire::kIntegerReply, entry.id));
 
   const bool is_all = entry.command == RedisCommand::kHgetall;
-  request_.clear();
-  if (entry.command == RedisCommand::kHget) {
-    wire::append_command(request_, {"HGET", entry.key, entry.field});
-  } else {
-    wire::append_command(request_, {is_all ? "HGETALL" : "GET", entry.key});
-  }
-  send(backend, Request::kValue, is_all ? wire::kAggregateReply : wire::kStringReply, entry.id);
+  const link::Pending value = pending_of(
+      backend, Request::kValue, is_all ? wire::kAggregateReply : wire::kStringReply, entry.id);
+  if (entry.command == RedisCommand::kHget)
+    return send(backend, {"HGET", entry.key, entry.field}, value);
+  send(backend, {is_all ? "HGETALL" : "GET", entry.key}, value);
 }
 
 bool TrackingLinks::is_confirmed(const link::Backend& backend) const {
@@ -91,19 +83,23 @@ void TrackingLinks::keep_confirmed(link::Backend& backend) {
     return;
   }
   state.is_pinged = true;
-  request_.clear();
-  wire::append_command(request_, {"Ping"});  // MONITOR hides this spelling
-  send(backend, Request::kPing, wire::kStatusReply, {});
+  send(backend, {"Ping"}, pending_of(backend, Request::kPing, wire::kStatusReply, {}));
 }
 
-void TrackingLinks::send(link::Backend& backend, Request request, wire::ReplyTypes types,
-                         base::SlabId entry) {
-  relay_.requests.send(backend.tracking_link(), request_, *this,
-                       {.owner = entry,
-                        .slot = relay_.facts.writes->of_pool(backend.pool()),
-                        .arrival = relay_.turn.now(),
-                        .opcode = static_cast<uint16_t>(request),
-                        .wrong_types = static_cast<wire::ReplyTypes>(~types)});
+void TrackingLinks::send(link::Backend& backend, std::initializer_list<std::string_view> words,
+                         const link::Pending& pending) {
+  request_.clear();
+  wire::append_command(request_, words);
+  relay_.requests.send(backend.tracking_link(), request_, *this, pending);
+}
+
+link::Pending TrackingLinks::pending_of(const link::Backend& backend, Request request,
+                                        wire::ReplyTypes types, base::SlabId entry) const {
+  return {.owner = entry,
+          .slot = relay_.facts.writes->of_pool(backend.pool()),
+          .arrival = relay_.turn.now(),
+          .opcode = static_cast<uint16_t>(request),
+          .wrong_types = static_cast<wire::ReplyTypes>(~types)};
 }
 
 void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
@@ -175,14 +171,14 @@ bool TrackingLinks::on_push(link::Link& link, const link::ReplyPiece& piece) {
   PoolCache* cache = cache_of(link);
   if (cache == nullptr || !link.framer.piece_is_push()) return false;
   if (!piece.first || !piece.view().starts_with(kInvalidate)) return true;
-  wire::RespCursor cursor(piece.view().substr(kInvalidate.size()));
-  wire::RespElement element;
-  if (!piece.last || !cursor.read(element) || !element.is_array()) {
+  auto keys = invalidated_keys(piece);
+  if (!keys) {
     if (!base::mutated(NearMutation::kNullDropsNothing)) cache->invalidate_backend(link.backend());
     return true;
   }
-  while (cursor.read(element) && !base::mutated(NearMutation::kIgnoreInvalidations))
-    cache->invalidate_key(element.text);
+  for (wire::RespElement key;
+       keys->read(key) && !base::mutated(NearMutation::kIgnoreInvalidations);)
+    cache->invalidate_key(key.text);
   return true;
 }
 

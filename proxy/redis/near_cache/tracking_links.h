@@ -57,8 +57,10 @@ class TrackingLinks final : public Receiver {
   /// Returns nullptr unless the link is the tracking link of a near cache.
   PoolCache* cache_of(const link::Link& link) const;
   bool is_confirmed_within(const link::Backend& backend, base::Duration age) const;
-  /// Sends request_.
-  void send(link::Backend& backend, Request request, wire::ReplyTypes types, base::SlabId entry);
+  void send(link::Backend& backend, std::initializer_list<std::string_view> words,
+            const link::Pending& pending);
+  link::Pending pending_of(const link::Backend& backend, Request request, wire::ReplyTypes types,
+                           base::SlabId entry) const;
   void on_value(const link::Backend& backend, CacheEntry& entry, base::Instant sent,
                 std::string_view reply);
   void count_refusal(const link::Backend& backend);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/tracking_link.h"
 
 namespace quorate::redis {
 

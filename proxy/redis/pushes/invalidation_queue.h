@@ -21,9 +21,6 @@
 
 namespace quorate::redis {
 
-/// The start of an invalidation in RESP3. An array of keys follows, or nil for all keys.
-inline constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
-
 class InvalidationQueue final : public Receiver {
  public:
   explicit InvalidationQueue(Core& relay) : Receiver(relay.receivers), relay_(relay) {}

@@ -6,6 +6,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/tracking_link.h"
 
 namespace quorate::redis {
 
@@ -80,17 +81,7 @@ void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view ke
 link::Link* ReplicaTracking::link_to(link::Backend& backend) {
   if (!backend.available()) return nullptr;
   link::Link& link = backend.tracking_link();
-  if (link.state() == link::LinkState::kClosed) {
-    if (!relay_.backends.ensure_open(link)) return nullptr;
-    ask_to_track(link);
-  }
-  return link.takes_requests() && link.has_room() ? &link : nullptr;
-}
-
-void ReplicaTracking::ask_to_track(link::Link& link) {
-  std::string request;
-  wire::append_command(request, {"CLIENT", "TRACKING", "ON"});
-  relay_.requests.send(link, request, *this, {.arrival = relay_.turn.now()});
+  return open_tracking_link(relay_, link, *this) && link.has_room() ? &link : nullptr;
 }
 
 void ReplicaTracking::on_reply(link::Link& link, link::Pending& pending,
@@ -127,16 +118,13 @@ bool ReplicaTracking::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (link.kind() != link::LinkKind::kTracking || !link.framer.piece_is_push()) return false;
   const cluster::PoolId pool = relay_.backends.of(link).pool();
   if (!relay_.pools[pool].plan->is_quorum()) return false;
-  std::string_view message = piece.view();
-  if (!piece.first || !message.starts_with(kInvalidate)) return true;
-  message.remove_prefix(kInvalidate.size());
-  wire::RespCursor cursor(message);
-  wire::RespElement element;
-  if (!piece.whole() || !cursor.read(element) || !element.is_array()) {
+  if (!piece.first || !piece.view().starts_with(kInvalidate)) return true;
+  auto metas = invalidated_keys(piece);
+  if (!metas) {
     invalidate_all(pool);
     return true;
   }
-  while (cursor.read(element)) {
+  for (wire::RespElement element; metas->read(element);) {
     if (!element.text.starts_with(acceptor::kMetaPrefix)) continue;
     keys_.invalidate(pool, element.text.substr(acceptor::kMetaPrefix.size()));
   }
@@ -188,7 +176,7 @@ bool ReplicaTracking::keep_links(cluster::PoolId pool) {
     if (!is_used) {
       relay_.closer.give_up(link);
     } else if (link.state() == link::LinkState::kReady && link.pendings().empty()) {
-      ask_to_track(link);
+      ask_to_track(relay_, link, *this);
     }
   }
   return is_used;

@@ -64,8 +64,6 @@ class ReplicaTracking final : public Receiver {
 
   /// Returns the backend's tracking link, or nullptr if that link takes no request now.
   link::Link* link_to(link::Backend& backend);
-  /// Sends CLIENT TRACKING ON. On a link that tracks already, the reply shows that the link works.
-  void ask_to_track(link::Link& link);
   void count_answer(Check& check, bool will_report);
   /// Ends the check if its outcome is certain.
   void judge(Check& check);
