@@ -11,7 +11,6 @@
 // codec, and a warm codec allocates nothing.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>

@@ -17,8 +17,9 @@ void append_echo(std::string& out, std::string_view text, size_t longest) {
   for (const char c : text) out += c == '\r' || c == '\n' ? ' ' : c;
 }
 
-}  // namespace
-
+/// -ERR unknown command 'foo', with args beginning with: 'a' 'b' \r\n
+/// The name and each argument are cut at a zero byte. The name is limited to 128 bytes, and all
+/// arguments together to about 128 bytes. Line ends become spaces. REQUIRES: args is not empty.
 void append_unknown_command(std::string& out, std::span<const std::string_view> args) {
   ASSERT(!args.empty());
   out += "-ERR unknown command '";
@@ -36,6 +37,8 @@ void append_unknown_command(std::string& out, std::span<const std::string_view> 
   out += "\r\n";
 }
 
+/// -ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n
+/// REQUIRES: at least two args.
 void append_unknown_subcommand(std::string& out, std::span<const std::string_view> args) {
   ASSERT(args.size() >= 2);
   out += "-ERR unknown subcommand '";
@@ -45,6 +48,7 @@ void append_unknown_subcommand(std::string& out, std::span<const std::string_vie
   out += " HELP.\r\n";
 }
 
+/// -ERR wrong number of arguments for 'config|get' command\r\n
 void append_wrong_arity(std::string& out, const CommandSpec& spec) {
   // A refused EXEC also reports that the transaction is discarded.
   out += spec.id == RedisCommand::kExec ? "-EXECABORT Transaction discarded because of: " : "-ERR ";
@@ -52,6 +56,8 @@ void append_wrong_arity(std::string& out, const CommandSpec& spec) {
   out += spec.name;
   out += "' command\r\n";
 }
+
+}  // namespace
 
 void append_command_error(std::string& out, const CommandLookup& lookup,
                           std::span<const std::string_view> args) {

@@ -8,7 +8,6 @@
 #include "backends/wire/command_traits.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_tree.h"
-#include "consensus/base/text.h"
 
 namespace quorate::wire {
 namespace {

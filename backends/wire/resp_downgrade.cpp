@@ -1,7 +1,5 @@
 #include "backends/wire/resp_downgrade.h"
 
-#include <algorithm>
-
 #include "backends/wire/command_traits.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"

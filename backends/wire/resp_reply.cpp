@@ -1,7 +1,6 @@
 #include "backends/wire/resp_reply.h"
 
 #include <algorithm>
-#include <cstring>
 
 namespace quorate::wire {
 

@@ -1,7 +1,5 @@
 #include "backends/wire/resp_request.h"
 
-#include <algorithm>
-#include <array>
 #include <cstring>
 
 #include "consensus/base/text.h"

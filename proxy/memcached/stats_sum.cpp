@@ -1,8 +1,6 @@
 #include "proxy/memcached/stats_sum.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdint>
 
 #include "consensus/base/text.h"
 

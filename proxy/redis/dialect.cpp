@@ -11,7 +11,6 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/common/backend_queries.h"
-#include "proxy/redis/common/errors.h"
 #include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {

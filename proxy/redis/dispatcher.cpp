@@ -6,7 +6,6 @@
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/command_class.h"
 #include "backends/redis/server_release.h"
-#include "backends/wire/command_error.h"
 #include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"

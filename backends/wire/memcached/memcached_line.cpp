@@ -1,7 +1,6 @@
 #include "backends/wire/memcached/memcached_line.h"
 
 #include <charconv>
-#include <cstring>
 
 #include "consensus/base/text.h"
 

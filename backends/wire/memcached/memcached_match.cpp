@@ -10,6 +10,8 @@
 
 namespace quorate::wire {
 
+using base::cut_at;
+
 namespace {
 
 std::string_view line_at_front(std::string_view bytes) {
@@ -18,16 +20,10 @@ std::string_view line_at_front(std::string_view bytes) {
   return line;
 }
 
-std::string_view pop_word(std::string_view& words) {
-  const std::string_view word = words.substr(0, words.find(' '));
-  words.remove_prefix(std::min(words.size(), word.size() + 1));
-  return word;
-}
-
 /// Returns the flag that begins with `letter`; empty if there is none.
 std::string_view flag_among(std::string_view flags, char letter) {
   while (!flags.empty()) {
-    const std::string_view flag = pop_word(flags);
+    const std::string_view flag = cut_at(flags, ' ');
     if (flag.starts_with(letter)) return flag;
   }
   return {};
@@ -38,13 +34,13 @@ bool hits_match(std::string_view keys, std::string_view reply) {
   while (reply.starts_with("VALUE ")) {
     std::string_view line = line_at_front(reply);
     const size_t line_size = line.size() + 2;
-    pop_word(line);
-    const std::string_view key = pop_word(line);
+    cut_at(line, ' ');
+    const std::string_view key = cut_at(line, ' ');
     do {
       if (keys.empty()) return false;
-    } while (pop_word(keys) != key);
-    pop_word(line);
-    const size_t size = base::parse_integer<uint32_t>(pop_word(line)).value_or(0);
+    } while (cut_at(keys, ' ') != key);
+    cut_at(line, ' ');
+    const size_t size = base::parse_integer<uint32_t>(cut_at(line, ' ')).value_or(0);
     reply.remove_prefix(std::min(reply.size(), line_size + size + 2));
   }
   return true;
@@ -84,15 +80,16 @@ bool meta_kind_matches(char verb, bool wants_value, TextReplyKind kind) {
 }
 
 bool meta_matches(char verb, std::string_view words, TextReplyKind kind, std::string_view line) {
-  const std::string_view key = pop_word(words);
+  const std::string_view key = cut_at(words, ' ');
   // With C, newer servers leave out a value that the client has already.
   const bool may_omit = kind == TextReplyKind::kMetaDone && !flag_among(words, 'C').empty();
   if (!meta_kind_matches(verb, !may_omit && !flag_among(words, 'v').empty(), kind)) return false;
-  pop_word(line);
+  cut_at(line, ' ');
   // Servers differ in whether they return flags with a miss.
   if (line.empty()) return true;
   const bool is_base64 = !flag_among(words, 'b').empty();
-  if (verb == 'e') return is_base64 ? shows_key(line, "", key) : is_same_key(pop_word(line), key);
+  if (verb == 'e')
+    return is_base64 ? shows_key(line, "", key) : is_same_key(cut_at(line, ' '), key);
   const bool wants_key = !flag_among(words, 'k').empty();
   if (wants_key && is_base64) return shows_key(line, "k", key);
   const std::string_view shown = flag_among(line, 'k');
@@ -113,9 +110,9 @@ bool text_reply_matches(std::string_view request, std::string_view reply) {
   const TextReplyKind kind = classify_text_reply(reply);
   if (kind == TextReplyKind::kError) return true;
   std::string_view words = line_at_front(request);
-  const std::string_view verb = pop_word(words);
+  const std::string_view verb = cut_at(words, ' ');
   if (verb.starts_with('g')) {
-    if (verb.starts_with("gat")) pop_word(words);
+    if (verb.starts_with("gat")) cut_at(words, ' ');
     return kind == TextReplyKind::kEnd ||
            (kind == TextReplyKind::kValues && hits_match(words, reply));
   }
@@ -148,7 +145,7 @@ bool binary_reply_matches(std::string_view request, std::string_view reply) {
 
 size_t remove_meta_flag(char* reply, size_t size, char letter) {
   std::string_view line = line_at_front({reply, size});
-  if (pop_word(line).size() != 2) return 0;  // an error
+  if (cut_at(line, ' ').size() != 2) return 0;  // an error
   const std::string_view flag = flag_among(line, letter);
   if (flag.empty()) return 0;
   // The flag b follows a key in base64.

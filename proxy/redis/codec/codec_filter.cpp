@@ -7,7 +7,6 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "consensus/cluster/key_policies.h"
-#include "proxy/redis/common/command.h"
 #include "proxy/redis/filters/command_hooks.h"
 
 namespace quorate::redis {

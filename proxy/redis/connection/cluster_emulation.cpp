@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "backends/wire/resp_write.h"
-#include "consensus/base/text.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/redis/connection/listed_proxies.h"
 

@@ -6,7 +6,6 @@
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
-#include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/errors.h"

@@ -92,6 +92,8 @@ class Transactions : TransactionsDependencies {
   DispatchResult watch(const Command& command);
   DispatchResult unwatch(Session& session);
   DispatchResult discard(Session& session);
+  /// Ends the transaction with a command of one word, whose reply the client gets.
+  DispatchResult end_with(Session& session, std::string_view command);
   DispatchResult exec(const Command& command);
   /// Sends the held commands from MULTI to EXEC as one request.
   DispatchResult exec_whole(const Command& command);

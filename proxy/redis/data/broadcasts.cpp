@@ -1,8 +1,6 @@
 #include "proxy/redis/data/broadcasts.h"
 
-#include <algorithm>
 #include <set>
-#include <utility>
 
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/hidden_keys.h"

@@ -3,7 +3,6 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
-#include "consensus/base/text.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 

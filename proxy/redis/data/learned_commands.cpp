@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "backends/wire/command_error.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/learned_call.h"
 #include "backends/wire/resp_write.h"

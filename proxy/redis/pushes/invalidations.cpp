@@ -7,7 +7,6 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/hidden_keys.h"
-#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/common/tracking_link.h"
 #include "proxy/relay/shared/process_facts.h"
 

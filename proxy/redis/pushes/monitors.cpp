@@ -4,7 +4,6 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/hidden_keys.h"
-#include "proxy/redis/common/relay_names.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::redis {

@@ -1,6 +1,5 @@
 #include "proxy/redis/slowlog/slowlog_commands.h"
 
-#include <algorithm>
 #include <chrono>
 #include <string_view>
 #include <vector>
