@@ -5,6 +5,7 @@
 
 #include "backends/redis/connection_names.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -221,7 +222,7 @@ void append_select(std::string& out, uint16_t database) {
 std::string large_probe() {
   constexpr size_t kBytes = 1600;
   std::string request;
-  wire::append_command(request, {"Ping", std::string(kBytes, '.')});
+  wire::append_command(request, {wire::own_spelling("PING"), std::string(kBytes, '.')});
   return request;
 }
 

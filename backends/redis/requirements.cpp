@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backends/redis/lease_script.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/error.h"
@@ -164,7 +165,7 @@ Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names) {
   std::vector<std::string_view> command;
   for (Requirement one : requirements_of(mode)) {
     for (command.clear(); !one.words.empty();) command.push_back(base::cut_at(one.words, ' '));
-    if (command.front() == "DISCARD") command.front() = "dISCARD";  // see shard_poll.h
+    if (command.front() == "DISCARD") command.front() = wire::own_spelling("DISCARD");
     commands.add(command);
   }
   if (is_quorum(mode)) return commands;

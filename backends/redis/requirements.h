@@ -15,6 +15,8 @@
 #include <string_view>
 
 #include "backends/redis/pipeline.h"
+#include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/key_policies.h"
 #include "consensus/failover/server_state.h"
@@ -22,7 +24,7 @@
 namespace quorate::redis {
 
 /// The first request of a trial.
-inline constexpr std::string_view kBeginTrial = "*1\r\n$5\r\nmULTI\r\n";
+inline const std::string kBeginTrial = wire::encode_command({wire::own_spelling("MULTI")});
 
 /// Returns why the trial cannot go on after `reply` to kBeginTrial, or nullopt.
 std::optional<std::string> refusal_of_trial(std::string_view reply);

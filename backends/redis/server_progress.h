@@ -6,6 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_write.h"
+
 namespace quorate::redis {
 
 struct ServerProgress {
@@ -28,8 +31,9 @@ struct ServerProgress {
 };
 
 /// The two requests whose replies read_progress() needs. Redis 6.2 takes one section at a time.
-inline constexpr std::string_view kAskProgress =
-    "*1\r\n$4\r\niNFO\r\n*2\r\n$4\r\niNFO\r\n$12\r\ncommandstats\r\n";
+inline const std::string kAskProgress =
+    wire::encode_command({wire::own_spelling("INFO")}) +
+    wire::encode_command({wire::own_spelling("INFO"), "commandstats"});
 
 /// Parses one or more replies to INFO, in RESP2. No number of the result exceeds 2^56.
 ServerProgress read_progress(std::string_view info);

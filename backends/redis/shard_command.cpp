@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "backends/redis/quorum/acceptor.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/failover/server_state.h"
 
@@ -33,8 +34,8 @@ struct ActionWriter {
   }
 
   void operator()(const failover::WriteView& action) const {
-    if (!action.mark.origin) return commands.add({"dEL", cluster::kViewKey});
-    commands.add({"sET", cluster::kViewKey, to_text(action.mark)});
+    if (!action.mark.origin) return commands.add({wire::own_spelling("DEL"), cluster::kViewKey});
+    commands.add({wire::own_spelling("SET"), cluster::kViewKey, to_text(action.mark)});
   }
   void operator()(const failover::SetLimits& action) const {
     const cluster::ServerLimits& limits = action.limits;
@@ -119,10 +120,10 @@ Pipeline commands_of(const failover::ServerCommand& command, const ReplicationAd
   }
   if (command.max_memory != 0) writer.set("maxmemory", "0");
   if (command.min_replicas != 0) writer.set("min-replicas-to-write", "0");
-  commands.add({"mULTI"});
+  commands.add({wire::own_spelling("MULTI")});
   std::visit(writer, command.action);
   if (command.claim) writer.set(cluster::kClaimSetting, to_text(*command.claim));
-  commands.add({"eXEC"});
+  commands.add({wire::own_spelling("EXEC")});
   if (command.max_memory != 0) writer.set("maxmemory", command.max_memory);
   if (command.min_replicas != 0) writer.set("min-replicas-to-write", command.min_replicas);
   return commands;

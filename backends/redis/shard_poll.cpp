@@ -10,6 +10,7 @@
 #include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
@@ -132,7 +133,7 @@ failover::ServerConfig settings_in(Fields values) {
 /// A client's script may have stored a value that is too large to be read whole.
 std::vector<std::string_view> mark_question() {
   static_assert(cluster::kMaxMarkBytes == 512);
-  return {"gETRANGE", cluster::kViewKey, "0", "511"};
+  return {wire::own_spelling("GETRANGE"), cluster::kViewKey, "0", "511"};
 }
 
 /// Reads the replies of a poll in their order, and keeps the first error.
@@ -191,7 +192,9 @@ bool is_transient_error(std::string_view reply) {
          wire::is_error(reply, "MASTERDOWN ");
 }
 
-void ask_for_migration_fence(Pipeline& commands) { commands.add({"eXISTS", kMigrationFenceKey}); }
+void ask_for_migration_fence(Pipeline& commands) {
+  commands.add({wire::own_spelling("EXISTS"), kMigrationFenceKey});
+}
 
 bool has_migration_fence(std::string_view reply) { return wire::tree_of(reply).integer == 1; }
 
@@ -199,18 +202,19 @@ Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
   // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
   // the server would execute a ServerCommand without its condition.
-  commands.add({"mULTI"});
-  commands.add({"eXEC"});
-  commands.add({"wATCH", cluster::kViewKey});
+  commands.add({wire::own_spelling("MULTI")});
+  commands.add({wire::own_spelling("EXEC")});
+  commands.add({wire::own_spelling("WATCH"), cluster::kViewKey});
   ask_for_mark(commands);
-  commands.add({"pTTL", cluster::kViewKey});
+  commands.add({wire::own_spelling("PTTL"), cluster::kViewKey});
   ask_for_migration_fence(commands);
-  if (poll.publishes) commands.add({"pUBLISH", failover::kLeaderChannel, "0"});
-  for (const std::string_view section : kSections) commands.add({"iNFO", section});
-  commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
+  if (poll.publishes) commands.add({wire::own_spelling("PUBLISH"), failover::kLeaderChannel, "0"});
+  for (const std::string_view section : kSections)
+    commands.add({wire::own_spelling("INFO"), section});
+  commands.add({wire::own_spelling("PUBSUB"), "NUMSUB", "__sentinel__:hello"});
   for (const std::string_view name : kSettingNames) commands.add({"CONFIG", "GET", name});
-  if (poll.counts_writes) commands.add({"iNFO", "commandstats"});
-  if (poll.fence != 0) commands.add({"cLIENT", "LIST", "TYPE", "normal"});
+  if (poll.counts_writes) commands.add({wire::own_spelling("INFO"), "commandstats"});
+  if (poll.fence != 0) commands.add({wire::own_spelling("CLIENT"), "LIST", "TYPE", "normal"});
   return commands;
 }
 
@@ -265,7 +269,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
 Pipeline prompt_commands() {
   Pipeline commands;
   commands.add({"REPLCONF", "GETACK", "*"});
-  commands.add({"Ping"});
+  commands.add({wire::own_spelling("PING")});
   return commands;
 }
 

@@ -1,8 +1,5 @@
 // A poll of a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
 // consensus/failover/server_state.h. The replies may be hostile. The code does no I/O.
-//
-// Commands that MONITOR would show have an unusual spelling ("iNFO"), by which the relay hides
-// them.
 #pragma once
 
 #include <optional>

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "backends/wire/own_spelling.h"
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 
@@ -27,8 +28,10 @@ std::string key_in_dump(std::string_view line) {
 void ask_for_page(client::BlockingClient& server, const std::string& cursor, bool with_types) {
   // A server of a quorum pool counts each key and its meta.
   const std::string count = std::to_string(kKeysPerScanPage * (with_types ? 2 : 1));
-  server.send(with_types ? client::redis_command({"sCAN", cursor, "COUNT", count, "WITHTYPES"})
-                         : client::redis_command({"sCAN", cursor, "COUNT", count}));
+  server.send(
+      with_types
+          ? client::redis_command({wire::own_spelling("SCAN"), cursor, "COUNT", count, "WITHTYPES"})
+          : client::redis_command({wire::own_spelling("SCAN"), cursor, "COUNT", count}));
 }
 
 base::Result<std::vector<std::string>, wire::RespTree> receive_page(

@@ -4,6 +4,7 @@
 #include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/error.h"
 #include "consensus/base/text.h"
@@ -72,10 +73,10 @@ redis::Pipeline ask_for_own_keys(const std::string& fence_name, bool asks_for_cl
                                  const redis::CommandNames& names) {
   redis::Pipeline commands;
   redis::ask_for_mark(commands);
-  commands.add({"zSCORE", redis::kMigrationFenceKey, fence_name});
-  commands.add({"iNFO", "server"});
-  commands.add({"iNFO", "replication"});
-  commands.add({"iNFO", "persistence"});
+  commands.add({wire::own_spelling("ZSCORE"), redis::kMigrationFenceKey, fence_name});
+  commands.add({wire::own_spelling("INFO"), "server"});
+  commands.add({wire::own_spelling("INFO"), "replication"});
+  commands.add({wire::own_spelling("INFO"), "persistence"});
   if (asks_for_claim) commands.add({names("CONFIG"), "GET", cluster::kClaimSetting});
   return commands;
 }
@@ -144,8 +145,8 @@ redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend
       has_malformed_fence(backend, seen) || (seen.claim && has_higher_fence(map, backend, seen));
   if (!is_mark_forged && !is_fence_forged) return commands;
   const cluster::Pool& pool = map.pools.at(backend.pool);
-  commands.add({"eVAL", kRepairScript, "2", cluster::kViewKey, redis::kMigrationFenceKey,
-                is_mark_forged ? to_text(*seen.mark) : std::string(),
+  commands.add({wire::own_spelling("EVAL"), kRepairScript, "2", cluster::kViewKey,
+                redis::kMigrationFenceKey, is_mark_forged ? to_text(*seen.mark) : std::string(),
                 cluster::fence_name_of(map, pool), is_fence_forged ? seen.fence : std::string(),
                 std::to_string(pool.migration_fence)});
   return commands;

@@ -7,6 +7,7 @@
 
 #include "backends/redis/handshake.h"
 #include "backends/redis/redirection.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -157,13 +158,13 @@ void BlockingSteps::send_poll(Session& session) {
   blocked.polled_end =
       redirect != nullptr ? blocked.next + 1 : search_.end_of_run(session, blocked.next);
   if (redirect != nullptr && redirect->is_asking) forwarder_.send_quietly(session, "ASKING");
-  forwarder_.send_quietly(session, "mULTI");  // MONITOR hides this spelling
+  forwarder_.send_quietly(session, wire::own_spelling("MULTI"));
   text_.clear();
   append_part(blocked, text_);
   rounds_.send(session, text_, {.is_write = true, .opcode = kQueued, .detail = session.database});
   trim_scratch(text_);
   text_.clear();
-  wire::append_command(text_, {"eXEC"});
+  wire::append_command(text_, {wire::own_spelling("EXEC")});
   rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backends/wire/known_forms.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
@@ -85,7 +86,7 @@ bool KeyChecks::send_to_backend(const Check& check) {
       !link->is_within(0.5)) {
     return false;
   }
-  std::vector<std::string_view> words = {"eXISTS"};  // MONITOR hides this spelling
+  std::vector<std::string_view> words = {wire::own_spelling("EXISTS")};
   for (const Key& key : check.keys) words.push_back(key.name);
   text_.clear();
   wire::append_command(text_, words);

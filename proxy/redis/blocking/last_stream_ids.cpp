@@ -4,6 +4,7 @@
 
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 
 namespace quorate::redis {
@@ -29,7 +30,8 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
     if (was_asked || read.words[key.index + streams] != "$") continue;
     link::Link* link = relay_.links.for_question(session, backend);
     if (link == nullptr) break;
-    const std::string question = wire::encode_command({"xINFO", "STREAM", arguments[key.index]});
+    const std::string question =
+        wire::encode_command({wire::own_spelling("XINFO"), "STREAM", arguments[key.index]});
     relay_.requests.select_database(*link, session.database);
     relay_.requests.send(*link, question, *this,
                          {.owner = session.id,

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <span>
 
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
@@ -121,12 +122,12 @@ void PopQueues::sleep(const Session& session) {
 }
 
 // --- checks ---
-// MONITOR hides these commands by their spelling (pushes/monitors.cpp).
 
 link::Link* PopQueues::link_to(link::Backend& backend) {
   if (!backend.available()) return nullptr;
   link::Link& link = backend.waits_link();
-  const bool is_open = open_tracking_link(relay_, link, *this, {.name = "cLIENT"});
+  const bool is_open =
+      open_tracking_link(relay_, link, *this, {.name = wire::own_spelling("CLIENT")});
   return is_open && link.takes_commands() ? &link : relay_.links.for_question(backend);
 }
 
@@ -142,9 +143,11 @@ PopQueues::Check* PopQueues::check(Queue& queue) {
   relay_.requests.select_database(*link, name.database);
   text_.clear();
   if (name.type == Type::kStream) {
-    wire::append_command(text_, {"xINFO", "GROUPS", name.key});
+    wire::append_command(text_, {wire::own_spelling("XINFO"), "GROUPS", name.key});
   } else {
-    wire::append_command(text_, {name.type == Type::kList ? "lLEN" : "zCARD", name.key});
+    wire::append_command(
+        text_, {name.type == Type::kList ? wire::own_spelling("LLEN") : wire::own_spelling("ZCARD"),
+                name.key});
   }
   Check& sent = checks_.emplace();
   sent.queue = &queue;

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "backends/redis/server_release.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 
 namespace quorate::redis {
@@ -14,7 +15,7 @@ void WriteMarks::send(Session& session) {
   link::Link& pin = *session.pin;
   std::string mark;
   if (is_implied(relay_.backends.of(pin))) {
-    wire::append_command(mark, {"Ping"});
+    wire::append_command(mark, {wire::own_spelling("PING")});
     return relay_.requests.forward_quietly(session, pin, mark, session.database);
   }
   if (!session.has_written) return;

@@ -5,6 +5,7 @@
 
 #include "backends/redis/server_release.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/tracking_link.h"
@@ -83,7 +84,8 @@ void TrackingLinks::keep_confirmed(link::Backend& backend) {
     return;
   }
   state.is_pinged = true;
-  send(backend, {"Ping"}, pending_of(backend, Request::kPing, wire::kStatusReply, {}));
+  send(backend, {wire::own_spelling("PING")},
+       pending_of(backend, Request::kPing, wire::kStatusReply, {}));
 }
 
 void TrackingLinks::send(link::Backend& backend, std::initializer_list<std::string_view> words,

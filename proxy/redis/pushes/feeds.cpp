@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/quorum/message_writer.h"
@@ -120,7 +121,7 @@ bool Feeds::has_received_all(Session& session) {
       Backend& backend = relay_.backends[node];
       if (backend.feed().state() == LinkState::kClosed) continue;
       Feed& feed = feed_of(backend);
-      send(backend, feed, {"Ping"});  // MONITOR hides this spelling
+      send(backend, feed, {wire::own_spelling("PING")});
       subscriber.unconfirmed.emplace_back(backend.number(), feed.asked);
     }
   }

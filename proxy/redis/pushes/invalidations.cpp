@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backends/wire/key_walk.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
@@ -277,8 +278,8 @@ void Invalidations::end_caching(Session& session) {
     for (Link* link : {source.resp2.link, source.resp3.link}) {
       if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
       // The command was refused. A PING keeps CLIENT CACHING from applying to the next command.
-      relay_.requests.forward_quietly(session, *link, wire::encode_command({"Ping"}),
-                                      session.database);
+      relay_.requests.forward_quietly(
+          session, *link, wire::encode_command({wire::own_spelling("PING")}), session.database);
     }
   }
 }

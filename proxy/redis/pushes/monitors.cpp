@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/relay/shared/process_facts.h"
@@ -13,10 +14,9 @@ using session::Monitor;
 
 namespace {
 
-/// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// the switches of modes, command lookups, health checks (kProbe), sync markers (link::SyncMarker),
-/// marks (WriteMarks), rounds (relay::AckTracker), markers (ShardFeeds), checks (PopQueues,
-/// KeyChecks), and the polls and sweeps of the control thread (shard_poll.h).
+/// The proxies' own frequent requests that have no spelling of their own: handshakes, SELECT (each
+/// line shows the database anyway), the switches of modes, command lookups, sync markers
+/// (link::SyncMarker), marks (WriteMarks), rounds (relay::AckTracker) and markers (ShardFeeds).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -25,25 +25,9 @@ constexpr std::string_view kOwnWords[] = {
     "\"CLIENT\" \"IMPORT-SOURCE\"",
     "\"CLIENT\" \"ID\"",
     "\"COMMAND\" \"INFO\"",
-    "\"Ping\"",
     "\"INFO\" \"Server\"",
     "\"SUBSCRIBE\" \"~q:e:",
     "\"UNSUBSCRIBE\" \"~q:e:",
-    "\"mULTI\"",
-    "\"eXEC\"",
-    "\"dISCARD\"",
-    "\"wATCH\"",
-    "\"gETRANGE\"",
-    "\"sET\"",
-    "\"pUBLISH\"",
-    "\"iNFO\"",
-    "\"sCAN\"",
-    "\"pUBSUB\"",
-    "\"cLIENT\"",
-    "\"eXISTS\"",
-    "\"lLEN\"",
-    "\"zCARD\"",
-    "\"xINFO\"",
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",
@@ -56,7 +40,8 @@ bool is_proxy_request(std::string_view line) {
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;
   line.remove_prefix(at + kBehindAddress.size());
-  return is_about_hidden_key(line) ||
+  const std::string_view name = line.starts_with('"') ? line.substr(1, line.find('"', 1) - 1) : "";
+  return std::ranges::count(wire::kHiddenSpellings, name) != 0 || is_about_hidden_key(line) ||
          std::ranges::any_of(kOwnWords,
                              [line](std::string_view words) { return line.starts_with(words); });
 }
@@ -115,7 +100,7 @@ Wait Monitors::listen_to_all(Session& session) {
     if (link->state() != link::LinkState::kConnecting &&
         !relay_.backends.migration_of(backend).fence_name.empty()) {
       // The runner of a migration would kill a connection that keeps its fence in its name.
-      wire::append_command(bytes, {"cLIENT", "SETNAME", "q:monitor"});
+      wire::append_command(bytes, {wire::own_spelling("CLIENT"), "SETNAME", "q:monitor"});
       relay_.requests.forward_quietly(session, *link, std::exchange(bytes, {}),
                                       link->redis.database);
     }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 
 namespace quorate::relay {
@@ -43,7 +44,7 @@ void Settlement::adopt(const ShardPlan& plan, bool is_new_primary_term) {
   primary.has_requests_in_doubt = !mutated(SettlementMutation::kHeldCommandOvertakes);
   promoted_at_ = core_.turn.now();
   std::string ping;
-  wire::append_command(ping, {"Ping", std::to_string(plan.since)});  // hidden from MONITOR
+  wire::append_command(ping, {wire::own_spelling("PING"), std::to_string(plan.since)});
   core_.requests.append(primary.ack_feed(), ping);
 }
 

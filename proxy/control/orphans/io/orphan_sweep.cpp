@@ -12,6 +12,7 @@
 #include "backends/redis/identity.h"
 #include "backends/redis/info.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
 #include "consensus/base/text.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
@@ -43,7 +44,7 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
                         const SweepOptions& order) {
   BlockingClient connection = connect_to(server, order);
   if (order.protocol == cluster::Protocol::kRedis) {
-    return redis::read_identity(connection.ask({"iNFO", "server"}).text).run_id;
+    return redis::read_identity(connection.ask({wire::own_spelling("INFO"), "server"}).text).run_id;
   }
   const std::string address = client::address_of(server).text();
   if (may_store) {
@@ -109,8 +110,8 @@ class ServerSweep {
     BlockingClient server = connect();
     if (!order_.connection_name.empty())
       server.ask({"HELLO", "2", "SETNAME", order_.connection_name});
-    const std::string who = server.ask({"iNFO", "server"}).text;
-    const wire::RespTree keyspace = server.ask({"iNFO", "keyspace"});
+    const std::string who = server.ask({wire::own_spelling("INFO"), "server"}).text;
+    const wire::RespTree keyspace = server.ask({wire::own_spelling("INFO"), "keyspace"});
     if (!keyspace.is_bulk) return fail(server, "INFO", keyspace);
     result_.problem = finder_.refusal(redis::read_identity(who).run_id).value_or("");
     for (const auto& [database, size] : redis::Info(keyspace.text).databases()) {

@@ -8,6 +8,7 @@
 
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
@@ -46,7 +47,7 @@ std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::str
   std::string question;
   redis::ask_for_mark(question);
   const auto mark = redis::mark_in(connection.exchange(question));
-  reply = connection.ask({"iNFO"});
+  reply = connection.ask({wire::own_spelling("INFO")});
   const redis::ServerProgress seen = redis::read_progress(reply.text);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   if (auto why = refusal_to_stop_writes(loss, seen, mark)) return impossible(*why);
@@ -95,7 +96,7 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
                                     {.user = server.user, .password = server.password},
                                     kReadBackSilence);
   if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
-  wire::RespTree reply = connection.ask({"iNFO"});
+  wire::RespTree reply = connection.ask({wire::own_spelling("INFO")});
   const redis::ServerProgress seen = redis::read_progress(reply.text);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   const uint64_t tail_offset = loss.findings.offset;
