@@ -56,11 +56,11 @@ find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(yaml-cpp REQUIRED)
 find_library(HASHKIT hashkit REQUIRED)  # libmemcached's hash functions
-find_library(HTTP_PARSER http_parser REQUIRED)
 find_library(MINIZIP minizip REQUIRED)
 find_library(ZSTD zstd REQUIRED)
 pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
+pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp)
 
 include(conf/cmake/units.cmake)
 
@@ -145,7 +145,14 @@ target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
 target_link_libraries(quorate_member PUBLIC quorate_io quorate_peer quorate_storage)
 quorate_library(quorate_admin proxy/admin HEADERS json)
-target_link_libraries(quorate_admin PUBLIC quorate_io ${HTTP_PARSER})
+target_link_libraries(quorate_admin PUBLIC quorate_io)
+if(LLHTTP_FOUND)
+  target_compile_definitions(quorate_admin PRIVATE QUORATE_LLHTTP)
+  target_link_libraries(quorate_admin PRIVATE PkgConfig::LLHTTP)
+else()  # Debian 12 has only llhttp's predecessor.
+  find_library(HTTP_PARSER http_parser REQUIRED)
+  target_link_libraries(quorate_admin PRIVATE ${HTTP_PARSER})
+endif()
 quorate_library(quorate_control_io proxy/control proxy/drill ONLY io HEADERS control)
 target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quorate_drill
   quorate_hiredis quorate_keys)

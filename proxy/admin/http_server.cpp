@@ -1,6 +1,10 @@
 #include "proxy/admin/http_server.h"
 
+#ifdef QUORATE_LLHTTP
+#include <llhttp.h>
+#else
 #include <http_parser.h>
+#endif
 
 #include <algorithm>
 #include <chrono>
@@ -19,6 +23,53 @@
 namespace quorate::admin {
 
 namespace {
+
+// llhttp is the successor of http_parser, which nobody maintains. Debian 12 has only http_parser.
+// parse() returns the number of bytes that it has read, or nullopt if they are not HTTP. It stops
+// where a callback returns pause_parser(), and the next call goes on there.
+#ifdef QUORATE_LLHTTP
+using Parser = llhttp_t;
+using ParserCallbacks = llhttp_settings_t;
+
+void init_parser(Parser& parser, const ParserCallbacks& callbacks) {
+  llhttp_init(&parser, HTTP_REQUEST, &callbacks);
+}
+int pause_parser(Parser&) { return HPE_PAUSED; }
+bool keeps_alive(const Parser& parser) { return llhttp_should_keep_alive(&parser) != 0; }
+const char* method_of(const Parser& parser) {
+  return llhttp_method_name(static_cast<llhttp_method>(parser.method));
+}
+
+std::optional<size_t> parse(Parser& parser, const ParserCallbacks&, std::string_view bytes) {
+  llhttp_resume(&parser);
+  const llhttp_errno error = llhttp_execute(&parser, bytes.data(), bytes.size());
+  if (error == HPE_PAUSED) return static_cast<size_t>(llhttp_get_error_pos(&parser) - bytes.data());
+  return error == HPE_OK ? std::optional(bytes.size()) : std::nullopt;
+}
+#else
+using Parser = http_parser;
+using ParserCallbacks = http_parser_settings;
+
+void init_parser(Parser& parser, const ParserCallbacks&) {
+  http_parser_init(&parser, HTTP_REQUEST);
+}
+int pause_parser(Parser& parser) {
+  http_parser_pause(&parser, 1);
+  return 0;
+}
+bool keeps_alive(const Parser& parser) { return http_should_keep_alive(&parser) != 0; }
+const char* method_of(const Parser& parser) {
+  return http_method_str(static_cast<http_method>(parser.method));
+}
+
+std::optional<size_t> parse(Parser& parser, const ParserCallbacks& callbacks,
+                            std::string_view bytes) {
+  http_parser_pause(&parser, 0);
+  const size_t parsed = http_parser_execute(&parser, &callbacks, bytes.data(), bytes.size());
+  const http_errno error = HTTP_PARSER_ERRNO(&parser);
+  return error == HPE_OK || error == HPE_PAUSED ? std::optional(parsed) : std::nullopt;
+}
+#endif
 
 constexpr io::HandshakeLimits kAdminHandshakes{.max = limits::kAdminConnections,
                                                .timeout = std::chrono::seconds(10)};
@@ -60,20 +111,26 @@ struct HttpServer::Connection {
   HttpServer* server = nullptr;
   uint64_t id = 0;
   io::Stream* stream = nullptr;
-  http_parser parser{};
+  Parser parser{};
   HttpRequest request;
   std::string url;
   std::string header_name;
   std::string header_value;
-  bool has_value = false;  // true also for an empty value
-  size_t received = 0;     // bytes of the current request
-  bool complete = false;   // parsing pauses while a request waits for its response
+  bool has_value = false;   // true also for an empty value
+  size_t received = 0;      // bytes of the current request
+  size_t header_bytes = 0;  // of its headers
+  bool complete = false;    // parsing pauses while a request waits for its response
   bool keep_alive = false;
   std::string tls_scope;  // Profile::ticket_scope() of the handshake; empty without TLS
   std::optional<tls::Certificate> certificate;
   std::string unparsed;
   std::string output;
 
+  /// Returns false if the headers are too long. llhttp has no such bound of its own.
+  bool count_header_bytes(size_t count) {
+    header_bytes += count;
+    return header_bytes <= limits::kAdminRequestBytes;
+  }
   void finish_header() {
     if (std::exchange(has_value, false)) {
       // A repeated header is a list (RFC 9110, 5.3): a second Host does not hide the first.
@@ -90,7 +147,7 @@ struct HttpServer::Connection {
     header_name.clear();
     header_value.clear();
     has_value = false;
-    received = 0;
+    received = header_bytes = 0;
     complete = false;
   }
 
@@ -100,43 +157,41 @@ struct HttpServer::Connection {
     return limits::kAdminRequestBytes + (has_report ? limits::kMaxReportBytes : 0);
   }
 
-  static Connection& of(http_parser* parser) { return *static_cast<Connection*>(parser->data); }
-  static const http_parser_settings& callbacks();
+  static Connection& of(Parser* parser) { return *static_cast<Connection*>(parser->data); }
+  static const ParserCallbacks& callbacks();
 };
 
-const http_parser_settings& HttpServer::Connection::callbacks() {
-  static const http_parser_settings settings = [] {
-    http_parser_settings hooks;
-    http_parser_settings_init(&hooks);
-    hooks.on_url = [](http_parser* source, const char* at, size_t length) {
+const ParserCallbacks& HttpServer::Connection::callbacks() {
+  static const ParserCallbacks settings = [] {
+    ParserCallbacks hooks{};
+    hooks.on_url = [](Parser* source, const char* at, size_t length) {
       of(source).url.append(at, length);
       return 0;
     };
-    hooks.on_header_field = [](http_parser* source, const char* at, size_t length) {
+    hooks.on_header_field = [](Parser* source, const char* at, size_t length) {
       Connection& connection = of(source);
       if (connection.has_value) connection.finish_header();
       connection.header_name.append(at, length);
-      return 0;
+      return connection.count_header_bytes(length) ? 0 : -1;
     };
-    hooks.on_header_value = [](http_parser* source, const char* at, size_t length) {
+    hooks.on_header_value = [](Parser* source, const char* at, size_t length) {
       of(source).has_value = true;
       of(source).header_value.append(at, length);
-      return 0;
+      return of(source).count_header_bytes(length) ? 0 : -1;
     };
-    hooks.on_headers_complete = [](http_parser* source) {
+    hooks.on_headers_complete = [](Parser* source) {
       of(source).finish_header();
       return 0;
     };
-    hooks.on_body = [](http_parser* source, const char* at, size_t length) {
+    hooks.on_body = [](Parser* source, const char* at, size_t length) {
       of(source).request.body.append(at, length);
       return 0;
     };
-    hooks.on_message_complete = [](http_parser* source) {
+    hooks.on_message_complete = [](Parser* source) {
       Connection& connection = of(source);
       connection.complete = true;
-      connection.keep_alive = http_should_keep_alive(source) != 0;
-      http_parser_pause(source, 1);
-      return 0;
+      connection.keep_alive = keeps_alive(*source);
+      return pause_parser(*source);
     };
     return hooks;
   }();
@@ -232,7 +287,7 @@ void HttpServer::admit(io::Stream& stream, std::string tls_scope,
   connection->stream = &stream;
   connection->tls_scope = std::move(tls_scope);
   connection->certificate = std::move(certificate);
-  http_parser_init(&connection->parser, HTTP_REQUEST);
+  init_parser(connection->parser, Connection::callbacks());
   connection->parser.data = connection.get();
   stream.owner = connection.get();
   connections_.emplace(connection->id, std::move(connection));
@@ -298,21 +353,16 @@ void HttpServer::on_written(io::Stream& stream, size_t) {
 // Parses one request and calls the handler. The next request waits until the response is sent.
 void HttpServer::dispatch(Connection& connection) {
   if (connection.complete || connection.stream->is_writing() || connection.unparsed.empty()) return;
-  const size_t parsed = http_parser_execute(&connection.parser, &Connection::callbacks(),
-                                            connection.unparsed.data(), connection.unparsed.size());
-  connection.received += parsed;
-  const auto error = HTTP_PARSER_ERRNO(&connection.parser);
-  if ((error != HPE_OK && error != HPE_PAUSED) || connection.parser.upgrade != 0 ||
-      connection.received > connection.limit()) {
-    return drop(connection);
-  }
+  const auto parsed = parse(connection.parser, Connection::callbacks(), connection.unparsed);
+  if (!parsed || connection.parser.upgrade != 0) return drop(connection);
+  connection.received += *parsed;
+  if (connection.received > connection.limit()) return drop(connection);
   if (connection.received > limits::kAdminRequestBytes) drop_other_long_request(connection);
-  connection.unparsed.erase(0, parsed);
+  connection.unparsed.erase(0, *parsed);
   if (!connection.complete) return;
-  http_parser_pause(&connection.parser, 0);
 
   HttpRequest& request = connection.request;
-  request.method = http_method_str(static_cast<http_method>(connection.parser.method));
+  request.method = method_of(connection.parser);
   request.from = common::remote_address(connection.stream->handle());
   note_destination(*connection.stream, request);
   if (has_valid_certificate(connection)) request.certificate = connection.certificate;

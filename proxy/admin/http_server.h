@@ -1,4 +1,4 @@
-// HttpServer: the admin port. Serves HTTP/1.1, or HTTPS, on the control loop, using http-parser.
+// HttpServer: the admin port. Serves HTTP/1.1, or HTTPS, on the control loop.
 // The handler gets a whole request and responds now or later. The server is small on purpose:
 // responses are sent in order and never chunked, and all input has a size limit. GET requests wait
 // for their turn (request_scheduler.h).

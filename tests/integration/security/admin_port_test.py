@@ -1,9 +1,12 @@
 """What strangers get from the admin port: no names of keys, and only a share of the control thread.
 trust_test.py checks Host, Origin and the token."""
 
+import contextlib
 import http.client
 import json
 import os
+import re
+import socket
 import time
 
 import harness
@@ -35,6 +38,34 @@ class AdminPortTest(harness.Test):
                 response.getheader("Content-Security-Policy"), "default-src 'none'.*frame-ancestors 'none'"
             )
         self.assertIs(connection.sock, first)
+
+    def test_requests_are_read_in_any_pieces_and_one_after_the_other(self):
+        proxy, _ = self.redis_pool(1)
+        requests = (
+            b"GET /livez HTTP/1.1\r\nEmpty:\r\nHost: localhost\r\n\r\n"
+            b"POST /api/v1/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nGET"
+            b"POST /api/v1/reload HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"
+            b"GET /page/ HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+        )
+        for size in (len(requests), 7, 1):
+            with connect(proxy.admin, 30) as connection:
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                for at in range(0, len(requests), size):
+                    connection.sendall(requests[at : at + size])
+                statuses = re.findall(rb"HTTP/1.1 (\d+)", connection.makefile("rb").read())
+            self.assertEqual(statuses, [b"200", b"401", b"401", b"404"], size)
+
+    def test_a_request_that_the_port_does_not_read_ends_its_connection(self):
+        proxy, _ = self.redis_pool(1)
+        for request in (
+            b"GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\nUpgrade: h2c\r\n\r\n",
+            b"POST /livez HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+            b"POST /api/v1/drills HTTP/1.1\r\nLong: " + b"x" * 100_000 + b"\r\n\r\n",  # only its body may be long
+        ):
+            with connect(proxy.admin, 30) as connection, contextlib.suppress(ConnectionError):
+                connection.sendall(request)
+                self.assertEqual(connection.recv(12), b"", request[:60])
+        self.assertEqual(proxy.get("/livez")[0], 200)
 
     def test_a_report_names_lost_keys_only_with_the_token(self):
         proxy, _ = self.redis_pool(1)
