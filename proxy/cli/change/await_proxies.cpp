@@ -44,6 +44,12 @@ std::string fencing_in(const admin::PoolReply& pool, bool has_lagging_proxy) {
   return {};
 }
 
+/// A pool that has become `none` keeps its shards, but the leader raises no fence there.
+bool has_fences(const admin::PoolReply& pool) {
+  return pool.protocol == cluster::Protocol::kRedis && !pool.shards.empty() &&
+         pool.settings.consistency != cluster::Consistency::kNone;
+}
+
 struct ChangeProgress {
   std::string outstanding;  ///< empty if the wait is over
   std::vector<LaggingProxy> lagging{};
@@ -60,8 +66,7 @@ ChangeProgress ask_for_progress(const std::string& admin, const std::string& fen
   if (!lagging) return {"no leader answers"};
   ChangeProgress found{lagging->empty() ? "" : lag_text(*lagging), *lagging};
   for (const admin::PoolReply& pool : status->pools) {
-    const bool fences = !pool.shards.empty() && pool.protocol == cluster::Protocol::kRedis;
-    if (pool.name != fenced_pool || !fences) continue;
+    if (pool.name != fenced_pool || !has_fences(pool)) continue;
     const std::string fencing = fencing_in(pool, !lagging->empty());
     found.outstanding =
         fencing.empty() || lagging->empty() ? fencing : found.outstanding + ", and " + fencing;

@@ -2,6 +2,7 @@
 the other two, reaches the servers, and goes on writing."""
 
 import os
+import subprocess
 import time
 
 import harness
@@ -102,6 +103,28 @@ class Fencing(LossesTest):
         self.ok(self.member.cli("pool", "rule", "remove", "money:", "-p", "p", "--yes"))
         with Resp(self.outdated.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "money:1", 2), Error)
+
+    @slow
+    def test_a_rule_waits_for_the_proxy_if_the_pool_has_shards_but_is_none(self):
+        self.other_pools = {"ledger": {"backends": [self.shard_server().address]}}
+        self.found_and_cut()
+        self.peers.heal()
+        self.ok(self.member.cli("pool", "set", "-p", "p", "--consistency", "none", "--yes"))
+        wait_until(lambda: "async" not in self.outdated.cli("pool", "list").stdout, "the change")
+        self.peers.isolate(self.outdated.name, set("abc") - {self.outdated.name})
+        words = "pool rule add money: -p p --to-pool ledger --yes --admin".split()
+        with subprocess.Popen(
+            [harness.QUORATE, *words, self.member.proxy.admin],
+            env=self.env,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as command:
+            first_line = command.stderr.readline()
+            self.peers.heal()
+            self.assertNotIn("fenced", first_line + command.stderr.read())
+        self.assertRegex(first_line, rf"waiting: .*\b{self.outdated.name}\b.* the change")
+        self.assertEqual(command.returncode, 0)
 
     @slow
     def test_a_dead_proxy_blocks_nothing(self):
