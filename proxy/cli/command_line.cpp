@@ -67,7 +67,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   CLI::App app{"quorate: a drop-in Redis and memcached endpoint in front of the servers you have."};
   app.name("quorate");
   app.footer(kFooter);
-  add_examples_to_help(app);
+  set_help_format(app);
   app.set_version_flag("--version", version_line);
   app.require_subcommand(1);
   int result = kExitOk;

@@ -23,9 +23,10 @@ struct CommandTree {
   std::string name;
   std::string description;
   std::string footer;
+  std::string group = "Subcommands";  ///< the heading above this command in its parent's help
   std::vector<Parameter> options;
   std::vector<Parameter> arguments;
-  std::vector<CommandTree> commands;
+  std::vector<CommandTree> commands;  ///< group by group; without the hidden ones
 };
 
 }  // namespace quorate::cli

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proxy/cli/manual/examples.h"
@@ -152,7 +153,10 @@ std::map<std::string, std::string> man_pages(const CommandTree& program) {
   std::map<std::string, std::string> pages;
   std::string text = roff_head(program.name, program).append(kManDescription) + ".SH OPTIONS\n" +
                      roff_parameters(program) + ".SH COMMANDS\n";
+  std::string group;
   for (const CommandTree& command : program.commands) {
+    if (std::exchange(group, command.group) != command.group)
+      text += ".SS " + roff_text(group) + "\n";
     const std::string page = program.name + "-" + command.name;
     pages[page + ".1"] = page_of_command(program, command);
     text += ".TP\n" + roff_bold(page) + "(1)\n" + roff_text(command.description) + "\n";

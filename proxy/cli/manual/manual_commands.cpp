@@ -11,6 +11,7 @@
 #include <sstream>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "proxy/cli/manual/completion.h"
@@ -21,6 +22,55 @@
 namespace quorate::cli {
 
 namespace {
+
+struct CommandGroup {
+  const char* heading;
+  std::vector<std::string> commands;
+};
+
+/// The groups of --help, and their order. The test integration/manual checks that no command of
+/// `quorate`, `backend`, `pool` or `member` is missing.
+std::vector<CommandGroup> command_groups() {
+  return {
+      {"Set-up", {"init", "check", "run", "playground", "import", "member voter-key"}},
+      {"Daily work",
+       {"status", "top", "ring", "backend list", "backend drain", "backend ready",
+        "backend orphans", "pool list", "pool export", "pool migration", "member list",
+        "member transfer-leader"}},
+      {"Changes",
+       {"diff", "apply", "reload", "upgrade", "backend", "pool", "member", "pool release",
+        "member add", "member promote", "member remove", "member raise-version"}},
+      {"Single changes (`quorate apply` makes them from the file)",
+       {"backend add", "backend remove", "backend replace", "backend weight", "backend set",
+        "pool set", "pool replicas", "pool rule", "pool rollout", "pool reencrypt", "pool remove"}},
+      {"Recovery",
+       {"backup", "restore", "drill", "script", "debug", "backend eject", "pool unpause",
+        "pool recover", "pool adopt", "member recover"}},
+      {"Other", {"health", "completion", "version"}},
+  };
+}
+
+/// Returns "quorate pool rule".
+std::string words_of(const CLI::App& app) {
+  return app.get_parent() == nullptr ? app.get_name()
+                                     : words_of(*app.get_parent()) + " " + app.get_name();
+}
+
+/// Gives the commands of `parent` their groups, and sorts them. Those without a group come last.
+void sort_into_groups(const CLI::App& parent, std::vector<CommandTree>& commands) {
+  const auto all_words = [above = words_of(parent)](const CommandTree& command) {
+    return above + " " + command.name;
+  };
+  auto unsorted = commands.begin();
+  for (const CommandGroup& group : command_groups()) {
+    for (const std::string& words : group.commands) {
+      const auto found = std::ranges::find(unsorted, commands.end(), "quorate " + words, all_words);
+      if (found == commands.end()) continue;
+      found->group = group.heading;
+      std::rotate(unsorted++, found, found + 1);
+    }
+  }
+}
 
 /// CLI11 writes the choices of an option into the name of its type: "TEXT:{async,all}".
 std::vector<std::string> choices_in_type(const std::string& type) {
@@ -75,10 +125,11 @@ CommandTree tree_of(const CLI::App& app) {
   for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
     if (!command->get_group().empty()) tree.commands.push_back(tree_of(*command));
   }
+  if (!tree.commands.empty()) sort_into_groups(app, tree.commands);
   return tree;
 }
 
-class HelpWithExamples final : public CLI::Formatter {
+class HelpFormat final : public CLI::Formatter {
  public:
   /// Names an option's value as the man page does, not by its C++ type.
   std::string make_option_opts(const CLI::Option* option) const override {
@@ -93,14 +144,20 @@ class HelpWithExamples final : public CLI::Formatter {
     return text.replace(0, type.size(), repeats_name ? "" : " " + value);
   }
 
-  std::string make_footer(const CLI::App* app) const override {
-    std::string words = app->get_name();
-    for (const CLI::App* above = app->get_parent(); above != nullptr; above = above->get_parent()) {
-      words.insert(0, above->get_name() + " ");
+  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
+    std::string text;
+    std::string group;
+    for (const CommandTree& command : tree_of(*app).commands) {
+      if (std::exchange(group, command.group) != command.group) text += "\n" + group + ":\n";
+      text += make_subcommand(app->get_subcommand(command.name));
     }
+    return text;
+  }
+
+  std::string make_footer(const CLI::App* app) const override {
     std::ostringstream text;
     text << "Examples:\n";
-    for (const Example& example : examples_for_help(words, tree_of(*app))) {
+    for (const Example& example : examples_for_help(words_of(*app), tree_of(*app))) {
       text << "  " << example.line << "\n      " << example.explanation << "\n";
     }
     text << "\n" << CLI::Formatter::make_footer(app);
@@ -122,7 +179,7 @@ int write_man_pages(const CLI::App& app, const std::filesystem::path& folder) {
 
 }  // namespace
 
-void add_examples_to_help(CLI::App& app) { app.formatter(std::make_shared<HelpWithExamples>()); }
+void set_help_format(CLI::App& app) { app.formatter(std::make_shared<HelpFormat>()); }
 
 void add_manual_commands(CLI::App& app, int& result) {
   const auto word = std::make_shared<std::string>();
@@ -137,6 +194,7 @@ void add_manual_commands(CLI::App& app, int& result) {
   completion->callback([word] { std::cout << completion_script(*word); });
 
   auto* manual = app.add_subcommand("manual", "write the man pages into a folder");
+  manual->group("");  // for packagers
   manual->add_option("folder", *word, "such as /usr/local/share/man/man1")->required();
   manual->callback([&app, &result, word] { result = write_man_pages(app, *word); });
 }

@@ -5,9 +5,9 @@
 
 namespace quorate::cli {
 
-/// Makes each --help show the examples of examples.h. REQUIRES: `app` has no commands yet, because
-/// a command inherits this when it is added.
-void add_examples_to_help(CLI::App& app);
+/// Makes each --help show its commands in groups, and the examples of examples.h. REQUIRES: `app`
+/// has no commands yet, because a command inherits this when it is added.
+void set_help_format(CLI::App& app);
 
 void add_manual_commands(CLI::App& app, int& result);
 

@@ -1,5 +1,5 @@
 """The man pages and the completion: both know all that --help knows, and the real tools accept them.
-Every command has examples that work, and the old names of commands still work."""
+Every visible command is in a group, and has examples that work."""
 
 import os
 import pty
@@ -23,12 +23,24 @@ LINES = {
     "quorate backend drain sample.t": "quorate backend drain sample.t",
 }
 
+HIDDEN = ("kubernetes", "manual")
+
+
+def groups_in(text):
+    """Returns the commands of a --help by their headings."""
+    sections = re.findall(r"^(\S.*):\n((?:  .*\n)+)", text, re.M)
+    return {
+        heading: re.findall(r"^  (\S+)", lines, re.M)
+        for heading, lines in sections
+        if "SUBCOMMAND" in text and heading not in ("Options", "Examples")
+    }
+
 
 def helps(words=()):
     """Yields (words, options, commands) of each command, as its --help shows them."""
     text = run(QUORATE, *words, "--help").stdout
     options = set(re.findall(r"^  (?:-\w,)?(--[\w-]+)", text, re.M)) - {"--help"}
-    commands = re.findall(r"^  (\S+)", text.partition("\nSubcommands:\n")[2].split("\n\n")[0], re.M)
+    commands = sum(groups_in(text).values(), [])
     yield words, options, commands
     for command in commands:
         yield from helps((*words, command))
@@ -65,7 +77,8 @@ class Examples(Test):
                 self.assertIn(line, sections["-".join(["quorate", *words[:1]]) + ".1"])
 
     def test_every_example_uses_a_command_and_flags_that_exist(self):
-        flags_of = {words: options for words, options, commands in helps() if not commands}
+        all_helps = [*helps(), *(one for hidden in HIDDEN for one in helps((hidden,)))]
+        flags_of = {words: options for words, options, commands in all_helps if not commands}
         lines = examples_in_table()
         self.assertGreaterEqual(len(lines), len(flags_of))
         for line in lines:
@@ -77,6 +90,26 @@ class Examples(Test):
             # The parser checks the values before it prints the help, and runs nothing.
             parsed = run(QUORATE, *typed, "--help")
             self.assertEqual((parsed.returncode, parsed.stderr), (0, ""), line)
+
+
+class Groups(Test):
+    def test_every_visible_command_is_in_a_group(self):
+        groups = groups_in(run(QUORATE, "--help").stdout)
+        self.assertEqual(list(groups), ["Set-up", "Daily work", "Changes", "Recovery", "Other"], groups)
+        self.assertEqual(sum(groups.values(), []), candidates(""))
+        for noun in ("backend", "pool", "member"):
+            groups = groups_in(run(QUORATE, noun, "--help").stdout)
+            self.assertIn("list", groups["Daily work"])
+            self.assertNotIn("Subcommands", groups, "see command_groups() in proxy/cli/manual/manual_commands.cpp")
+
+    def test_a_hidden_command_has_its_own_help_and_is_listed_nowhere(self):
+        self.assertEqual(run(QUORATE, "manual", self.path("man")).returncode, 0)
+        for hidden in HIDDEN:
+            self.assertIn(f"Usage: quorate {hidden} ", run(QUORATE, hidden, "--help").stdout)
+            self.assertNotIn(hidden, run(QUORATE, "--help").stdout)
+            self.assertNotIn(hidden, candidates(""))
+            self.assertNotIn(f"quorate-{hidden}.1", os.listdir(self.path("man")))
+        self.assertIn("agent", groups_in(run(QUORATE, "kubernetes", "--help").stdout)["Subcommands"])
 
 
 class Manual(Test):
