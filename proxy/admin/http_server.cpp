@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ctime>
 #include <utility>
 #include <vector>
 
@@ -16,9 +17,9 @@
 #include "consensus/base/limits.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
+#include "consensus/base/time.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/refusals.h"
-#include "proxy/common/thread_time.h"
 
 namespace quorate::admin {
 
@@ -92,6 +93,14 @@ std::string_view reason(int status) {
     case 504: return "Gateway Timeout";
     default: return "Error";
   }
+}
+
+/// Returns the CPU time that the calling thread has used since it started. It stands still while
+/// the thread waits.
+base::Duration thread_time() {
+  timespec used{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
 }
 
 void note_destination(io::Stream& stream, HttpRequest& request) {
@@ -380,9 +389,9 @@ void HttpServer::dispatch(Connection& connection) {
 void HttpServer::give_turn() {
   if (const std::optional<uint64_t> turn = scheduler_.begin(common::monotonic_now())) {
     handler_(connections_.at(*turn)->request,
-             [this, id = *turn, began = common::thread_time()](const HttpResponse& response) {
+             [this, id = *turn, began = thread_time()](const HttpResponse& response) {
                respond(id, response);
-               scheduler_.end(id, common::thread_time() - began, common::monotonic_now());
+               scheduler_.end(id, thread_time() - began, common::monotonic_now());
                set_timer();
              });
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/format.h"
+#include "consensus/base/text.h"
 
 namespace quorate::admin {
 
@@ -21,8 +22,7 @@ std::optional<std::string> decoded_value(std::string text) {
 
 std::optional<std::string> query_value(std::string_view query, std::string_view name) {
   while (!query.empty()) {
-    const std::string_view parameter = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(query.size(), parameter.size() + 1));
+    const std::string_view parameter = base::cut_at(query, '&');
     if (parameter.starts_with(name) && parameter.substr(name.size()).starts_with('=')) {
       return decoded_value(std::string(parameter.substr(name.size() + 1)));
     }

@@ -67,13 +67,9 @@ void add_access_options(CLI::App& command) {
 /// Throws CLI11's errors, as a part of the parsing.
 void use_config_file(CLI::Option& admin) {
   AdminAccess& access = admin_access();
-  const auto loaded =
-      config::load_file(access.config_file, config::environment_without_certificates());
-  if (!loaded.ok()) {
-    std::cerr << config::render(loaded.error(), config::Colour::kNever);
-    throw CLI::RuntimeError(kExitConfiguration);
-  }
-  const config::Settings& settings = loaded.value().settings;
+  const auto loaded = read_settings(access.config_file, std::cerr);
+  if (!loaded) throw CLI::RuntimeError(kExitConfiguration);
+  const config::Settings& settings = *loaded;
   if (admin.count() == 0) {
     const auto address = admin_address_in(settings);
     if (!address) {
@@ -146,6 +142,13 @@ void add_admin_access(CLI::App& app) {
         access.flags.tls || (access.flags != TlsFlags{} && !also_connects_to_pools(app));
     if (!access.config_file.empty()) use_config_file(*command->get_option("--admin"));
   });
+}
+
+std::optional<config::Settings> read_settings(const std::string& file, std::ostream& err) {
+  auto loaded = config::load_file(file, config::environment_without_certificates());
+  if (loaded.ok()) return std::move(loaded).value().settings;
+  err << config::render(loaded.error(), config::Colour::kNever);
+  return std::nullopt;
 }
 
 std::optional<std::string> admin_address_in(const config::Settings& settings) {

@@ -11,6 +11,7 @@
 // TLS on.
 #pragma once
 
+#include <iosfwd>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,6 +29,9 @@ namespace quorate::cli {
 /// Adds the TLS options and --config to each command below `app` that has --admin. Takes the
 /// parse_complete_callback() of `app`.
 void add_admin_access(CLI::App& app);
+
+/// Returns the settings of a file, without reading its certificates. Prints the errors, if any.
+std::optional<config::Settings> read_settings(const std::string& file, std::ostream& err);
 
 /// Returns the address at which a command on the proxy's host reaches its admin port, if it is
 /// fixed.

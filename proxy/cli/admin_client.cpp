@@ -1,9 +1,14 @@
 #include "proxy/cli/admin_client.h"
 
+#include <pwd.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstdlib>
 #include <ostream>
 #include <set>
 #include <sstream>
+#include <string>
 
 #include "backends/tls/profile.h"
 #include "consensus/base/error.h"
@@ -15,7 +20,6 @@
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/operator_name.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"
@@ -192,6 +196,18 @@ bool has_token_of(const std::string& admin) {
   return socket.ok() && add_token(socket.value(), address.value(), request).empty();
 }
 
+std::string operator_name() {
+  char host[65] = {};
+  ::gethostname(host, sizeof host - 1);
+  const char* user = std::getenv("SUDO_USER");
+  static const passwd* const entry = ::getpwuid(::geteuid());  // once, because threads call this
+  if (user == nullptr && entry != nullptr) {
+    user = entry->pw_name;
+  }
+  return (user != nullptr ? std::string(user).substr(0, 32) : std::to_string(::geteuid())) + "@" +
+         host;
+}
+
 std::string excerpt_of(const AdminAnswer& answer) {
   constexpr size_t kMaxBytes = 200;
   return config::printable(answer.text.substr(0, std::min(answer.text.find('\n'), kMaxBytes)));
@@ -224,12 +240,16 @@ AdminAnswer admin_post(const std::string& admin, const std::string& path, const 
   return ask(admin, "POST " + path, body, true, timeout, err);
 }
 
-int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
-  if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (answer.status == 200 && common::is_json_object(answer.text, SIZE_MAX)) return kExitOk;
+int report_answer(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
   err << "quorate: " << admin << " answered " << answer.status << ": " << excerpt_of(answer)
       << "\n";
   return kExitFailed;
+}
+
+int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  if (answer.status == 200 && common::is_json_object(answer.text, SIZE_MAX)) return kExitOk;
+  return report_answer(answer, admin, err);
 }
 
 }  // namespace quorate::cli

@@ -7,12 +7,17 @@
 #include <optional>
 #include <string>
 
+#include "consensus/base/result.h"
 #include "consensus/base/time.h"
 #include "proxy/common/json_fields.h"
 
 namespace quorate::cli {
 
 inline constexpr base::Duration kAnswerTimeout = std::chrono::seconds(30);
+
+/// A value, or an exit code whose reason has been printed.
+template <class Value>
+using OrExitCode = base::Result<Value, int>;
 
 struct AdminAnswer {
   int exit_code = 0;  ///< without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token)
@@ -29,6 +34,9 @@ std::string answering_admin(const std::string& list, bool needs_token = false);
 /// Returns true if the proxy at this one address runs on this host, and this user has its token.
 bool has_token_of(const std::string& admin);
 
+/// Returns user@host, under which the changes and the drills of this user are recorded.
+std::string operator_name();
+
 /// Returns the beginning of the body, made safe for a terminal.
 std::string excerpt_of(const AdminAnswer& answer);
 
@@ -44,6 +52,9 @@ AdminAnswer admin_get_status(const std::string& admin, std::ostream& err);
 /// Sends a POST with the proof of the token.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration timeout = kAnswerTimeout);
+
+/// Prints the status and the beginning of an answer that a command cannot use. Returns kExitFailed.
+int report_answer(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
 
 /// Returns kExitOk for a usable reply: reply_in() then succeeds for the type of the page.
 /// Otherwise prints the problem and returns its exit code.

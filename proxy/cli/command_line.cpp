@@ -8,17 +8,11 @@
 #include <CLI/CLI.hpp>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/backup_options.h"
-#include "proxy/cli/drill/drill_options.h"
 #include "proxy/cli/init/init_command.h"
-#include "proxy/cli/kubernetes/kubernetes_commands.h"
 #include "proxy/cli/manual/manual_commands.h"
 #include "proxy/cli/options/change_options.h"
-#include "proxy/cli/options/daily_options.h"
-#include "proxy/cli/options/recovery_options.h"
-#include "proxy/cli/options/setup_options.h"
-#include "proxy/cli/status/health_command.h"
+#include "proxy/cli/options/commands.h"
 #include "proxy/config/parser/nearest.h"
 #include "proxy/exit_code.h"
 #include "proxy/version.h"
@@ -72,52 +66,16 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   app.require_subcommand(1);
   int result = kExitOk;
 
+  add_daily_commands(app, result);
+  add_setup_commands(app, {argv, argv + argc}, result);
   add_init_command(app, result);
-
-  process::RunOptions run_options;
-  add_run_command(app, run_options, {argv, argv + argc}, result);
-
-  PlaygroundOptions playground_options;
-  playground_options.program = argv[0];
-  add_playground_command(app, playground_options, result);
-
-  CheckOptions check_options;
-  add_check_command(app, check_options, result);
-
-  std::string form;
-  RingOptions ring_options;
-  add_ring_commands(app, ring_options, form, result);
-  ClusterOptions cluster_options;
-  add_status_commands(app, cluster_options, form, result);
   ChangeOptions change_options;
-  add_change_commands(app, change_options, form, result);
-  TopOptions top_options;
-  add_top_command(app, top_options, form, result);
-  DebugZipOptions debug_options;
-  add_debug_command(app, debug_options, result);
-  RecoverOptions recover_options;
-  add_recover_command(*app.get_subcommand("member"), recover_options, result);
-  UnpauseOptions unpause_options;
-  add_unpause_command(*app.get_subcommand("pool"), unpause_options, result);
-  std::string voter_file;
-  add_voter_key_command(*app.get_subcommand("member"), voter_file, result);
-
-  add_drill_commands(app, result);
-
-  ReloadOptions reload_options;
-  add_reload_command(app, reload_options, result);
-
+  add_change_commands(app, change_options, result);
   ApplyOptions apply_options;
-  add_apply_commands(app, apply_options, form, result);
-
-  UpgradeOptions upgrade_options;
-  add_upgrade_command(app, upgrade_options, form, result);
-
-  std::string twemproxy_file;
-  add_import_command(app, twemproxy_file, result);
+  add_apply_commands(app, apply_options, result);
+  add_recovery_commands(app, result);
   add_backup_commands(app, result);
-
-  add_health_command(app, result);
+  add_drill_commands(app, result);
   add_kubernetes_commands(app, result);
   add_manual_commands(app, result);
   auto* version = app.add_subcommand("version", "print the version and the commit");

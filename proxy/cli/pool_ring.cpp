@@ -6,7 +6,7 @@
 #include "consensus/cluster/shard_name.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/admin/replies.h"
-#include "proxy/cli/admin_client.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/load.h"
 #include "proxy/exit_code.h"
@@ -15,15 +15,11 @@ namespace quorate::cli {
 
 namespace {
 
-std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std::ostream& err) {
-  const auto loaded = config::load_file(file, config::environment_without_certificates());
-  if (!loaded.ok()) {
-    err << config::render(loaded.error(), config::Colour::kNever);
-    exit_code = kExitConfiguration;
-    return {};
-  }
+OrExitCode<std::vector<PoolRing>> rings_of_file(const std::string& file, std::ostream& err) {
+  const auto settings = read_settings(file, err);
+  if (!settings) return base::Failure{int{kExitConfiguration}};
   std::vector<PoolRing> rings;
-  for (const config::PoolSettings& pool : loaded.value().settings.pools) {
+  for (const config::PoolSettings& pool : settings->pools) {
     if (pool.discovery != config::Discovery::kNone) {
       err << "pool " << pool.name
           << " uses discovery; to locate a key, send a running proxy: QUORATE ROUTE key\n";
@@ -100,10 +96,9 @@ std::vector<SlotHolders> slots_of(const PoolRing& ring) {
   return slots;
 }
 
-std::vector<PoolRing> rings_of_proxy(const std::string& admin, int& exit_code, std::ostream& err) {
+OrExitCode<std::vector<PoolRing>> rings_of_proxy(const std::string& admin, std::ostream& err) {
   const AdminAnswer answer = admin_get(admin, "/api/v1/ring", err);
-  exit_code = problem_with(answer, admin, err);
-  if (exit_code != kExitOk) return {};
+  if (const int problem = problem_with(answer, admin, err)) return base::Failure{problem};
   const auto reply = reply_in<admin::RingsReply>(answer);
   std::vector<PoolRing> rings;
   rings.reserve(reply.pools.size());
@@ -124,12 +119,11 @@ std::vector<uint32_t> PoolRing::holders(const std::string& key) const {
   return node ? std::vector{*node} : std::vector<uint32_t>();
 }
 
-std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::ostream& err) {
-  exit_code = kExitOk;
-  std::vector<PoolRing> rings = source.config_file.empty()
-                                    ? rings_of_proxy(source.admin, exit_code, err)
-                                    : rings_of_file(source.config_file, exit_code, err);
-  if (exit_code != kExitOk) return {};
+OrExitCode<std::vector<PoolRing>> load_rings(const RingSource& source, std::ostream& err) {
+  auto loaded = source.config_file.empty() ? rings_of_proxy(source.admin, err)
+                                           : rings_of_file(source.config_file, err);
+  if (!loaded) return loaded;
+  std::vector<PoolRing>& rings = loaded.value();
   std::erase_if(rings, [&](const PoolRing& ring) {
     return !source.pool.empty() && ring.name != source.pool;
   });
@@ -142,9 +136,9 @@ std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::
   if (rings.empty()) {
     const std::string where = source.config_file.empty() ? source.admin : source.config_file;
     err << "quorate: no pool \"" << source.pool << "\" in " << where << "\n";
-    exit_code = kExitFailed;
+    return base::Failure{int{kExitFailed}};
   }
-  return rings;
+  return loaded;
 }
 
 }  // namespace quorate::cli

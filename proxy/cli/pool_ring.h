@@ -10,6 +10,7 @@
 
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/ring/placement.h"
+#include "proxy/cli/admin_client.h"
 
 namespace quorate::cli {
 
@@ -50,7 +51,7 @@ struct RingSource {
   std::string pool;  ///< empty for all pools
 };
 
-/// Returns the rings. On a failure, prints the reason, sets `exit_code` and returns no ring.
-std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::ostream& err);
+/// Returns at least one ring.
+OrExitCode<std::vector<PoolRing>> load_rings(const RingSource& source, std::ostream& err);
 
 }  // namespace quorate::cli

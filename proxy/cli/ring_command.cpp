@@ -129,12 +129,12 @@ void add_location(const std::string& asked, const PoolRing& ring, const std::str
 }  // namespace
 
 int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& err) {
-  int exit_code = kExitOk;
-  const auto rings = load_rings(options.source, exit_code, err);
+  const auto rings = load_rings(options.source, err);
+  if (!rings) return rings.error();
   Table table({"POOL", "KEY", "HASHED-PART", "HASH", "TOKEN", "BACKEND", "ADDRESS"});
   std::vector<KeyLocation> rows;
   std::vector<PoolRing> all;  // loaded when a rule names another pool
-  for (const PoolRing& asked : rings) {
+  for (const PoolRing& asked : rings.value()) {
     for (const std::string& key : options.keys) {
       const cluster::PrefixRule* rule = cluster::rule_for(asked.prefixes, key);
       if (rule == nullptr || rule->pool.empty()) {
@@ -142,7 +142,9 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
         continue;
       }
       if (all.empty()) {
-        all = load_rings({options.source.config_file, options.source.admin, {}}, exit_code, err);
+        auto loaded = load_rings({options.source.config_file, options.source.admin, {}}, err);
+        if (!loaded) return loaded.error();
+        all = std::move(loaded).value();
       }
       if (const auto ring = std::ranges::find(all, rule->pool, &PoolRing::name);
           ring != all.end()) {
@@ -153,17 +155,17 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
       }
     }
   }
-  if (exit_code == kExitOk) write(table, rows, options.form, out);
-  return exit_code;
+  write(table, rows, options.form, out);
+  return kExitOk;
 }
 
 int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& err) {
-  int exit_code = kExitOk;
-  const auto rings = load_rings(options.source, exit_code, err);
+  const auto rings = load_rings(options.source, err);
+  if (!rings) return rings.error();
   Table table({"POOL", "EPOCH", "NODE", "WEIGHT", "ZONE", "STATE", "ON-RING", "KEYS-%", "BACKEND",
                "ADDRESS"});
   std::vector<NodeShare> rows;
-  for (const PoolRing& ring : rings) {
+  for (const PoolRing& ring : rings.value()) {
     std::vector<size_t> keys(ring.nodes.size(), 0);
     for (size_t i = 0; i < kSampledKeys; ++i) {
       for (const uint32_t holder : ring.holders(sampled_key(i))) ++keys[holder];
@@ -186,17 +188,15 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
                       .address = server.address});
     }
   }
-  if (exit_code == kExitOk) write(table, rows, options.form, out);
-  return exit_code;
+  write(table, rows, options.form, out);
+  return kExitOk;
 }
 
 int run_ring_diff(const RingOptions& options, std::ostream& out, std::ostream& err) {
-  int exit_code = kExitOk;
-  const auto before = load_rings(options.source, exit_code, err);
-  if (exit_code != kExitOk) return exit_code;
-  const RingSource other{options.other_file, {}, options.source.pool};
-  const auto after = load_rings(other, exit_code, err);
-  if (exit_code != kExitOk) return exit_code;
+  const auto before = load_rings(options.source, err);
+  if (!before) return before.error();
+  const auto after = load_rings({options.other_file, {}, options.source.pool}, err);
+  if (!after) return after.error();
   Table table({"POOL", "FROM", "TO", "KEYS-%"});
   std::vector<MovedShare> rows;
   const auto add = [&](const std::string& pool, const std::string& from, const std::string& to,
@@ -205,9 +205,9 @@ int run_ring_diff(const RingOptions& options, std::ostream& out, std::ostream& e
     rows.push_back(
         {.pool = pool, .from = from, .to = to, .share = static_cast<double>(count) / kSampledKeys});
   };
-  for (const PoolRing& ring : after) {
-    const auto old = std::ranges::find(before, ring.name, &PoolRing::name);
-    if (old == before.end()) {
+  for (const PoolRing& ring : after.value()) {
+    const auto old = std::ranges::find(before.value(), ring.name, &PoolRing::name);
+    if (old == before.value().end()) {
       add(ring.name, "-", "new", kSampledKeys);
       continue;
     }

@@ -6,13 +6,13 @@
 namespace quorate::cli {
 
 void Table::write(OutputForm form, std::ostream& out) const {
-  std::vector<size_t> widths(heading_.size(), 0);
-  const auto measure = [&widths](const std::vector<std::string>& row) {
+  std::vector<size_t> widths(heading.size(), 0);
+  const auto measure = [&widths](const Row& row) {
     for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
   };
-  measure(heading_);
-  for (const auto& row : rows_) measure(row);
-  const auto write_row = [&](const std::vector<std::string>& row) {
+  measure(heading);
+  for (const auto& row : rows) measure(row);
+  const auto write_row = [&](const Row& row) {
     for (size_t i = 0; i < row.size(); ++i) {
       out << row[i];
       if (i + 1 == row.size()) break;
@@ -24,8 +24,14 @@ void Table::write(OutputForm form, std::ostream& out) const {
     }
     out << '\n';
   };
-  if (form == OutputForm::kTable) write_row(heading_);
-  for (const auto& row : rows_) write_row(row);
+  if (form == OutputForm::kTable) write_row(heading);
+  for (const auto& row : rows) write_row(row);
+}
+
+void Table::write_section(std::ostream& out, OutputForm form) const {
+  if (rows.empty()) return;
+  out << "\n";
+  write(form, out);
 }
 
 }  // namespace quorate::cli

@@ -12,16 +12,18 @@
 
 namespace quorate::cli {
 
-class Table {
- public:
-  explicit Table(std::vector<std::string> heading) : heading_(std::move(heading)) {}
-  void add(std::vector<std::string> row) { rows_.push_back(std::move(row)); }
+struct Table {
+  using Row = std::vector<std::string>;
+
+  explicit Table(Row titles) : heading(std::move(titles)) {}
+  void add(Row row) { rows.push_back(std::move(row)); }
   /// REQUIRES: not kJson.
   void write(OutputForm form, std::ostream& out) const;
+  /// Prints an empty line and then the table, or nothing if it has no rows.
+  void write_section(std::ostream& out, OutputForm form = OutputForm::kTable) const;
 
- private:
-  std::vector<std::string> heading_;
-  std::vector<std::vector<std::string>> rows_;
+  Row heading;
+  std::vector<Row> rows;
 };
 
 /// Prints `rows` for kJson, and otherwise `table`. Both hold the same data.

@@ -15,7 +15,7 @@
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
-#include "proxy/cli/reload_command.h"
+#include "proxy/cli/proxy_commands.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/apply/policy_steps.h"

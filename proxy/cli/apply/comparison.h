@@ -7,14 +7,11 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/apply/apply_command.h"
 #include "proxy/control/apply/apply_plan.h"
 
 namespace quorate::cli {
-
-/// A value, or an exit code whose reason has been printed.
-template <class Value>
-using OrExitCode = base::Result<Value, int>;
 
 /// The only line of a reload that changes nothing but what the proxy knows of its file.
 inline constexpr std::string_view kNotReloaded = "the proxy has not loaded all of this file";

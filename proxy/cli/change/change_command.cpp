@@ -14,15 +14,16 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
 #include "proxy/cli/change/await_moves.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/orphans_command.h"
-#include "proxy/cli/change/rollout_command.h"
 #include "proxy/cli/status/shard_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
@@ -178,6 +179,34 @@ int await_shard(const std::string& admin, const ChangeReply& done, std::ostream&
   return await_job({.poll = poll}, err);
 }
 
+/// Returns what the rollout of the change at `index` waits for, or "" if it is complete.
+std::string pending_in_rollout(const std::string& admin, const std::string& name, uint64_t index) {
+  std::ostringstream ignored;
+  const auto map = fetch_map(admin, ignored);
+  if (!map.ok()) return admin + " does not answer";
+  if (map.value().index < index) return admin + " has not applied the change";
+  const cluster::Pool* pool = map.value().find_pool(name);
+  if (pool == nullptr) return "the cluster has no pool " + name;
+  return cluster::rollout_waits_for(map.value(), *pool);
+}
+
+/// Waits until the rollout is complete, for a minute at most. Returns the exit code.
+int await_rollout(const ChangeOptions& options, const ChangeReply& done, std::ostream& err) {
+  using namespace std::chrono_literals;
+  const std::string& pool = done.pool;
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    const std::string pending =
+        config::printable(pending_in_rollout(options.admin, pool, done.index.value_or(0)));
+    if (pending.empty()) return {.exit_code = kExitOk};
+    if (waited < 1min) return {.progress = pending};
+    return {.exit_code = kExitFailed,
+            .message = "quorate: the wait is over, but " + pending +
+                       "\nthe cluster keeps trying; quorate pool rollout -p " + pool +
+                       " waits again\n"};
+  };
+  return await_job({.poll = poll, .first_line = 1s}, err);
+}
+
 constexpr const char* kRampAction = "backend ramp";
 
 int exit_code_of(int status) {
@@ -204,11 +233,8 @@ int ask(const ChangeOptions& options, const OperatorRequest& body, ChangeReply& 
   const AdminAnswer answer =
       admin_post(options.admin, "/api/v1/change", common::write_json(body), err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (!common::read_json<admin::Refusal>(answer.text)) {
-    err << "quorate: " << options.admin << " answered " << answer.status << ": "
-        << excerpt_of(answer) << "\n";
-    return kExitFailed;
-  }
+  if (!common::read_json<admin::Refusal>(answer.text))
+    return report_answer(answer, options.admin, err);
   answered = common::read_json_loosely<ChangeReply>(answer.text);
   if (answer.status == 200 && answered.ok) return kExitOk;
   if (options.form == OutputForm::kJson) write_line(common::RawJson{answer.text}, out);

@@ -1,7 +1,6 @@
 #include "proxy/cli/drill/drill_command.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -17,9 +16,9 @@
 #include "proxy/cli/drill/drill_run.h"
 #include "proxy/cli/drill/drill_targets.h"
 #include "proxy/cli/drill/drill_values.h"
-#include "proxy/cli/drill/kept_drills.h"
 #include "proxy/cli/drill/report_output.h"
 #include "proxy/cli/drill/scenario_file.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/parser/document.h"
 #include "proxy/config/substitution.h"
@@ -174,9 +173,7 @@ class DrillCall {
     if (!text.ok()) return fail(kExitConfiguration, options_.file + ": " + text.error());
     auto scenario = read_scenario(text.value(), options_.file);
     if (!scenario.ok()) {
-      const bool is_terminal = ::isatty(STDERR_FILENO) != 0;
-      err_ << config::render(scenario.error(),
-                             is_terminal ? config::Colour::kAlways : config::Colour::kNever);
+      err_ << config::render(scenario.error(), error_colour());
       return kExitConfiguration;
     }
     scenario_ = std::move(scenario).value();
@@ -261,7 +258,7 @@ class DrillCall {
   int confirm() {
     const bool is_foreign = options_.verb == "repeat" && scenario_.has_commands();
     if (options_.yes && !is_foreign) return kExitOk;
-    if (::isatty(STDIN_FILENO) == 0) {
+    if (!is_terminal(STDIN_FILENO)) {
       if (!is_foreign) return fail(kExitUsage, "nothing was done; --yes does it without asking");
       return fail(kExitUsage,
                   fmt::format("nothing was done: the commands above come from a proxy, and --yes "
@@ -280,8 +277,7 @@ class DrillCall {
 
   int conduct() {
     const Interruptions interruptions;
-    DrillScreen screen(err_, ::isatty(STDERR_FILENO) != 0);
-    const auto ran = DrillRun(scenario_, plan_, *environment_, screen, interruptions).run();
+    const auto ran = conduct_drill({scenario_, plan_, *environment_, interruptions}, err_);
     if (!ran.ok()) return print_problem(ran.error(), err_);
     const DrillOutcome& outcome = ran.value();
     std::vector<std::string> files;

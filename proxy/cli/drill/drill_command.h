@@ -8,6 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "proxy/cli/drill/admin_ports.h"
+#include "proxy/drill/plan/scenario.h"
+
 namespace quorate::cli {
 
 /// The command line as it was typed.
@@ -52,5 +55,11 @@ int run_drill(const DrillOptions& options, std::ostream& out, std::ostream& err)
 int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream& err);
 int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream& err);
 int run_drill_stop(const DrillOptions& options, std::ostream& out, std::ostream& err);
+
+/// Returns what an earlier drill did. Its commands come from the network, and deserve no trust.
+DrillResult<drill::Scenario> kept_scenario(AdminPorts& ports, uint64_t number);
+
+/// Prints the problem, and returns its exit code.
+int print_problem(const DrillProblem& problem, std::ostream& err);
 
 }  // namespace quorate::cli

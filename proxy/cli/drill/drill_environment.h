@@ -3,18 +3,26 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "proxy/cli/drill/admin_ports.h"
 #include "proxy/cli/drill/canary_set.h"
-#include "proxy/cli/drill/drill_poller.h"
 #include "proxy/cli/drill/fleet_reader.h"
 #include "proxy/drill/plan/drill_plan.h"
 #include "proxy/drill/report/drill_record.h"
 
 namespace quorate::cli {
+
+struct PollResult {
+  std::string stopped;       ///< why the drill does not run any more; or empty
+  std::string out_of_reach;  ///< why no proxy has answered within the heartbeat timeout
+  std::map<std::string, drill::TrafficReading> clients;  ///< by pool
+  std::optional<base::Instant> polled_at;                ///< when the last poll of the fleet ended
+  std::string missing;                                   ///< what was not healthy at that poll
+};
 
 class DrillEnvironment {
  public:

@@ -3,14 +3,28 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
 #include <random>
+#include <string>
+#include <thread>
 #include <utility>
+#include <vector>
 
+#include "proxy/cli/drill/admin_ports.h"
 #include "proxy/cli/drill/drill_environment.h"
 #include "proxy/cli/drill/drill_targets.h"
+#include "proxy/cli/drill/fleet_reader.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/drill/plan/abort_condition.h"
+#include "proxy/drill/plan/fleet_snapshot.h"
+#include "proxy/drill/record/observations.h"
 #include "proxy/drill/report/report.h"
 
 namespace quorate::cli {
@@ -24,6 +38,106 @@ std::string random_drill_id() {
   std::random_device device;
   return fmt::format("{:08x}{:08x}", device(), device());
 }
+
+/// A proxy ends a drill after this time without a heartbeat.
+constexpr base::Duration kHeartbeatTimeout = std::chrono::seconds(10);
+
+/// DrillPoller: sends a drill's heartbeats, polls the fleet's health, and polls the stats of the
+/// real clients. Each of the three tasks has a thread, so that a proxy that hangs delays neither
+/// the others nor the end of a fault.
+class DrillPoller {
+ public:
+  /// `before` is the fleet that counts as healthy. `ports` must outlive this object.
+  DrillPoller(AdminPorts& ports, uint64_t number, drill::FleetSnapshot before)
+      : ports_(ports),
+        number_(number),
+        before_(std::move(before)),
+        last_contact_(common::monotonic_now()) {
+    using namespace std::chrono_literals;
+    threads_.emplace_back([this] { repeat(500ms, &DrillPoller::send_alive); });
+    threads_.emplace_back([this] { repeat(500ms, &DrillPoller::read_clients); });
+    threads_.emplace_back([this] { repeat(200ms, &DrillPoller::poll_fleet); });
+  }
+
+  ~DrillPoller() {
+    {
+      const std::scoped_lock lock(mutex_);
+      ends_ = true;
+    }
+    ending_.notify_all();
+    for (std::thread& thread : threads_) thread.join();
+  }
+
+  /// A poll of a large fleet costs the proxy much, so the polls are off until they are needed.
+  void watch_fleet(bool on) { watches_fleet_ = on; }
+  PollResult last_poll() const {
+    const std::scoped_lock lock(mutex_);
+    return last_poll_;
+  }
+
+ private:
+  void repeat(base::Duration pause, void (DrillPoller::*task)()) {
+    while (true) {
+      (this->*task)();
+      std::unique_lock lock(mutex_);
+      if (ending_.wait_for(lock, pause, [this] { return ends_; })) return;
+    }
+  }
+
+  void send_alive() {
+    const drill::DrillRequest request{.kind = drill::DrillRequest::Kind::kAlive, .number = number_};
+    const auto answer = ports_.post("/api/v1/drill", drill::encode(request), kShortTimeout);
+    const base::Instant now = common::monotonic_now();
+    const std::scoped_lock lock(mutex_);
+    if (!answer.ok()) {
+      if (now - last_contact_ > kHeartbeatTimeout) last_poll_.out_of_reach = answer.error().text;
+      return;
+    }
+    last_contact_ = now;
+    const auto alive = common::read_json_loosely<drill::DrillAlive>(answer.value());
+    if (alive.running) return;
+    last_poll_.stopped = alive.why.empty() ? "the proxies have ended the drill" : alive.why;
+  }
+
+  void read_clients() {
+    const auto answer = ports_.get(
+        "/api/v1/drill/observations?brief=1&number=" + std::to_string(number_), kShortTimeout);
+    const auto observations =
+        answer.ok() ? drill::decode_observations(answer.value()) : std::nullopt;
+    if (!observations) return;
+    const std::scoped_lock lock(mutex_);
+    for (const auto& [name, traffic] : observations->pools) {
+      const drill::CommandCounts total = traffic.total();
+      last_poll_.clients[name] = {.commands = total.commands,
+                                  .errors = total.errors,
+                                  .unknown = total.unknown,
+                                  .longest_pause = std::chrono::microseconds(total.longest_us),
+                                  .p99 = std::chrono::microseconds(total.percentile_us(0.99))};
+    }
+  }
+
+  void poll_fleet() {
+    if (!watches_fleet_) return;
+    const auto fleet = read_fleet_health(ports_);
+    std::string missing =
+        fleet.ok() ? drill::still_missing(before_, fleet.value()).value_or("") : fleet.error().text;
+    const std::scoped_lock lock(mutex_);
+    last_poll_.polled_at = common::monotonic_now();
+    last_poll_.missing = std::move(missing);
+  }
+
+  AdminPorts& ports_;
+  const uint64_t number_;
+  const drill::FleetSnapshot before_;
+  std::atomic<bool> watches_fleet_ = false;
+  base::Instant last_contact_;  // only for send_alive()
+
+  mutable std::mutex mutex_;
+  std::condition_variable ending_;
+  bool ends_ = false;
+  PollResult last_poll_;
+  std::vector<std::thread> threads_;
+};
 
 class FleetEnvironment final : public DrillEnvironment {
  public:
@@ -87,7 +201,7 @@ class FleetEnvironment final : public DrillEnvironment {
     return answer.error().text;
   }
 
-  PollResult last_poll(bool watches_recovery, const CanarySet& /*flock*/) override {
+  PollResult last_poll(bool watches_recovery, const CanarySet& /*canary_set*/) override {
     poller_->watch_fleet(watches_recovery);
     return poller_->last_poll();
   }

@@ -156,6 +156,19 @@ bool is_on_this_host(const std::string& admin) {
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
+/// Returns the address at which this machine reaches `listen`, a listener of the proxy whose admin
+/// port is at `admin`. Returns an empty string if there is none.
+std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
+  auto parsed = config::parse_address(listen);
+  const auto port = parse_admin(admin);
+  if (!parsed.ok() || !port.ok()) return {};
+  config::Address address = std::move(parsed).value();
+  if (address.host == "0.0.0.0" || address.host == "::") {
+    address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
+  }
+  return is_here || !config::is_loopback(address) ? address.text() : "";
+}
+
 void add_listeners(FleetInfo& fleet_info, const std::string& admin,
                    const admin::StatusReply& status) {
   const bool is_here = is_on_this_host(admin);
@@ -217,12 +230,11 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
   }
   if (std::ranges::any_of(fleet_info.fleet.pools,
                           [](auto& pool) { return pool.discovery.empty(); })) {
-    int exit_code = kExitOk;
     std::ostringstream printed;
-    fleet_info.rings = load_rings({.admin = source}, exit_code, printed);
-    if (exit_code != kExitOk) {
-      return base::Failure{DrillProblem{exit_code, source + " does not report its rings"}};
-    }
+    auto rings = load_rings({.admin = source}, printed);
+    if (!rings)
+      return base::Failure{DrillProblem{rings.error(), source + " does not report its rings"}};
+    fleet_info.rings = std::move(rings).value();
   }
   size_t index = 0;
   for (const admin::PoolReply& pool : status.pools) {
@@ -250,17 +262,6 @@ DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports) {
   std::string source;
   admin::StatusReply status;
   return first_fleet(ports, kShortTimeout, source, status);
-}
-
-std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
-  auto parsed = config::parse_address(listen);
-  const auto port = parse_admin(admin);
-  if (!parsed.ok() || !port.ok()) return {};
-  config::Address address = std::move(parsed).value();
-  if (address.host == "0.0.0.0" || address.host == "::") {
-    address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
-  }
-  return is_here || !config::is_loopback(address) ? address.text() : "";
 }
 
 }  // namespace quorate::cli

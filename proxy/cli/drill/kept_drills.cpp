@@ -1,17 +1,14 @@
-#include "proxy/cli/drill/kept_drills.h"
-
+// The reports that the proxies keep: `quorate drill list`, `show` and `stop`.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <ostream>
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/drill/drill_command.h"
 #include "proxy/cli/drill/scenario_file.h"
-#include "proxy/cli/operator_name.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
@@ -54,10 +51,6 @@ DrillResult<drill::Scenario> kept_scenario(AdminPorts& ports, uint64_t number) {
                        heading.scenario.empty() ? "" : ": " + scenario.error().front().message)}};
 }
 
-bool stdout_has_colour() {
-  return ::isatty(STDOUT_FILENO) != 0 && std::getenv("NO_COLOR") == nullptr;
-}
-
 int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream& err) {
   const auto answer = AdminPorts(options.admins).get("/api/v1/drills");
   if (!answer.ok()) return print_problem(answer.error(), err);
@@ -68,10 +61,7 @@ int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream&
     table.add({std::to_string(row.number), text(row.verdict.name),
                base::format_date_ms(row.began_ms), text(row.by), text(row.title)});
   }
-  const OutputForm form = options.output == "json"       ? OutputForm::kJson
-                          : ::isatty(STDOUT_FILENO) != 0 ? OutputForm::kTable
-                                                         : OutputForm::kLines;
-  write(table, list.drills, form, out);
+  write(table, list.drills, options.output == "json" ? OutputForm::kJson : form_for_people(), out);
   return kExitOk;
 }
 

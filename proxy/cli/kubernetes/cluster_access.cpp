@@ -9,7 +9,6 @@
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
-#include "proxy/config/load.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli::kubernetes {
@@ -31,14 +30,10 @@ std::optional<admin::StatusReply> current_status(const std::string& admins) {
 
 std::optional<OwnObserver> start_observer(const std::string& config_file, base::Duration timeout,
                                           std::ostream& err) {
-  auto loaded = config::load_file(config_file, config::environment_without_certificates());
-  if (!loaded.ok()) {
-    err << config::render(loaded.error(), config::Colour::kNever);
-    return std::nullopt;
-  }
-  config::Settings file = std::move(loaded).value().settings;
-  const auto address = admin_address_in(file);
-  if (!address || file.cluster.role != config::MemberRole::kObserver) {
+  auto file = read_settings(config_file, err);
+  if (!file) return std::nullopt;
+  const auto address = admin_address_in(*file);
+  if (!address || file->cluster.role != config::MemberRole::kObserver) {
     err << "quorate: " << config_file << " needs role = \"observer\", and an admin port\n";
     return std::nullopt;
   }
@@ -47,7 +42,7 @@ std::optional<OwnObserver> start_observer(const std::string& config_file, base::
     err << "quorate: " << child.error() << "\n";
     return std::nullopt;
   }
-  OwnObserver observer{std::move(child).value(), std::move(file), *address};
+  OwnObserver observer{std::move(child).value(), std::move(*file), *address};
   const auto poll = [&](base::Duration waited) -> JobStatus {
     if (current_status(observer.admin)) return {.exit_code = kExitOk};
     if (observer.child.runs() && waited < timeout) return {.progress = "waiting for the cluster"};

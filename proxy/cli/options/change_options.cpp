@@ -1,17 +1,13 @@
 #include "proxy/cli/options/change_options.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
-#include <memory>
 
 #include "proxy/cli/change/migration_command.h"
 #include "proxy/cli/change/orphans_command.h"
-#include "proxy/cli/change/rollout_command.h"
 #include "proxy/cli/options/shared_options.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/units.h"
@@ -32,16 +28,13 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
       "--no-wait", [&options] { options.wait = false; },
       "do not wait until keys or slots have moved, replicas are\n"
       "in sync, or a switchover is done");
-  const auto json = std::make_shared<std::string>();
-  command->add_option("-o,--output", *json, "print one line of JSON for each step")
-      ->check(CLI::IsMember({"json"}));
+  add_output_option(*command, options.form)->description("print one line of JSON for each step");
   std::string words = verb;
   for (const CLI::App* above = &noun; above->get_parent() != nullptr; above = above->get_parent()) {
     words.insert(0, above->get_name() + " ");
   }
-  command->callback([&options, &result, command, words, dangerous, json, run] {
+  command->callback([&options, &result, command, words, dangerous, run] {
     options.moves_keys = command->get_option_no_throw("--delete-orphans") != nullptr;
-    options.form = output_form(*json);
     options.request.action = words;
     options.dangerous = dangerous;
     options.interactive = is_terminal(STDIN_FILENO);
@@ -52,6 +45,10 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
     result = run(options, std::cin, std::cout, std::cerr);
   });
   return command;
+}
+
+void add_pool_option(CLI::App& command, ChangeOptions& change) {
+  command.add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
 }
 
 /// Returns UINT32_MAX for a longer time, which the proxy then refuses.
@@ -104,7 +101,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   add->add_option("--shard", change.request.shard,
                   "add a replica to this shard, or to the shard of this\n"
                   "backend; without it, the server begins a new shard");
-  add->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*add, change);
   add->add_option("--name", change.request.name, "name on the ring (default: the address)");
   add_number_setting(*add, "--weight", "weight", "relative to the other backends, 1 to 1000",
                      change)
@@ -166,7 +163,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
     add_migration_flags(*backend.get_subcommand(verb), change);
 }
 
-void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
+void add_orphans_command(CLI::App& backend, ChangeOptions& change, int& result) {
   for (const char* verb : {"add", "remove", "drain", "ready", "replace", "weight"}) {
     backend.get_subcommand(verb)->add_flag(
         "--delete-orphans", change.request.deletes_orphans,
@@ -175,7 +172,7 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
   }
   auto* orphans = backend.add_subcommand(
       "orphans", "count orphaned keys: those on servers that do not own them");
-  orphans->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*orphans, change);
   auto* deletes = orphans->add_flag("--delete,--delete-orphans", change.request.deletes_orphans,
                                     "delete these keys, so that their old values cannot come back");
   auto* ignores =
@@ -183,9 +180,8 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
           ->description("keep these keys, and end their incident until the ring\nchanges again")
           ->excludes(deletes);
   add_admin_option(*orphans, change.admin);
-  add_output_option(*orphans, form);
+  add_output_option(*orphans, change.form);
   orphans->callback([&, ignores] {
-    change.form = output_form(form);
     change.request.action = "backend orphans ignore";
     result = *ignores ? run_change(change, std::cin, std::cout, std::cerr)
                       : run_orphans(change, std::cout, std::cerr);
@@ -200,7 +196,7 @@ void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* remove = add_change(*rule, "remove", "remove the rule for a prefix", true, change, result);
   for (CLI::App* command : {add, remove}) {
     command->add_option("prefix", change.request.prefix, "the start of the keys")->required();
-    command->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+    add_pool_option(*command, change);
   }
   add->add_option("--consistency", change.request.consistency, "the consistency mode of these keys")
       ->check(CLI::IsMember({"async", "all"}));
@@ -224,6 +220,40 @@ void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
                 "change how long the cutover may hold commands;\nat most half of busy_timeout",
                 change)
       ->excludes(cancel);
+}
+
+void add_rollout_options(CLI::App& command, ChangeOptions& change) {
+  add_pool_option(command, change);
+  command
+      .add_option("--prefix",
+                  "the start of the keys, '' for all keys; may be repeated\n"
+                  "(default: the list in the cluster and in the proxy's file)")
+      ->type_name("TEXT")
+      ->take_all()
+      ->each([&change](const std::string& prefix) {
+        change.request.listed_prefixes.push_back(prefix);
+      });
+  auto* compress = add_text_setting(command, "--compress", "compress",
+                                    "the next stage of compression, up or down", change)
+                       ->check(CLI::IsMember({"off", "read", "on"}));
+  add_text_setting(command, "--encrypt", "encrypt", "the next stage of encryption, up or down",
+                   change)
+      ->check(CLI::IsMember({"off", "read", "write", "strict"}))
+      ->excludes(compress);
+  add_text_setting(command, "--keys", "keys",
+                   "the ids of all keys, with commas; the first key encrypts\n"
+                   "(default: as before, or the first key of the proxy's file)",
+                   change);
+  add_text_setting(command, "--leases", "leases",
+                   "add the prefixes to lease_prefixes, or remove them", change)
+      ->check(CLI::IsMember({"on", "off"}));
+  add_text_setting(command, "--near-cache", "near_cache",
+                   "add the prefixes to near_cache_prefixes, or remove them", change)
+      ->check(CLI::IsMember({"on", "off"}));
+  command.add_flag("--force", change.request.force,
+                   "go on although proxies or values are not ready;\n"
+                   "without a change, end the rollout that runs");
+  command.footer("Without a change, the command waits for the rollout that runs.");
 }
 
 void add_agreed_setting(CLI::App& command, const control::AgreedSetting& setting,
@@ -262,23 +292,24 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* replicas = add_change(pool, "replicas", "change the number of replicas of a quorum pool",
                               true, change, result);
   add_number_setting(*replicas, "replicas", "replicas", "3 or 5", change)->required();
-  replicas->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*replicas, change);
   auto* recover =
       add_change(pool, "recover", "recover slots that lost their quorum from the remaining copies",
                  true, change, result);
-  recover->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*recover, change);
   recover->add_option("--without", change.request.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");
-  add_change(pool, "adopt",
-             "use the data of servers that have swapped addresses,\nor whose cluster is lost", true,
-             change, result)
-      ->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  auto* adopt =
+      add_change(pool, "adopt",
+                 "use the data of servers that have swapped addresses,\nor whose cluster is lost",
+                 true, change, result);
+  add_pool_option(*adopt, change);
   auto* release =
       add_change(pool, "release",
                  "give the servers back as plain primaries with replicas,\nand stop managing them",
                  true, change, result);
-  release->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*release, change);
   release->add_flag("--no-rewrite", change.request.skips_rewrite,
                     "send no CONFIG REWRITE; the servers' files then need `replicaof`");
   release->add_flag("--force", change.request.force,
@@ -289,7 +320,7 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
       ->required();
   auto* set = add_change(pool, "set", "change a pool's consistency, health checks or ring", true,
                          change, result);
-  set->add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
+  add_pool_option(*set, change);
   set->add_option("--consistency", change.request.consistency,
                   "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
@@ -322,10 +353,10 @@ void add_agreed_settings(CLI::App& command, control::OperatorRequest& request) {
     add_agreed_setting(command, setting, request);
 }
 
-void add_change_commands(CLI::App& app, ChangeOptions& change, std::string& form, int& result) {
+void add_change_commands(CLI::App& app, ChangeOptions& change, int& result) {
   add_member_commands(*app.get_subcommand("member"), change, result);
   add_backend_commands(*app.get_subcommand("backend"), change, result);
-  add_orphans_command(*app.get_subcommand("backend"), change, form, result);
+  add_orphans_command(*app.get_subcommand("backend"), change, result);
   add_pool_commands(*app.get_subcommand("pool"), change, result);
 
   auto* script = app.add_subcommand("script", "manage the scripts that have kept a server busy");
@@ -337,7 +368,7 @@ void add_change_commands(CLI::App& app, ChangeOptions& change, std::string& form
   allow->add_option("-p,--pool", change.request.pool, "only in this pool");
 }
 
-void add_apply_commands(CLI::App& app, ApplyOptions& options, std::string& form, int& result) {
+void add_apply_commands(CLI::App& app, ApplyOptions& options, int& result) {
   ChangeOptions& change = options.change;
   const auto add = [&](const char* name, const char* what, auto run) {
     auto* command = app.add_subcommand(name, what);
@@ -345,12 +376,11 @@ void add_apply_commands(CLI::App& app, ApplyOptions& options, std::string& form,
                         "a configuration, or its pools (default: the proxy's own file)");
     command->add_option("-p,--pool", change.request.pool, "only this pool, and no reload");
     add_admin_option(*command, change.admin);
-    add_output_option(*command, form);
+    add_output_option(*command, change.form);
     add_hidden_keys_flag(*command, options.allows_hidden_keys);
     command->callback([&, command, run] {
       options.takes_admin_from_file = command->count("--admin") + command->count("--config") == 0 &&
                                       std::getenv("QUORATE_ADMIN") == nullptr;
-      change.form = output_form(form);
       change.interactive = is_terminal(STDIN_FILENO);
       change.terminal = is_terminal(STDERR_FILENO);
       result = run();

@@ -2,8 +2,6 @@
 // backends, pools and scripts. run_command_line() calls these.
 #pragma once
 
-#include <string>
-
 #include <CLI/CLI.hpp>
 
 #include "proxy/cli/apply/apply_command.h"
@@ -14,8 +12,8 @@ namespace quorate::cli {
 /// Adds an option for each agreed setting, whose value goes into `request`.
 void add_agreed_settings(CLI::App& command, control::OperatorRequest& request);
 /// REQUIRES: `app` has `member`, `backend` and `pool`.
-void add_change_commands(CLI::App& app, ChangeOptions& change, std::string& form, int& result);
+void add_change_commands(CLI::App& app, ChangeOptions& change, int& result);
 /// Adds `diff` and `apply`.
-void add_apply_commands(CLI::App& app, ApplyOptions& options, std::string& form, int& result);
+void add_apply_commands(CLI::App& app, ApplyOptions& options, int& result);
 
 }  // namespace quorate::cli

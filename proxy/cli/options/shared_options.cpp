@@ -1,25 +1,15 @@
 #include "proxy/cli/options/shared_options.h"
 
-#include <unistd.h>
-
 #include "proxy/config/units.h"
 
 namespace quorate::cli {
 
-bool is_terminal(int descriptor) { return ::isatty(descriptor) != 0; }
-
-config::Colour error_colour() {
-  return is_terminal(STDERR_FILENO) ? config::Colour::kAlways : config::Colour::kNever;
-}
-
-OutputForm output_form(const std::string& wanted) {
-  if (wanted == "json") return OutputForm::kJson;
-  return is_terminal(STDOUT_FILENO) ? OutputForm::kTable : OutputForm::kLines;
-}
-
-void add_output_option(CLI::App& command, std::string& form) {
-  command
-      .add_option("-o,--output", form, "print JSON (default: a table, or plain lines in a pipe)")
+CLI::Option* add_output_option(CLI::App& command, OutputForm& form) {
+  form = form_for_people();
+  return command
+      .add_option_function<std::string>(
+          "-o,--output", [&form](const std::string&) { form = OutputForm::kJson; },
+          "print JSON (default: a table, or plain lines in a pipe)")
       ->check(CLI::IsMember({"json"}));
 }
 

@@ -1,6 +1,5 @@
-// The options that several commands have. Each file of this folder declares a group of commands,
-// and run_command_line() calls them in the order of --help. A command writes its options into the
-// variables that it is given, and sets `result` to its exit code; all of these must outlive it.
+// The options that several commands have. A command writes an option into the variable that it is
+// given, which must outlive the command.
 #pragma once
 
 #include <functional>
@@ -10,17 +9,12 @@
 
 #include "consensus/base/time.h"
 #include "proxy/cli/output_form.h"
-#include "proxy/config/parser/diagnostic.h"
 
 namespace quorate::cli {
 
 inline constexpr const char* kDefaultConfigFile = "/etc/quorate/quorate.toml";
 
-bool is_terminal(int descriptor);
-config::Colour error_colour();
-/// `wanted` is the value of --output.
-OutputForm output_form(const std::string& wanted);
-void add_output_option(CLI::App& command, std::string& form);
+CLI::Option* add_output_option(CLI::App& command, OutputForm& form);
 void add_admin_option(CLI::App& command, std::string& admin);
 /// Takes the file as an argument or after --config.
 void add_config_option(CLI::App& command, std::string& file, const char* what);

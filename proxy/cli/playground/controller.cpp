@@ -47,7 +47,7 @@ void Controller::look() {
   scene_.headline = formatter_.with_names(scene_.headline);
   scene_.load = load_.progress();
   if (plain_ && leased_) scene_.leases = LeaseComparison{plain_->counts(), leased_->counts()};
-  for (const PolledEvent& event : poller_.recent_events()) {
+  for (const admin::EventReply& event : poller_.recent_events()) {
     if (const std::string text = formatter_.tell(event); !text.empty()) say("  " + text);
   }
 }

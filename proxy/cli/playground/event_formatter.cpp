@@ -29,25 +29,26 @@ std::string EventFormatter::with_names(std::string text) const {
   return text;
 }
 
-std::string EventFormatter::tell(const PolledEvent& event) {
-  if (event.time_ms < began_ms_) return {};
+std::string EventFormatter::tell(const admin::EventReply& event) {
+  const auto time_ms = static_cast<int64_t>(event.time_ms);
+  if (time_ms < began_ms_) return {};
   if (event.kind == "ejected" || event.kind == "in_use") {
     const auto server = servers_.find(event.backend);
-    if (server == servers_.end() || !is_news(event.backend, event.kind, event.time_ms)) return {};
+    if (server == servers_.end() || !is_news(event.backend, event.kind, time_ms)) return {};
     if (event.kind == "in_use") {
-      return fmt::format("server {} is in use again{}", server->second, after(event.time_ms));
+      return fmt::format("server {} is in use again{}", server->second, after(time_ms));
     }
-    std::string text = fmt::format("server {} is out{}", server->second, after(event.time_ms));
+    std::string text = fmt::format("server {} is out{}", server->second, after(time_ms));
     if (event.seen_by.empty()) return text;
     return fmt::format("{}: proxies {} saw it fail", text, fmt::join(event.seen_by, " and "));
   }
-  if (event.kind == "leader" && is_news("leader", event.member, event.time_ms)) {
-    return fmt::format("proxy {} is the leader{}", event.member, after(event.time_ms));
+  if (event.kind == "leader" && is_news("leader", event.member, time_ms)) {
+    return fmt::format("proxy {} is the leader{}", event.member, after(time_ms));
   }
   const bool is_drill = event.kind == "drill_began" || event.kind == "fault_began" ||
                         event.kind == "fault_ended" || event.kind == "drill_ended";
-  if (!is_drill || !is_news("drill", event.kind, event.time_ms)) return {};
-  if (event.kind.starts_with("fault")) key_ms_ = event.time_ms;
+  if (!is_drill || !is_news("drill", event.kind, time_ms)) return {};
+  if (event.kind.starts_with("fault")) key_ms_ = time_ms;
   return event.text;
 }
 

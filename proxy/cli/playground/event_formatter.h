@@ -7,19 +7,10 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <vector>
+
+#include "proxy/admin/replies.h"
 
 namespace quorate::cli::playground {
-
-/// An event of /api/v1/timeline.
-struct PolledEvent {
-  int64_t time_ms = 0;
-  std::string kind;
-  std::string backend;
-  std::string member;
-  std::vector<std::string> seen_by;
-  std::string text;
-};
 
 class EventFormatter {
  public:
@@ -29,7 +20,7 @@ class EventFormatter {
   /// Notes that a key has changed something. Later events are shown with the time since then.
   void on_key(int64_t now_ms) { key_ms_ = now_ms; }
   /// Returns a sentence, or "" if the event repeats an earlier one.
-  std::string tell(const PolledEvent& event);
+  std::string tell(const admin::EventReply& event);
   /// Returns `text` with "server 3" in place of each server's address.
   std::string with_names(std::string text) const;
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <cstddef>
@@ -11,16 +12,18 @@
 #include <ostream>
 #include <sstream>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "consensus/base/time.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/playground/controller.h"
 #include "proxy/cli/playground/local_cluster.h"
+#include "proxy/cli/playground/scene.h"
 #include "proxy/cli/playground/screen.h"
 #include "proxy/cli/playground/terminal.h"
-#include "proxy/cli/playground/tour.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/exit_code.h"
@@ -156,6 +159,34 @@ void print_comparison(const Scene& scene, std::ostream& lines) {
   if (!scene.leases) return;
   for (const std::string& line : comparison_lines(*scene.leases)) lines << line << std::endl;
 }
+
+/// Tour: presses the playground's keys in turn, for `--tour`. Pure.
+///
+/// Each disruption comes when all is healthy, and is undone a few seconds later. A cut ends by
+/// itself.
+class Tour {
+ public:
+  explicit Tour(base::Instant now) : due_(now + kPause) {}
+
+  /// Returns the key to press now, if there is one. The tour ends with 'q'.
+  std::optional<char> next_key(const Scene& scene, base::Instant now) {
+    if (kKeys[next_] == 'l' && scene.leases) ++next_;  // the key would stop the load
+    const char key = kKeys[next_];
+    const bool is_well = scene.is_healthy && !scene.has_drill &&
+                         std::ranges::all_of(scene.instances, &Instance::is_well);
+    if (now < due_ || (key != 'r' && !is_well)) return std::nullopt;
+    next_ = std::min(next_ + 1, kKeys.size() - 1);
+    due_ = now + kPause;
+    return key;
+  }
+
+ private:
+  static constexpr std::string_view kKeys = "krprzrlnq";
+  static constexpr base::Duration kPause = std::chrono::seconds(3);
+
+  size_t next_ = 0;
+  base::Instant due_;
+};
 
 /// Shows the playground on a terminal's screen, or as plain lines.
 class Display {

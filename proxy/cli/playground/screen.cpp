@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include "consensus/base/format.h"
+
 namespace quorate::cli::playground {
 
 namespace {
@@ -28,29 +30,23 @@ struct Pen {
   }
 };
 
-std::string with_commas(uint64_t number) {
-  std::string text = std::to_string(number);
-  for (size_t at = text.size(); at > 3; at -= 3) text.insert(at - 3, ",");
-  return text;
-}
-
 std::string writes_text(const drill::CanaryResults& load) {
   return fmt::format("writes acknowledged {}   lost {}   longest pause {} ms",
-                     with_commas(load.acknowledged), with_commas(load.lost),
-                     with_commas(load.longest_pause / std::chrono::milliseconds(1)));
+                     base::format_count(load.acknowledged), base::format_count(load.lost),
+                     base::format_count(load.longest_pause / std::chrono::milliseconds(1)));
 }
 
 std::string failures_text(const drill::CanaryResults& load) {
-  return fmt::format("errors {}   unknown outcomes {}", with_commas(load.errors),
-                     with_commas(load.unknown));
+  return fmt::format("errors {}   unknown outcomes {}", base::format_count(load.errors),
+                     base::format_count(load.unknown));
 }
 
 constexpr std::string_view kComparisonLine = "{:<25}{:>10}{:>14}{:>19}{:>9}";
 
 std::string counts_line(std::string_view prefix, std::string_view kind, const CacheCounts& counts) {
   return fmt::format(kComparisonLine, fmt::format("{:<9} {}", fmt::format("{}*", prefix), kind),
-                     with_commas(counts.reads), with_commas(counts.stale_reads),
-                     with_commas(counts.queries), with_commas(counts.errors));
+                     base::format_count(counts.reads), base::format_count(counts.stale_reads),
+                     base::format_count(counts.queries), base::format_count(counts.errors));
 }
 
 /// Splits `text` at the last blank that fits into the first line.

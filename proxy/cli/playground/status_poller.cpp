@@ -72,23 +72,14 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
   return scene;
 }
 
-std::vector<PolledEvent> StatusPoller::recent_events() {
+std::vector<admin::EventReply> StatusPoller::recent_events() {
   const std::string since = std::to_string(std::max<int64_t>(asked_ms_ - kOverlapMs, 0));
   const auto timeline = common::read_json<admin::TimelineReply>(
       ask_quietly(local_cluster_.proxies()[source_].admin, "/api/v1/timeline?since_ms=" + since)
           .text);
   if (!timeline) return {};
   asked_ms_ = static_cast<int64_t>(timeline.value().now_ms);
-  std::vector<PolledEvent> all;
-  for (const admin::EventReply& event : timeline.value().events) {
-    all.push_back({.time_ms = static_cast<int64_t>(event.time_ms),
-                   .kind = event.kind,
-                   .backend = event.backend,
-                   .member = event.member,
-                   .seen_by = event.seen_by,
-                   .text = event.text});
-  }
-  return all;
+  return timeline.value().events;
 }
 
 bool StatusPoller::are_all_ready() const {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "proxy/admin/replies.h"
-#include "proxy/cli/playground/event_formatter.h"
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
 
@@ -23,7 +22,7 @@ class StatusPoller {
   /// Returns the scene without its load. `cut_off` is the proxy that the playground's drill hits.
   Scene look(std::optional<size_t> cut_off);
   /// Returns the events of the last seconds.
-  std::vector<PolledEvent> recent_events();
+  std::vector<admin::EventReply> recent_events();
   /// Returns true if every proxy serves all its pools.
   bool are_all_ready() const;
   /// Returns the zone, and the admin address, of the proxy whose incident list the last scene

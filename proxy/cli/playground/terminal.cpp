@@ -1,7 +1,6 @@
 #include "proxy/cli/playground/terminal.h"
 
 #include <poll.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -9,6 +8,8 @@
 #include <ostream>
 #include <string_view>
 #include <utility>
+
+#include "proxy/cli/output_form.h"
 
 namespace quorate::cli::playground {
 
@@ -20,12 +21,6 @@ constexpr std::string_view kLeaveScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 
 /// Returns false also for a job in the background, which the terminal stops when it reads.
 bool owns_terminal(int descriptor) { return ::tcgetpgrp(descriptor) == ::getpgrp(); }
-
-std::pair<size_t, size_t> rows_and_columns() {
-  winsize size{};
-  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0) return {24, 80};
-  return {size.ws_row, size.ws_col};
-}
 
 }  // namespace
 
@@ -52,10 +47,11 @@ Terminal::~Terminal() {
   if (saved_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &*saved_);
 }
 
-size_t Terminal::rows() const { return rows_and_columns().first; }
+size_t Terminal::rows() const { return terminal_size().ws_row; }
 
 void Terminal::draw(const std::vector<std::string>& lines) {
-  const auto size = rows_and_columns();
+  const winsize now = terminal_size();
+  const std::pair<size_t, size_t> size(now.ws_row, now.ws_col);
   if (std::exchange(drawn_size_, size) != size || lines.size() != drawn_.size()) {
     out_ << "\x1b[2J";
     drawn_.assign(lines.size(), "");

@@ -99,16 +99,12 @@ std::vector<std::string> pool_cells(const ListedPool& row) {
 /// Prints a table of the pools' prefixes, if there are any. JSON output has them already.
 void write_prefixes(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "PREFIX", "CONSISTENCY", "TO-POOL"});
-  bool has_any = false;
   for (const admin::PoolReply& pool : status.pools) {
     for (const admin::PrefixReply& rule : pool.prefixes) {
       table.add({pool.name, cell_of(rule.prefix), cell_of(rule.consistency), cell_of(rule.pool)});
-      has_any = true;
     }
   }
-  if (!has_any || form == OutputForm::kJson) return;
-  out << "\n";
-  table.write(form, out);
+  if (form != OutputForm::kJson) table.write_section(out, form);
 }
 
 void write_warnings(const std::vector<std::string>& lines, std::ostream& err) {
@@ -147,15 +143,13 @@ void write_differences(const admin::StatusReply& status, std::ostream& err) {
 }
 
 /// Writes the proxy's memory, and the clients that hold most of it.
-void write_memory(const admin::MemoryReply& memory, OutputForm form, std::ostream& out) {
+void write_memory(const admin::MemoryReply& memory, std::ostream& out) {
   const auto size = [](uint64_t bytes) {
     return fmt::format("{:.1f}MiB", static_cast<double>(bytes) / limits::kMiB);
   };
   Table totals({"MEMORY", "RESERVED", "MAX-MEMORY"});
   totals.add({size(memory.resident_bytes), size(memory.reserved_bytes), size(memory.max_bytes)});
-  out << "\n";
-  totals.write(form, out);
-  if (memory.largest_clients.empty()) return;
+  totals.write_section(out);
   Table clients({"POOL", "CLIENT", "ID", "NAME", "USER", "MEMORY", "MOSTLY-FOR"});
   for (const admin::MemoryReply::Client& one : memory.largest_clients) {
     const admin::ClientReply client = one.client.value_or(admin::ClientReply{});
@@ -164,18 +158,15 @@ void write_memory(const admin::MemoryReply& memory, OutputForm form, std::ostrea
     clients.add({one.pool, cell_of(client.address), cell_of(one.id), cell_of(client.name),
                  cell_of(client.user), size(one.bytes), one.by_kind.empty() ? "-" : most->first});
   }
-  out << "\n";
-  clients.write(form, out);
+  clients.write_section(out);
 }
 
 /// Prints the slot counts of the quorum pools, if there are any.
-void write_replication(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
+void write_replication(const admin::StatusReply& status, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "SLOTS-STABLE", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
                "UNAVAILABLE", "OWNED-BY-THIS-PROXY", "NO-OWNER"});
-  bool some = false;
   for (const admin::PoolReply& pool : status.pools) {
     if (!pool.replication) continue;
-    some = true;
     const admin::ReplicationReply& replication = *pool.replication;
     const admin::SlotCountsReply& slots = replication.slots;
     std::vector<std::string> cells = {pool.name};
@@ -186,9 +177,7 @@ void write_replication(const admin::StatusReply& status, OutputForm form, std::o
     }
     table.add(std::move(cells));
   }
-  if (!some) return;
-  out << "\n";
-  table.write(form, out);
+  table.write_section(out);
 }
 
 /// Returns kExitNoLeader and prints the reason if the proxy has no leader.
@@ -220,9 +209,7 @@ std::string member_state(const admin::MemberReply& row) {
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
   const AdminAnswer answer = admin_get_status(options.admin, err);
-  if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
-    return problem;
-  }
+  if (const int problem = problem_with(answer, options.admin, err)) return problem;
   const auto status = reply_in<admin::StatusReply>(answer);
   const admin::ClusterReply& cluster = status.cluster;
   if (options.form == OutputForm::kJson) {
@@ -230,29 +217,28 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     out << common::write_json(common::RawJson{answer.text}, 2) << "\n";
     return exit_code_of(status, options.is_strict, err);
   }
-  write_incidents(status.incidents, options.has_colour, out);
-  write_expiring(status, options.has_colour, out);
+  const bool has_colour = stdout_has_colour();
+  write_incidents(status.incidents, has_colour, out);
+  write_expiring(status, has_colour, out);
   write_migrations(status, out);
   write_rollouts(status, out);
-  if (status.drill) write_running_drill(*status.drill, options.has_colour, out);
-  out << "\n";
-  // The status is for people, also in a pipe.
-  constexpr OutputForm kForm = OutputForm::kTable;
+  if (status.drill) write_running_drill(*status.drill, has_colour, out);
+  // The status is for people, so its tables have headings also in a pipe.
   Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
                "CLUSTER-VERSION"});
   table.add({cell_of(cluster.name), cell_of(cluster.member), cluster.role.name,
              cluster.is_leader ? "this one" : cell_of(cluster.leader), cell_of(cluster.term),
              cell_of(cluster.applied), cell_of(cluster.behind), cell_of(cluster.epoch),
              status.version, cell_of(cluster.cluster_version)});
-  table.write(kForm, out);
+  table.write_section(out);
   out << "\n";
   write_traffic(status.fleet, out);
   write_backend_table(status, out);
-  write_shards(status, kForm, out);
-  write_replication(status, kForm, out);
+  write_shards(status, out);
+  write_replication(status, out);
   write_listed_prefixes(status, out);
   write_counts_tables(status, out);
-  write_memory(status.memory, kForm, out);
+  write_memory(status.memory, out);
   write_replica_warnings(status, err);
   write_version_note(cluster.cluster_version, cluster.version_waits_for, err);
   write_differences(status, err);
@@ -261,9 +247,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
   const AdminAnswer answer = admin_get_status(options.admin, err);
-  if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
-    return problem;
-  }
+  if (const int problem = problem_with(answer, options.admin, err)) return problem;
   const auto status = reply_in<admin::StatusReply>(answer);
   std::vector<ListedBackend> rows;
   for (const admin::PoolReply& pool : status.pools) {
@@ -284,9 +268,7 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
 
 int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
-    return problem;
-  }
+  if (const int problem = problem_with(answer, options.admin, err)) return problem;
   Table table({"POOL", "PROTOCOL", "CONSISTENCY", "REPLICAS", "UP", "MIN-UP", "ON-EJECT",
                "PROBE-INTERVAL", "TIMEOUT", "EJECT-AFTER", "READMIT-AFTER", "EPOCH"});
   const auto status = reply_in<admin::StatusReply>(answer);
@@ -302,9 +284,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
 
 int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
   const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(status, options.admin, err); problem != kExitOk) {
-    return problem;
-  }
+  if (const int problem = problem_with(status, options.admin, err)) return problem;
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool, err);
   if (answer.status != 200) return problem_with(answer, options.admin, err);
   out << answer.text;
@@ -313,9 +293,7 @@ int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostre
 
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
-  if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
-    return problem;
-  }
+  if (const int problem = problem_with(answer, options.admin, err)) return problem;
   const auto reply = reply_in<admin::MembersReply>(answer);
   if (reply.members.empty()) {
     err << "quorate: no leader answers\n";

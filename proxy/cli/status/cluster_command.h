@@ -13,7 +13,6 @@ struct ClusterOptions {
   std::string admin = "127.0.0.1:9180";
   std::string pool;  ///< `pool export` prints only this pool
   OutputForm form = OutputForm::kLines;
-  bool has_colour = false;
   bool is_strict = false;  ///< `status` also fails if something is only degraded
   bool is_wide = false;    ///< `backend list` prints every column, under headings
 };

@@ -47,12 +47,9 @@ bool lacks_primary(const admin::PoolReply& pool, const admin::ShardReply& shard)
                                             primary->state == admin::BackendStatus::kEjected);
 }
 
-void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
-  if (std::ranges::all_of(status.pools, [](const auto& pool) { return pool.shards.empty(); }))
-    return;
+void write_shards(const admin::StatusReply& status, std::ostream& out) {
   Table shards({"POOL", "SHARD", "VIEW", "PRIMARY", "REPLICAS", "COPIES", "NOTE"});
   Table failovers({"POOL", "FAILOVER", "TIME", "SHARD", "CAUSE", "FROM", "TO", "LOST"});
-  bool has_failovers = false;
   for (const admin::PoolReply& pool : status.pools) {
     for (const admin::ShardReply& shard : pool.shards) {
       shards.add({pool.name, shard.name, std::to_string(shard.view), shard.primary,
@@ -60,16 +57,12 @@ void write_shards(const admin::StatusReply& status, OutputForm form, std::ostrea
     }
     if (!pool.failovers) continue;
     for (const admin::FailoverReply& one : pool.failovers->newest) {
-      has_failovers = true;
       failovers.add({pool.name, std::to_string(one.number), failover_date(one), one.shard,
                      one.cause, cell_of(one.from), cell_of(one.to), cell_of(one.lost)});
     }
   }
-  out << "\n";
-  shards.write(form, out);
-  if (!has_failovers) return;
-  out << "\n";
-  failovers.write(form, out);
+  shards.write_section(out);
+  failovers.write_section(out);
 }
 
 }  // namespace quorate::cli

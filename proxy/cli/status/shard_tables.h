@@ -4,7 +4,6 @@
 #include <iosfwd>
 
 #include "proxy/admin/status_reply.h"
-#include "proxy/cli/output_form.h"
 
 namespace quorate::cli {
 
@@ -13,6 +12,6 @@ namespace quorate::cli {
 bool lacks_primary(const admin::PoolReply& pool, const admin::ShardReply& shard);
 
 /// Prints the shards and the newest failovers, if there are any.
-void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out);
+void write_shards(const admin::StatusReply& status, std::ostream& out);
 
 }  // namespace quorate::cli

@@ -8,7 +8,6 @@
 #include <ostream>
 #include <tuple>
 
-#include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/phrases.h"
 
@@ -57,8 +56,8 @@ std::string traffic_heading(const admin::FleetReply& fleet) {
   return line + "\n";
 }
 
-CountsTable proxy_table(const admin::FleetReply& fleet) {
-  CountsTable table{with_stat_headings({"PROXY", "CLIENTS"})};
+Table proxy_table(const admin::FleetReply& fleet) {
+  Table table(with_stat_headings({"PROXY", "CLIENTS"}));
   if (fleet.proxies.size() < 2) return table;
   std::multimap<std::tuple<bool, double, uint64_t>, const admin::FleetReply::Proxy*, std::greater<>>
       ranked;
@@ -67,23 +66,21 @@ CountsTable proxy_table(const admin::FleetReply& fleet) {
                               proxy.stats.p99_us.value_or(0)),
                    &proxy);
   }
-  for (const auto& [rank, proxy] : ranked) table.rows.push_back(traffic_row(*proxy));
+  for (const auto& [rank, proxy] : ranked) table.add(traffic_row(*proxy));
   return table;
 }
 
 void write_traffic(const admin::FleetReply& fleet, std::ostream& out) {
   Table pools(with_stat_headings({"POOL", "CLIENTS"}));
   for (const auto& pool : fleet.pools) pools.add(traffic_row(pool));
-  const CountsTable all = proxy_table(fleet);
   out << traffic_heading(fleet);
   pools.write(OutputForm::kTable, out);
-  out << "\n";
-  if (all.rows.empty()) return;
-  Table proxies(all.heading);
-  for (size_t i = 0; i < std::min(all.rows.size(), kProxiesInStatus); ++i) proxies.add(all.rows[i]);
-  proxies.write(OutputForm::kTable, out);
-  if (all.rows.size() > kProxiesInStatus)
-    out << "(" << all.rows.size() - kProxiesInStatus << " more in `quorate top --once`)\n";
+  Table proxies = proxy_table(fleet);
+  const size_t count = proxies.rows.size();
+  proxies.rows.resize(std::min(count, kProxiesInStatus));
+  proxies.write_section(out);
+  if (count > kProxiesInStatus)
+    out << "(" << count - kProxiesInStatus << " more in `quorate top --once`)\n";
   out << "\n";
 }
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "proxy/admin/traffic_replies.h"
-#include "proxy/cli/status/value_tables.h"
+#include "proxy/cli/table.h"
 
 namespace quorate::cli {
 
@@ -17,7 +17,7 @@ std::vector<std::string> with_stats(std::vector<std::string> cells, const admin:
 /// Returns a line that says whose traffic is shown, or "" for a proxy without a cluster.
 std::string traffic_heading(const admin::FleetReply& fleet);
 /// Returns the proxies: the failing and the slowest first. One proxy alone gets no row.
-CountsTable proxy_table(const admin::FleetReply& fleet);
+Table proxy_table(const admin::FleetReply& fleet);
 
 /// Writes the pools and the first proxies for `quorate status`.
 void write_traffic(const admin::FleetReply& fleet, std::ostream& out);

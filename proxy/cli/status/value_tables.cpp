@@ -7,7 +7,6 @@
 
 #include "backends/link/counters.h"
 #include "consensus/base/limits.h"
-#include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 
 namespace quorate::cli {
@@ -69,15 +68,9 @@ std::vector<std::string> near_cache_row(const std::string& pool,
 
 void PolicyTables::add(const std::string& pool, const admin::PolicyCountsReply& counts) {
   const std::string name = config::printable(pool);
-  if (counts.values) values_.rows.push_back(value_counts_row(name, *counts.values));
-  if (counts.leases) leases_.rows.push_back(leases_row(name, *counts.leases));
-  if (counts.near_cache) near_cache_.rows.push_back(near_cache_row(name, *counts.near_cache));
-}
-
-std::vector<CountsTable> PolicyTables::with_rows() const {
-  std::vector<CountsTable> tables = {values_, leases_, near_cache_};
-  std::erase_if(tables, [](const CountsTable& table) { return table.rows.empty(); });
-  return tables;
+  if (counts.values) values_.add(value_counts_row(name, *counts.values));
+  if (counts.leases) leases_.add(leases_row(name, *counts.leases));
+  if (counts.near_cache) near_cache_.add(near_cache_row(name, *counts.near_cache));
 }
 
 void write_rollouts(const admin::StatusReply& status, std::ostream& out) {
@@ -95,14 +88,12 @@ void write_rollouts(const admin::StatusReply& status, std::ostream& out) {
 
 void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out) {
   Table table({"POOL", "PREFIX", "FEATURE", "STAGE", "KEY-IDS"});
-  bool has_any = false;
   for (const admin::PoolReply& pool : status.pools) {
     if (!pool.policies) continue;
     const auto add = [&](const admin::ListedPrefixReply& one, const char* feature,
                          const std::string& key_ids) {
       table.add({config::printable(pool.name), '"' + config::printable(one.prefix) + '"', feature,
                  config::printable(one.stage), key_ids});
-      has_any = true;
     };
     for (const auto& one : pool.policies->compress) add(one, "compress", "-");
     for (const auto& one : pool.policies->encrypt)
@@ -111,20 +102,13 @@ void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out) 
     for (const auto& prefix : pool.policies->near_cache_prefixes)
       add({prefix, "on"}, "near-cache", "-");
   }
-  if (!has_any) return;
-  out << "\n";
-  table.write(OutputForm::kTable, out);
+  table.write_section(out);
 }
 
 void write_counts_tables(const admin::StatusReply& status, std::ostream& out) {
   PolicyTables tables;
   for (const admin::PoolReply& pool : status.pools) tables.add(pool.name, pool.counts);
-  for (const CountsTable& counts : tables.with_rows()) {
-    Table table(counts.heading);
-    for (const std::vector<std::string>& row : counts.rows) table.add(row);
-    out << "\n";
-    table.write(OutputForm::kTable, out);
-  }
+  for (const Table& table : tables.all()) table.write_section(out);
 }
 
 }  // namespace quorate::cli

@@ -6,25 +6,21 @@
 #include <vector>
 
 #include "proxy/admin/status_reply.h"
+#include "proxy/cli/table.h"
 
 namespace quorate::cli {
-
-struct CountsTable {
-  std::vector<std::string> heading;
-  std::vector<std::vector<std::string>> rows{};
-};
 
 /// The tables of the codec, the leases and the near cache.
 class PolicyTables {
  public:
   void add(const std::string& pool, const admin::PolicyCountsReply& counts);
-  std::vector<CountsTable> with_rows() const;
+  std::vector<Table> all() const { return {values_, leases_, near_cache_}; }
 
  private:
-  CountsTable values_{{"POOL", "WRITTEN-SINCE-START", "SAVED-BY-COMPRESSION", "DECODE-ERRORS"}};
-  CountsTable leases_{
+  Table values_{{"POOL", "WRITTEN-SINCE-START", "SAVED-BY-COMPRESSION", "DECODE-ERRORS"}};
+  Table leases_{
       {"POOL", "LEASE-WAITS-SINCE-START", "FILLS-STORED", "DROPPED", "SHORT", "UNLEASED"}};
-  CountsTable near_cache_{{"POOL", "NEAR-CACHE-HIT-RATE", "SINCE-START", "ENTRIES", "MEMORY"}};
+  Table near_cache_{{"POOL", "NEAR-CACHE-HIT-RATE", "SINCE-START", "ENTRIES", "MEMORY"}};
 };
 
 /// Writes a line for each rollout that is not complete.

@@ -17,7 +17,7 @@
 #include <utility>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/drill/canary/endpoint_route.h"
+#include "proxy/cli/drill/canary/route.h"
 #include "proxy/common/clock.h"
 #include "proxy/drill/canary/commands.h"
 #include "proxy/drill/canary/workload.h"

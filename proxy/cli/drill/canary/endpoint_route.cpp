@@ -1,11 +1,9 @@
-#include "proxy/cli/drill/canary/endpoint_route.h"
-
+// Finds out what is behind the URL of an endpoint: one server, Sentinels or a Redis Cluster.
 #include <utility>
 #include <vector>
 
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
-#include "proxy/cli/drill/canary/cluster_route.h"
-#include "proxy/cli/drill/canary/sentinel_route.h"
+#include "proxy/cli/drill/canary/route.h"
 
 namespace quorate::canaries {
 
@@ -63,29 +61,24 @@ std::optional<std::string> try_a_read(Route& route, cluster::Protocol protocol) 
   return "the endpoint does not speak the protocol that its URL names";
 }
 
-}  // namespace
-
-base::Result<std::unique_ptr<Route>, std::string> route_to_endpoint(const EndpointUrl& url,
-                                                                    base::Duration timeout) {
+RouteResult discover_route(const EndpointUrl& url, base::Duration timeout) {
   const bool may_be_anything =
       url.protocol == cluster::Protocol::kRedis && url.sentinel_name.empty();
   const std::string info = may_be_anything ? server_info(url, timeout) : "";
-  std::unique_ptr<Route> route;
-  std::optional<std::string> why;
   // Redis says "redis_mode", and Valkey "server_mode".
-  if (!url.sentinel_name.empty() || info.find("_mode:sentinel") != std::string::npos) {
-    auto sentinels = std::make_unique<SentinelRoute>(url.addresses, login_of(url), timeout);
-    why = sentinels->discover(url.sentinel_name);
-    route = std::move(sentinels);
-  } else if (info.find("_mode:cluster") != std::string::npos) {
-    auto nodes = std::make_unique<ClusterRoute>(url.addresses, greetings_of(url), timeout);
-    why = nodes->discover();
-    route = std::move(nodes);
-  } else {
-    route = route_to_any(url.addresses, url.protocol, greetings_of(url), timeout);
-  }
-  if (!why) why = try_a_read(*route, url.protocol);
-  if (why) return base::Failure{*why};
+  if (!url.sentinel_name.empty() || info.find("_mode:sentinel") != std::string::npos)
+    return route_by_sentinels(url, login_of(url), timeout);
+  if (info.find("_mode:cluster") != std::string::npos)
+    return route_to_cluster(url.addresses, greetings_of(url), timeout);
+  return route_to_any(url.addresses, url.protocol, greetings_of(url), timeout);
+}
+
+}  // namespace
+
+RouteResult route_to_endpoint(const EndpointUrl& url, base::Duration timeout) {
+  RouteResult route = discover_route(url, timeout);
+  if (!route) return route;
+  if (auto why = try_a_read(*route.value(), url.protocol)) return base::Failure{std::move(*why)};
   return route;
 }
 

@@ -8,14 +8,6 @@ namespace quorate::canaries {
 
 namespace {
 
-/// Removes the text up to the first `separator` from `rest`, and returns it.
-std::string_view take_until(std::string_view& rest, char separator) {
-  const size_t end = rest.find(separator);
-  const std::string_view taken = rest.substr(0, end);
-  rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
-  return taken;
-}
-
 std::string_view plain_scheme(std::string_view scheme) {
   if (scheme == "rediss") return "redis";
   if (scheme == "rediss+sentinel") return "redis+sentinel";
@@ -42,14 +34,14 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
     std::string_view login = rest.substr(0, at);
     // As for redis-cli, a single word is the password.
     if (login.find(':') != std::string_view::npos) {
-      endpoint.user = base::percent_decoded(take_until(login, ':'));
+      endpoint.user = base::percent_decoded(base::cut_at(login, ':'));
     }
     endpoint.password = base::percent_decoded(login);
     rest.remove_prefix(at + 1);
   }
   const char* port = is_sentinel ? ":26379" : scheme == "redis" ? ":6379" : ":11211";
-  for (std::string_view hosts = take_until(rest, '/'); !hosts.empty();) {
-    std::string host(take_until(hosts, ','));
+  for (std::string_view hosts = base::cut_at(rest, '/'); !hosts.empty();) {
+    std::string host(base::cut_at(hosts, ','));
     if (host.ends_with(']') || host.find(':') == std::string::npos) host += port;
     const auto address = config::parse_address(host);
     if (!address) return refuse("the endpoint's address is not of the form host:port");
@@ -57,7 +49,7 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
   }
   if (endpoint.addresses.empty()) return refuse("the endpoint has no host");
   if (is_sentinel) {
-    endpoint.sentinel_name = base::percent_decoded(take_until(rest, '/'));
+    endpoint.sentinel_name = base::percent_decoded(base::cut_at(rest, '/'));
     if (endpoint.sentinel_name.empty()) {
       return refuse("the endpoint needs the primary's name: redis+sentinel://host:port/NAME");
     }

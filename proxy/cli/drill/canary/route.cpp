@@ -61,9 +61,9 @@ std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
   return std::make_unique<AnyRoute>(std::move(addresses), protocol, std::move(handshake), timeout);
 }
 
-base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
-    const std::vector<cli::PoolListener>& listeners, cluster::Protocol protocol,
-    const std::string& secret, base::Duration timeout) {
+RouteResult route_to_pool(const std::vector<cli::PoolListener>& listeners,
+                          cluster::Protocol protocol, const std::string& secret,
+                          base::Duration timeout) {
   std::vector<config::Address> addresses;
   for (const auto& [listener, has_tls] : listeners) {
     const auto address =

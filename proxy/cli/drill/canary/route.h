@@ -3,12 +3,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "proxy/cli/drill/canary/connections.h"
+#include "proxy/cli/drill/canary/endpoint_url.h"
 #include "proxy/cli/pool_listeners.h"
 
 namespace quorate::canaries {
@@ -30,14 +30,24 @@ class Route {
   virtual uint32_t node_of(const std::string& /*key*/) const { return 0; }
 };
 
+/// A route that has reached its servers, or why that failed.
+using RouteResult = base::Result<std::unique_ptr<Route>, std::string>;
+
 /// Addresses of which each serves all keys. Requests go to them in turn.
 std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
                                     cluster::Protocol protocol,
                                     std::vector<HandshakeStep> handshake, base::Duration timeout);
 
 /// Returns a route to the listeners of a pool, or why none accepts the canaries.
-base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
-    const std::vector<cli::PoolListener>& listeners, cluster::Protocol protocol,
-    const std::string& secret, base::Duration timeout);
+RouteResult route_to_pool(const std::vector<cli::PoolListener>& listeners,
+                          cluster::Protocol protocol, const std::string& secret,
+                          base::Duration timeout);
+
+/// The URL may name one server, Sentinels or a Redis Cluster. The next two serve this function.
+RouteResult route_to_endpoint(const EndpointUrl& url, base::Duration timeout);
+RouteResult route_to_cluster(std::vector<config::Address> seeds,
+                             std::vector<HandshakeStep> handshake, base::Duration timeout);
+RouteResult route_by_sentinels(const EndpointUrl& url, std::vector<HandshakeStep> login,
+                               base::Duration timeout);
 
 }  // namespace quorate::canaries

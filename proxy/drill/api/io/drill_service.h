@@ -16,22 +16,23 @@
 
 namespace quorate::drill {
 
-class DrillService final : public control::Component {
+/// The references must outlive the service.
+struct DrillServiceDependencies {
+  uv_loop_t* loop_;
+  const control::Phase& phase_;
+  const config::Settings& settings_;
+  control::Topology& topology_;
+  control::FaultTracker& faults_;
+  control::Timeline& timeline_;
+  const control::Workers& workers_;
+  control::WorkerQueries& queries_;
+  const std::function<void()> publish_plan_;
+};
+
+class DrillService final : public control::Component, DrillServiceDependencies {
  public:
-  /// The references must outlive this object.
-  DrillService(uv_loop_t* loop, const control::Phase& phase, const config::Settings& settings,
-               control::Topology& topology, control::FaultTracker& faults,
-               control::Timeline& timeline, const control::Workers& workers,
-               control::WorkerQueries& queries, std::function<void()> publish_plan)
-      : loop_(loop),
-        phase_(phase),
-        settings_(settings),
-        topology_(topology),
-        faults_(faults),
-        timeline_(timeline),
-        workers_(workers),
-        queries_(queries),
-        publish_plan_(std::move(publish_plan)) {}
+  explicit DrillService(const DrillServiceDependencies& dependencies)
+      : DrillServiceDependencies(dependencies) {}
 
   void set_membership(member::Membership& membership) override;
   void on_map() override { update(); }
@@ -47,15 +48,6 @@ class DrillService final : public control::Component {
  private:
   void update();
 
-  uv_loop_t* loop_;
-  const control::Phase& phase_;
-  const config::Settings& settings_;
-  control::Topology& topology_;
-  control::FaultTracker& faults_;
-  control::Timeline& timeline_;
-  const control::Workers& workers_;
-  control::WorkerQueries& queries_;
-  const std::function<void()> publish_plan_;
   DrillAgent agent_{topology_, faults_, timeline_};
   std::optional<DrillApi> api_;
   std::optional<ReportService> reports_;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "proxy/admin/drill_routes.h"
+#include "proxy/common/clock.h"
 #include "proxy/drill/record/io/collector.h"
 #include "proxy/drill/record/io/recorder.h"
 #include "proxy/drill/report/io/report_sync.h"
@@ -29,8 +30,18 @@ class ReportService final : public admin::Drills {
         reports_(loop, settings.cluster, membership) {}
 
   /// Called when a drill begins or ends, and ten times a second. REQUIRES: the workers run.
-  void update(const std::optional<control::RunningDrill>& running);
-  void on_message(const member::DrillMessage& message);
+  void update(const std::optional<control::RunningDrill>& running) {
+    const base::Instant now = common::monotonic_now();
+    recorder_.update(running);
+    collector_.update(running.has_value(), now);
+    reports_.update(running, now);
+  }
+
+  void on_message(const member::DrillMessage& message) {
+    collector_.on_message(message);
+    reports_.on_message(message, common::monotonic_now());
+  }
+
   uint64_t highest_number() const { return reports_.highest_number(); }
   /// The loop must keep running until the handles are closed.
   void close() { recorder_.close(); }
@@ -38,7 +49,10 @@ class ReportService final : public admin::Drills {
   void observations(uint64_t number, bool is_brief, Answer answer) override {
     collector_.collect(number, is_brief, std::move(answer));
   }
-  std::optional<std::string> keep(std::string report) override;
+  std::optional<std::string> keep(std::string report) override {
+    return reports_.publish(std::move(report), common::monotonic_now());
+  }
+
   std::string list() const override { return reports_.store().list(); }
   const std::string* find(uint64_t number) const override { return reports_.store().find(number); }
   std::string html_of(std::string_view report) const override { return report_page(report); }

@@ -77,7 +77,7 @@ TEST_CASE("the playground kills no other zone while a server is resyncing") {
 TEST_CASE("the playground tells an event once, with the time since the key") {
   EventFormatter formatter({{"127.0.0.1:6373", "3"}}, 1000);
   formatter.on_key(2000);
-  PolledEvent event{
+  admin::EventReply event{
       .time_ms = 2052, .kind = "ejected", .backend = "127.0.0.1:6373", .seen_by = {"a", "c"}};
   CHECK(formatter.tell(event) == "server 3 is out after 52 ms: proxies a and c saw it fail");
   event.time_ms += 3;  // another proxy's timeline

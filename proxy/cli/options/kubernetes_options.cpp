@@ -1,10 +1,10 @@
-#include "proxy/cli/kubernetes/kubernetes_commands.h"
-
+// Declares `quorate kubernetes` and its options.
 #include <iostream>
 #include <memory>
 
 #include "proxy/cli/kubernetes/server_agent.h"
 #include "proxy/cli/kubernetes/upgrade_hook.h"
+#include "proxy/cli/options/commands.h"
 
 namespace quorate::cli {
 

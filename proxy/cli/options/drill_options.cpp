@@ -1,9 +1,9 @@
-#include "proxy/cli/drill/drill_options.h"
-
+// Declares `quorate drill` and its options.
 #include <iostream>
 #include <memory>
 
 #include "proxy/cli/drill/drill_command.h"
+#include "proxy/cli/options/commands.h"
 
 namespace quorate::cli {
 

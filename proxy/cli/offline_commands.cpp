@@ -1,12 +1,16 @@
-#include "proxy/cli/recover_command.h"
+#include "proxy/cli/offline_commands.h"
 
 #include <ostream>
 
 #include "consensus/storage/posix_directory.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/load.h"
+#include "proxy/config/substitution.h"
+#include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/exit_code.h"
 #include "proxy/member/recovery.h"
+#include "proxy/peer/voter_key.h"
 
 namespace quorate::cli {
 
@@ -29,13 +33,9 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
 }  // namespace
 
 int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& err) {
-  const auto loaded =
-      config::load_file(options.config_file, config::environment_without_certificates());
-  if (!loaded.ok()) {
-    err << config::render(loaded.error(), config::Colour::kNever);
-    return kExitConfiguration;
-  }
-  const config::ClusterSettings& cluster = loaded.value().settings.cluster;
+  const auto settings = read_settings(options.config_file, err);
+  if (!settings) return kExitConfiguration;
+  const config::ClusterSettings& cluster = settings->cluster;
   const auto address = cluster.own_address();
   if (!cluster.grouped() || cluster.data_dir.empty() || !address) {
     err << "quorate: " << options.config_file << " is not a voter's configuration\n";
@@ -58,6 +58,35 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
     return kExitOk;
   }
   err << "quorate: nothing was changed; --force does it\n";
+  return kExitOk;
+}
+
+int run_voter_key(const std::string& config_file, std::ostream& out, std::ostream& err) {
+  const auto settings = read_settings(config_file, err);
+  if (!settings) return kExitConfiguration;
+  const std::string& secret = settings->cluster.secret;
+  if (secret.empty()) {
+    err << "quorate: " << config_file << " has no cluster.secret, from which the key is made\n";
+    return kExitConfiguration;
+  }
+  out << peer::key_text(peer::public_key_of(peer::voters_private_key(secret))) << "\n";
+  return kExitOk;
+}
+
+int run_import_twemproxy(const std::string& file, config::Colour colour, std::ostream& out,
+                         std::ostream& err) {
+  constexpr size_t kLongestFile = size_t{16} << 20;
+  const auto text = config::read_file(file, kLongestFile);
+  if (!text.ok()) {
+    err << file << ": error: " << text.error() << "\n";
+    return kExitConfiguration;
+  }
+  const auto imported = config::import_twemproxy(text.value(), file);
+  if (!imported.ok()) {
+    err << config::render(config::diagnostics_of(imported.error(), text.value(), file), colour);
+    return kExitConfiguration;
+  }
+  out << imported.value();
   return kExitOk;
 }
 

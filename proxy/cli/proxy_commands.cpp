@@ -1,0 +1,92 @@
+#include "proxy/cli/proxy_commands.h"
+
+#include <chrono>
+#include <ostream>
+
+#include "proxy/admin/admin_api.h"
+#include "proxy/admin/command_replies.h"
+#include "proxy/cli/table.h"
+#include "proxy/common/json_fields.h"
+#include "proxy/exit_code.h"
+#include "proxy/process/upgrade/outcome.h"
+
+namespace quorate::cli {
+
+OrExitCode<admin::ReloadReply> ask_for_reload(const ReloadOptions& options, std::ostream& err) {
+  // A path of its own, because an older proxy would ignore a flag and reload.
+  const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
+  std::string flags = options.allows_hidden_keys ? admin::kAllowHiddenKeys : "";
+  if (options.force) flags.append(" ").append(admin::kForcePolicies);
+  const AdminAnswer answer = admin_post(options.admin, path, flags, err);
+  if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
+  const auto read = common::read_json<admin::ReloadReply>(answer.text);
+  if (!read.ok()) return base::Failure{report_answer(answer, options.admin, err)};
+  if (read.value().ok) return read.value();
+  err << read.value().diagnostics << "quorate: nothing was changed\n";
+  return base::Failure{int{kExitConfiguration}};
+}
+
+int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& err) {
+  const auto answered = ask_for_reload(options, err);
+  if (!answered.ok()) return answered.error();
+  const admin::ReloadReply& reply = answered.value();
+  err << reply.diagnostics;
+  for (const auto& change : reply.changes) out << change << "\n";
+  if (reply.changes.empty()) err << "no changes\n";
+  if (options.dry_run) err << "dry run: nothing was changed\n";
+  return kExitOk;
+}
+
+int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
+  const std::string timeout_ms = std::to_string(options.timeout / std::chrono::milliseconds(1));
+  const AdminAnswer answer = admin_post(options.admin, "/api/v1/upgrade", timeout_ms, err,
+                                        options.timeout + kAnswerTimeout);
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  if (answer.status == 404 || answer.status == 405) {
+    err << "quorate: the running release cannot hand over; restart it\n";
+    return kExitFailed;
+  }
+  if (!common::read_json<admin::Refusal>(answer.text))
+    return report_answer(answer, options.admin, err);
+  const auto reply = common::read_json_loosely<process::upgrade::Reply>(answer.text);
+  const process::upgrade::Outcome& outcome = reply.outcome;
+  if (options.form == OutputForm::kJson) {
+    out << answer.text;
+  } else if (answer.status != 200) {
+    err << outcome.output << "quorate: not upgraded: " << cell_of(outcome.problem) << "\n";
+    if (outcome.old_serves) {
+      err << "quorate: the old process (pid " << reply.old_pid << ") goes on serving\n";
+    }
+  } else {
+    for (const std::string& warning : outcome.warnings) err << "warning: " << warning << "\n";
+    out << "upgraded from " << reply.old_release << " (pid " << reply.old_pid << ") to "
+        << outcome.new_release << " (pid " << outcome.new_pid << ")\n"
+        << "clients handed over: " << outcome.clients_moved << "\n";
+    if (outcome.clients_staying != 0) {
+      out << "clients still with the old process, for at most " << reply.drain_timeout << ": "
+          << outcome.clients_staying << "\n";
+    }
+  }
+  return answer.status == 200 ? kExitOk : kExitFailed;
+}
+
+int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& err) {
+  const AdminAnswer answer = admin_post(options.admin, "/api/v1/unpause", options.pool, err);
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  if (answer.status != 200) {
+    err << "quorate: " << excerpt_of(answer) << "\n";
+    return kExitFailed;
+  }
+  out << answer.text;
+  return kExitOk;
+}
+
+int run_health(const HealthOptions& options, std::ostream& out, std::ostream& err) {
+  const AdminAnswer answer =
+      admin_get(options.admin, options.live ? "/livez" : "/readyz?verbose", err);
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  out << answer.text;
+  return answer.status == 200 ? kExitOk : kExitFailed;
+}
+
+}  // namespace quorate::cli
