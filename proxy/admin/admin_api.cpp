@@ -1,12 +1,18 @@
 #include "proxy/admin/admin_api.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/admin/client_data.h"
+#include "proxy/admin/drill_routes.h"
 #include "proxy/admin/page/files.h"
-#include "proxy/admin/query.h"
 #include "proxy/admin/replies.h"
+#include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
 
 namespace quorate::admin {
@@ -22,6 +28,34 @@ HttpResponse text(int status, std::string body) {
 
 HttpResponse json(int status, std::string body) {
   return {.status = status, .content_type = std::string(kJson), .body = std::move(body)};
+}
+
+/// Returns a callback that responds with a status and JSON.
+std::function<void(int, std::string)> as_json(Respond respond) {
+  return [send = std::move(respond)](int status, std::string body) {
+    send(json(status, std::move(body)));
+  };
+}
+
+std::optional<std::string> decoded_value(std::string text) {
+  std::ranges::replace(text, '+', ' ');
+  std::string value = base::percent_decoded(text);
+  // Each correct %XX makes the text two bytes shorter.
+  const auto escapes = static_cast<size_t>(std::ranges::count(text, '%'));
+  if (value.size() + 2 * escapes != text.size()) return std::nullopt;
+  return value;
+}
+
+/// Returns the decoded value of the first parameter `name`, which may be any bytes. "+" is a blank.
+/// Returns nullopt if the parameter is missing, or has a "%" without two hexadecimal digits.
+std::optional<std::string> query_value(std::string_view query, std::string_view name) {
+  while (!query.empty()) {
+    const std::string_view parameter = base::cut_at(query, '&');
+    if (parameter.starts_with(name) && parameter.substr(name.size()).starts_with('=')) {
+      return decoded_value(std::string(parameter.substr(name.size() + 1)));
+    }
+  }
+  return std::nullopt;
 }
 
 /// A reverse proxy may pass its own login on.
@@ -133,16 +167,10 @@ void for_token_only(const Call& call) {
                                 : text(401, "needs the token: Authorization: Bearer …\n"));
 }
 
-void change(const Call& call) {
-  call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
-    send(json(status, std::move(body)));
-  });
-}
+void change(const Call& call) { call.commands.change(call.request.body, as_json(call.respond)); }
 
 void drill_order(const Call& call) {
-  call.commands.order_drill(call.request.body, [send = call.respond](int status, std::string body) {
-    send(json(status, std::move(body)));
-  });
+  call.commands.order_drill(call.request.body, as_json(call.respond));
 }
 
 void orphans(const Call& call) {
@@ -165,9 +193,7 @@ void reload(const Call& call) {
 }
 
 void upgrade_route(const Call& call) {
-  call.commands.begin_upgrade(
-      call.request.body,
-      [send = call.respond](int status, std::string body) { send(json(status, std::move(body))); });
+  call.commands.begin_upgrade(call.request.body, as_json(call.respond));
 }
 
 void unpause(const Call& call) {
@@ -180,11 +206,26 @@ void unpause(const Call& call) {
 }
 
 void observations(const Call& call) {
-  send_observations(call.commands.drills(), call.request, call.guard_client_data());
+  const std::string& query = call.request.query;
+  const auto number = base::parse_integer<uint64_t>(query_value(query, "number").value_or(""));
+  const auto send = as_json(call.guard_client_data());
+  if (!number) return send(400, refusal_json("needs ?number=N"));
+  call.commands.drills().observations(*number, query_value(query, "brief") == "1", send);
+}
+
+/// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
+const std::string* report_named(const Drills& drills, std::string_view path,
+                                std::string_view ending) {
+  if (!path.ends_with(ending)) return nullptr;
+  path.remove_suffix(ending.size());
+  return drills.find(base::parse_integer<uint64_t>(path.substr(path.rfind('/') + 1)).value_or(0));
 }
 
 void report_as_json(const Call& call) {
-  call.guard_client_data()(kept_drill(call.commands.drills(), call.request));
+  const std::string* report = report_named(call.commands.drills(), call.request.path, "");
+  call.guard_client_data()(report != nullptr
+                               ? json(200, *report)
+                               : json(404, refusal_json("there is no report of that drill")));
 }
 
 void report_as_page(const Call& call) {
@@ -195,9 +236,11 @@ void report_as_page(const Call& call) {
       report_file(drills.html_of(call.has_token() ? *report : without_client_data(*report))));
 }
 
-template <auto page>
-void about_drills(const Call& call) {
-  call.respond(page(call.commands.drills(), call.request));
+void list_reports(const Call& call) { call.respond(json(200, call.commands.drills().list())); }
+
+void keep_report(const Call& call) {
+  const auto refusal = call.commands.drills().keep(call.request.body);
+  call.respond(refusal ? json(400, refusal_json(*refusal)) : json(200, kOkJson));
 }
 
 struct Route {
@@ -207,41 +250,31 @@ struct Route {
   bool takes_token = false;  ///< true for a GET that shows more with the token
 };
 
+constexpr bool kTakesToken = true;
+
 constexpr Route kRoutes[] = {
     {"GET", "/livez", [](const Call& call) { call.respond(text(200, "ok\n")); }},
     {"GET", "/readyz", readyz},
     {"GET", "/metrics", metrics_route},
-    {.method = "GET", .path = "/api/v1/status", .handle = status_route, .takes_token = true},
+    {"GET", "/api/v1/status", status_route, kTakesToken},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
-    {.method = "GET", .path = "/api/v1/timeline", .handle = timeline, .takes_token = true},
+    {"GET", "/api/v1/timeline", timeline, kTakesToken},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
     {"GET", "/api/v1/server", server_route},
     {"GET", "/api/v1/history", [](const Call& call) { call.pages.history(call.send_as(kJson)); }},
-    {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
-    {.method = "GET",
-     .path = "/api/v1/drill/observations",
-     .handle = observations,
-     .takes_token = true},
-    {.method = "GET", .path = "/api/v1/slowlog", .handle = slowlog, .takes_token = true},
+    {"GET", "/api/v1/top", top, kTakesToken},
+    {"GET", "/api/v1/drill/observations", observations, kTakesToken},
+    {"GET", "/api/v1/slowlog", slowlog, kTakesToken},
     {"GET", "/api/v1/export", agreed_pools},
-    {.method = "GET",
-     .path = "/api/v1/config",
-     .handle = for_token_only<&Pages::configuration>,
-     .takes_token = true},
-    {.method = "GET",
-     .path = "/api/v1/limits",
-     .handle = for_token_only<&Pages::limits>,
-     .takes_token = true},
-    {.method = "GET",
-     .path = "/api/v1/map",
-     .handle = for_token_only<&Pages::encoded_map>,
-     .takes_token = true},
-    {"GET", "/api/v1/drills", about_drills<kept_drills>},
-    {.method = "GET", .path = "/api/v1/drills/*", .handle = report_as_json, .takes_token = true},
-    {.method = "GET", .path = "/drills/*", .handle = report_as_page, .takes_token = true},
-    {"POST", "/api/v1/drills", about_drills<keep_drill>},
+    {"GET", "/api/v1/config", for_token_only<&Pages::configuration>, kTakesToken},
+    {"GET", "/api/v1/limits", for_token_only<&Pages::limits>, kTakesToken},
+    {"GET", "/api/v1/map", for_token_only<&Pages::encoded_map>, kTakesToken},
+    {"GET", "/api/v1/drills", list_reports},
+    {"GET", "/api/v1/drills/*", report_as_json, kTakesToken},
+    {"GET", "/drills/*", report_as_page, kTakesToken},
+    {"POST", "/api/v1/drills", keep_report},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order},
     {"POST", "/api/v1/orphans", orphans},

@@ -1,4 +1,4 @@
-// The admin port's routes for what drills have seen.
+// The target of the admin port's routes for what drills have seen. admin_api.cpp has the routes.
 //
 //   GET  /api/v1/drill/observations   ?number=N: what all proxies have seen; &brief=1: only totals
 //   GET  /api/v1/drills               the kept reports, the newest first
@@ -12,11 +12,11 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/admin/http_server.h"
+#include "proxy/admin/command_replies.h"
 
 namespace quorate::admin {
 
-/// The target of the routes. Called on the control thread.
+/// Called on the control thread.
 class Drills {
  public:
   using Answer = std::function<void(int status, std::string json)>;
@@ -35,16 +35,8 @@ class Drills {
 inline constexpr const char* kOkJson = "{\"ok\":true}\n";
 
 /// Returns {"ok":false,"text":…}.
-std::string refusal_json(std::string_view text);
-
-/// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
-const std::string* report_named(const Drills& drills, std::string_view path,
-                                std::string_view ending);
-
-void send_observations(Drills& drills, const HttpRequest& request, const Respond& respond);
-HttpResponse kept_drills(const Drills& drills, const HttpRequest&);
-/// The last part of the request's path is the drill's number.
-HttpResponse kept_drill(const Drills& drills, const HttpRequest& request);
-HttpResponse keep_drill(Drills& drills, const HttpRequest& request);
+inline std::string refusal_json(std::string_view text) {
+  return common::write_json(Refusal{.text = std::string(text)}) + "\n";
+}
 
 }  // namespace quorate::admin

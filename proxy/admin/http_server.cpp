@@ -117,7 +117,6 @@ void note_destination(io::Stream& stream, HttpRequest& request) {
 }  // namespace
 
 struct HttpServer::Connection {
-  HttpServer* server = nullptr;
   uint64_t id = 0;
   io::Stream* stream = nullptr;
   Parser parser{};
@@ -291,7 +290,6 @@ void HttpServer::admit(io::Stream& stream, std::string tls_scope,
                        std::optional<tls::Certificate> certificate) {
   if (connections_.size() >= limits::kAdminConnections) make_room();
   auto connection = std::make_unique<Connection>();
-  connection->server = this;
   connection->id = ++last_id_;
   connection->stream = &stream;
   connection->tls_scope = std::move(tls_scope);

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <iosfwd>
-#include <optional>
 #include <string>
 
 #include "consensus/base/result.h"

@@ -8,7 +8,6 @@
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/config/choices.h"
-#include "proxy/config/load.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

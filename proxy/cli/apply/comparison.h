@@ -1,10 +1,9 @@
 // Reads the two sides of `quorate diff` and `quorate apply`: the file, and the map and the running
-// settings of a proxy on this host. Changes nothing.
+// settings of a proxy on this host. Changes nothing. comparison.cpp also has run_diff().
 #pragma once
 
 #include <iosfwd>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "proxy/cli/admin_client.h"
@@ -12,9 +11,6 @@
 #include "proxy/control/apply/apply_plan.h"
 
 namespace quorate::cli {
-
-/// The only line of a reload that changes nothing but what the proxy knows of its file.
-inline constexpr std::string_view kNotReloaded = "the proxy has not loaded all of this file";
 
 struct FileAndCluster {
   std::string admin;  ///< one address

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <iosfwd>
 #include <istream>
 #include <ostream>
 #include <sstream>

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <iosfwd>
 #include <optional>
 #include <ostream>
 #include <string>

@@ -7,7 +7,6 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <random>
@@ -22,7 +21,6 @@
 #include "proxy/cli/drill/fleet_reader.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
-#include "proxy/drill/plan/abort_condition.h"
 #include "proxy/drill/plan/fleet_snapshot.h"
 #include "proxy/drill/record/observations.h"
 #include "proxy/drill/report/report.h"

@@ -1,7 +1,6 @@
 // The reports that the proxies keep: `quorate drill list`, `show` and `stop`.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <ostream>
 #include <utility>
 
@@ -13,7 +12,6 @@
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"
-#include "proxy/drill/report/report_page.h"
 
 namespace quorate::cli {
 

@@ -15,7 +15,6 @@
 #include "consensus/base/limits.h"
 #include "proxy/config/substitution.h"
 #include "proxy/drill/report/report.h"
-#include "proxy/drill/report/report_page.h"
 
 namespace quorate::cli {
 

@@ -1,6 +1,5 @@
 #include "proxy/cli/kubernetes/cluster_access.h"
 
-#include <algorithm>
 #include <chrono>
 #include <ostream>
 #include <sstream>

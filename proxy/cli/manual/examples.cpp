@@ -1,7 +1,5 @@
 #include "proxy/cli/manual/examples.h"
 
-#include <algorithm>
-
 namespace quorate::cli {
 
 namespace {

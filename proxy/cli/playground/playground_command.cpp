@@ -1,6 +1,9 @@
 #include "proxy/cli/playground/playground_command.h"
 
 #include <fmt/format.h>
+#include <poll.h>
+#include <termios.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -19,11 +22,11 @@
 
 #include "consensus/base/time.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/cli/playground/controller.h"
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
 #include "proxy/cli/playground/screen.h"
-#include "proxy/cli/playground/terminal.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/exit_code.h"
@@ -186,6 +189,82 @@ class Tour {
 
   size_t next_ = 0;
   base::Instant due_;
+};
+
+// The second screen, no cursor, and no wrapping of long lines.
+constexpr std::string_view kEnterScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l";
+constexpr std::string_view kLeaveScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l";
+
+/// Returns false also for a job in the background, which the terminal stops when it reads.
+bool owns_terminal(int descriptor) { return ::tcgetpgrp(descriptor) == ::getpgrp(); }
+
+/// Terminal: the playground's keyboard and screen. It leaves the terminal as it has found it.
+///
+/// Keys are also read from a pipe, so that a script can press them.
+class Terminal {
+ public:
+  /// Takes over the screen if `wants_screen`, and if `out` (standard output) is a terminal.
+  Terminal(std::ostream& out, bool wants_screen) : out_(out) {
+    termios mode{};
+    if (::tcgetattr(STDIN_FILENO, &mode) == 0) {
+      has_keys_ = owns_terminal(STDIN_FILENO);
+      if (has_keys_) {
+        saved_ = mode;
+        mode.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO);
+        mode.c_cc[VMIN] = 1;
+        mode.c_cc[VSUSP] = _POSIX_VDISABLE;  // a suspended job could not give the screen back
+        ::tcsetattr(STDIN_FILENO, TCSANOW, &mode);
+      }
+    }
+    const char* kind = std::getenv("TERM");
+    has_screen_ = wants_screen && owns_terminal(STDOUT_FILENO) &&
+                  (kind == nullptr || std::string_view(kind) != "dumb");
+    if (has_screen_) out_ << kEnterScreen;
+  }
+
+  Terminal(const Terminal&) = delete;
+  Terminal& operator=(const Terminal&) = delete;
+  ~Terminal() {
+    if (has_screen_) out_ << kLeaveScreen << std::flush;
+    if (saved_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &*saved_);
+  }
+
+  bool has_screen() const { return has_screen_; }
+  size_t rows() const { return terminal_size().ws_row; }
+  /// Writes only the lines that have changed, so that a selection with the mouse stays.
+  void draw(const std::vector<std::string>& lines) {
+    const winsize now = terminal_size();
+    const std::pair<size_t, size_t> size(now.ws_row, now.ws_col);
+    if (std::exchange(drawn_size_, size) != size || lines.size() != drawn_.size()) {
+      out_ << "\x1b[2J";
+      drawn_.assign(lines.size(), "");
+    }
+    for (size_t row = 0; row < lines.size() && row < size.first; ++row) {
+      if (lines[row] != drawn_[row]) out_ << "\x1b[" << row + 1 << ";1H\x1b[2K" << lines[row];
+    }
+    drawn_ = lines;
+    out_.flush();
+  }
+
+  /// Returns the next key, or nullopt after `timeout` or a signal.
+  std::optional<char> wait_for_key(base::Duration timeout) {
+    pollfd input{.fd = has_keys_ ? STDIN_FILENO : -1, .events = POLLIN, .revents = 0};
+    if (::poll(&input, 1, static_cast<int>(timeout / std::chrono::milliseconds(1))) <= 0) {
+      return std::nullopt;
+    }
+    char key = 0;
+    if (::read(STDIN_FILENO, &key, 1) == 1) return key;
+    has_keys_ = false;
+    return std::nullopt;
+  }
+
+ private:
+  std::ostream& out_;
+  bool has_screen_ = false;
+  bool has_keys_ = true;
+  std::optional<termios> saved_;
+  std::vector<std::string> drawn_;
+  std::pair<size_t, size_t> drawn_size_;
 };
 
 /// Shows the playground on a terminal's screen, or as plain lines.

@@ -3,10 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iosfwd>
 #include <optional>
 #include <ostream>
-#include <sstream>
 #include <vector>
 
 #include "consensus/base/format.h"
@@ -22,7 +20,6 @@
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/phrases.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

@@ -4,9 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
 #include <ostream>
-#include <vector>
 
 #include "consensus/base/format.h"
 #include "proxy/cli/table.h"

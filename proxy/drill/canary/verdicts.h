@@ -1,7 +1,6 @@
 // Verdicts: the sum of the check results of many keys. Its size is bounded.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "proxy/drill/canary/canary_results.h"

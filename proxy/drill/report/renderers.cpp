@@ -27,7 +27,7 @@ constexpr size_t kLabelColumns = 13;
 constexpr std::string_view kDamaged = "This is not a drill's report, or it is damaged.";
 
 std::string capitals(std::string text) {
-  for (char& c : text) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  for (char& c : text) c = base::ascii_upper(c);
   return text;
 }
 

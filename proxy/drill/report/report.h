@@ -65,5 +65,7 @@ std::string render_text(std::string_view report, bool colour);
 /// Returns JUnit XML, with one test case for each expectation.
 std::string render_junit(std::string_view report);
 std::string render_markdown(std::string_view report);
+/// Returns one HTML file. Fields that are missing or have an unexpected type are left out.
+std::string report_page(std::string_view report_json);
 
 }  // namespace quorate::drill

@@ -1,5 +1,5 @@
-#include "proxy/drill/report/report_page.h"
-
+// The report of a drill as one HTML file. The file needs no network and runs no script: its plots
+// are inline SVG. Every text of the report is escaped, because a report may come from anybody.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,6 +12,7 @@
 #include "proxy/common/json_fields.h"
 #include "proxy/drill/report/markup.h"
 #include "proxy/drill/report/plot.h"
+#include "proxy/drill/report/report.h"
 #include "proxy/drill/report/report_json.h"
 
 namespace quorate::drill {

@@ -6,7 +6,6 @@
 
 #include <functional>
 #include <optional>
-#include <utility>
 
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"

@@ -1,6 +1,5 @@
 #include "proxy/drill/record/io/collector.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 

@@ -14,7 +14,7 @@
 #include "proxy/drill/record/io/collector.h"
 #include "proxy/drill/record/io/recorder.h"
 #include "proxy/drill/report/io/report_sync.h"
-#include "proxy/drill/report/report_page.h"
+#include "proxy/drill/report/report.h"
 
 namespace quorate::drill {
 

@@ -1,12 +1,13 @@
 // The page of a report that is hostile or damaged. tests/integration/status/page_test.py shows real
 // reports in a browser.
-#include "proxy/drill/report/report_page.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
 #include <nlohmann/json.hpp>
+
+#include "proxy/drill/report/report.h"
 
 namespace quorate::drill {
 
