@@ -1,4 +1,4 @@
-"""`make screenshots`: makes the pictures of README.md from a real drill and a real cluster.
+"""`make screenshots`: makes the pictures in docs/images from a real drill and a real cluster.
 Run it on a quiet machine, or the page reports an overloaded host."""
 
 import json
