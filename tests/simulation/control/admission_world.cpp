@@ -210,8 +210,10 @@ class AdmissionWorld {
     if (group_.now() < server.down_until) return;
     const Data& data = server.data;
     if (is_known_duplicate(*visit) && !data.mark.origin && data.user_keys() != 0 &&
-        backend_at(server) == nullptr)
+        backend_at(server) == nullptr) {
       ++group_.counts[kUnmarkedDuplicates];
+      group_.reach("unmarked_duplicate");
+    }
     const uint64_t keys = data.user_keys() + (data.marker ? 1 : 0) + (data.mark.origin ? 1 : 0);
     AdmitResult found{.backend = visit->task.backend,
                       .who = {.run_id = server.process,

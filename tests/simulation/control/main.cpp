@@ -18,6 +18,7 @@ int main(int argc, char** argv) {
     outcome.trace = group.time_trace();
     outcome.events = group.events_run();
     outcome.counts.assign(group.counts.begin(), group.counts.end());
+    outcome.cases = group.cases();
     return outcome;
   };
   const kit::Simulation simulation{

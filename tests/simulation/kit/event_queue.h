@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "consensus/base/time.h"
+#include "tests/simulation/kit/cases.h"
 #include "tests/simulation/kit/digest.h"
 
 namespace quorate::kit {
@@ -64,6 +65,12 @@ class EventQueue {
   uint64_t events_scheduled() const { return events_scheduled_; }
   uint64_t events_run() const { return events_run_; }
 
+  /// Notes that the world has reached a rare case. The trace does not change.
+  void reach(std::string_view name) {
+    if (cases_.insert(name).second) say("CASE " + std::string(name));
+  }
+  const Cases& cases() const { return cases_; }
+
   bool is_verbose() const { return is_verbose_; }
   /// Prints a line for --verbose, behind the time since the start.
   void say(std::string_view line) const { say("%.*s", static_cast<int>(line.size()), line.data()); }
@@ -93,6 +100,7 @@ class EventQueue {
   uint64_t events_scheduled_ = 0;
   uint64_t events_run_ = 0;
   uint64_t time_trace_ = 0;
+  Cases cases_;
   bool is_verbose_;
   bool is_stopped_ = false;
 };

@@ -7,6 +7,8 @@
 //       [--twice]                      runs each seed twice; the traces must be equal
 //       [--traces]                     a line for each seed, to be compared between compilers
 //       [--allow-zero]                 a count of zero is not a failure
+//   --reaches CASE                     fails unless a world reaches CASE; prints each seed that
+//   does
 #pragma once
 
 #include <malloc.h>
@@ -21,6 +23,7 @@
 #include <vector>
 
 #include "consensus/base/text.h"
+#include "tests/simulation/kit/cases.h"
 #include "tests/simulation/kit/digest.h"
 
 namespace quorate::kit {
@@ -32,6 +35,7 @@ struct Outcome {
   uint64_t trace = 0;
   uint64_t events = 0;             ///< 0 if events are not counted
   std::vector<uint64_t> counts{};  ///< in the order of Simulation::names
+  Cases cases{};
 };
 
 struct Simulation {
@@ -53,7 +57,7 @@ class SeedRunner {
     if (!parse(argc, argv)) {
       std::fprintf(stderr,
                    "usage: %s --seed N [--verbose] | --seeds COUNT [--from N] [--twice] [--traces] "
-                   "[--allow-zero]%s\n",
+                   "[--allow-zero] [--reaches CASE]%s\n",
                    argv[0], simulation_.options.c_str());
       return 2;
     }
@@ -66,13 +70,22 @@ class SeedRunner {
       the_->say_how_to_repeat();
       std::fflush(stdout);
     });
-    return (one_ ? run_one() : run_many()) ? 0 : 1;
+    if (!(one_ ? run_one() : run_many())) return 1;
+    if (wanted_case_.empty() || has_reached_) return 0;
+    std::printf("no world has reached the case %s; see docs/internals/testing.md\n",
+                wanted_case_.c_str());
+    return 1;
   }
 
  private:
   Outcome world(uint64_t seed) {
     seed_ = seed;
-    return simulation_.run(seed, verbose_);
+    Outcome outcome = simulation_.run(seed, verbose_);
+    if (outcome.cases.contains(wanted_case_)) {
+      has_reached_ = true;
+      std::printf("%s is reached by seed %llu\n", wanted_case_.c_str(), number(seed));
+    }
+    return outcome;
   }
 
   void say_how_to_repeat() const {
@@ -153,6 +166,9 @@ class SeedRunner {
         if (!read(seeds_)) return false;
       } else if (word == "--from") {
         if (!read(from_)) return false;
+      } else if (word == "--reaches" && value != nullptr) {
+        wanted_case_ = value;
+        took_value = true;
       } else if (word == "--verbose") {
         verbose_ = true;
       } else if (word == "--twice") {
@@ -176,6 +192,8 @@ class SeedRunner {
   uint64_t from_ = 1;
   uint64_t seeds_ = 1;
   uint64_t seed_ = 0;  ///< the current seed
+  std::string wanted_case_;
+  bool has_reached_ = false;
   bool one_ = false;
   bool verbose_ = false;
   bool twice_ = false;

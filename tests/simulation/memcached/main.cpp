@@ -15,6 +15,7 @@ int main(int argc, char** argv) {
     }
     outcome.counts.assign(world.counts.begin(), world.counts.end());
     outcome.trace = world.time_trace();
+    outcome.cases = world.cases();
     return outcome;
   };
   const kit::Simulation simulation{

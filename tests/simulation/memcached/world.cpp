@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "backends/memcached/own_requests.h"
+#include "consensus/base/text.h"
 #include "proxy/memcached/shards/marks.h"
 
 namespace quorate::memcached_simulation {
@@ -111,6 +113,7 @@ void World::start_proxy(size_t proxy) {
     ++connection.generation;
   }
   proxies_[proxy].copies = std::make_unique<memcached::ShardInvalidator>(random_.next());
+  proxies_[proxy].unchecked_view.reset();
   adopt(proxy);
 }
 
@@ -129,6 +132,7 @@ void World::adopt(size_t proxy) {
         member(replica.server.backend, replica.stage == ReplicaStage::kInSync));
   }
   proxies_[proxy].primary = config.primary.id;
+  proxies_[proxy].view = config.view;
   proxies_[proxy].copies->adopt(config, now());
 }
 
@@ -150,13 +154,22 @@ void World::carry_out(size_t number) {
     for (const memcached::Outbox::Request& request : out.requests) {
       std::string bytes = out.bytes.substr(begin, request.end - begin);
       begin = request.end;
-      const auto on_reply = [this, &proxy, tag = request.tag](std::string_view reply) {
+      const auto written_in = request.tag.purpose == memcached::Purpose::kView
+                                  ? std::exchange(proxy.unchecked_view, std::nullopt)
+                                  : std::nullopt;
+      const auto on_reply = [this, &proxy, tag = request.tag, written_in](std::string_view reply) {
+        if (written_in) watch_view_mark(proxy, *written_in, reply);
         const auto wall = std::chrono::duration_cast<base::WallTime>(now().time_since_epoch());
         proxy.copies->on_reply(tag, reply, now(), kEpoch + wall);
       };
-      auto run = [this, number, server = request.server, bytes = std::move(bytes)] {
+      auto run = [this, number, server = request.server, tag = request.tag,
+                  bytes = std::move(bytes)] {
+        const bool primary_forgets = tag.purpose == memcached::Purpose::kForget &&
+                                     serial_of(server) == shard().primary.backend;
+        const size_t copied = primary_forgets ? copied_keys() : 0;
         std::string reply =
             servers_[server].model.execute(bytes, static_cast<int>(number), now())[0];
+        if (primary_forgets && copied_keys() < copied) reach("late_delete");
         if (is_verbose()) {
           say("proxy " + std::to_string(number) + " at " + std::to_string(server) + ": " +
               bytes.substr(0, bytes.find('\r')) + " -> " + reply.substr(0, reply.find('\r')));
@@ -222,6 +235,30 @@ void World::reset(size_t proxy, size_t server) {
   wake(proxy, now(), [] {});
 }
 
+void World::watch_view_mark(Proxy& proxy, uint32_t written_in, std::string_view reply) {
+  const auto mark = base::parse_integer<uint32_t>(memcached::value_in(reply).value_or(""));
+  if (!mark) {
+    proxy.unchecked_view = written_in;  // the proxy reads again
+  } else if (written_in < *mark && *mark <= proxy.view) {
+    reach("late_map");
+  }
+}
+
+size_t World::copied_keys() {
+  const auto item_at = [&](const cluster::ShardServer& server, const std::string& key) {
+    return servers_[server_of(server.backend)].model.find(key, now());
+  };
+  return std::ranges::count_if(keys_, [&](const std::string& key) {
+    const Item* original = item_at(shard().primary, key);
+    return original != nullptr &&
+           std::ranges::any_of(shard().replicas, [&](const cluster::ShardReplica& replica) {
+             const Item* copy = item_at(replica.server, key);
+             return replica.stage == ReplicaStage::kInSync && copy != nullptr &&
+                    copy->value == original->value;
+           });
+  });
+}
+
 // --- clients ---
 
 void World::plan_clients() {
@@ -261,6 +298,8 @@ void World::write(size_t proxy, size_t key, Command command) {
   };
   const auto on_reply = [=, this](std::string_view reply) {
     proxies_[proxy].copies->on_ended(told, id, now());
+    const bool has_old_map = proxies_[proxy].view < shard().view && is_whole();
+    if (has_old_map) proxies_[proxy].unchecked_view = proxies_[proxy].view;
     if (reply.empty()) return;
     ++counts[kWrites];
     for (Bond bond : *bonds) {

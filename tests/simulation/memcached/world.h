@@ -64,6 +64,9 @@ class World : public kit::EventQueue {
     std::unique_ptr<memcached::ShardInvalidator> copies;
     std::vector<Connection> connections;  // by server
     size_t primary = 0;
+    uint32_t view = 0;
+    /// The old view in which a write has ended, until a read of the view mark follows.
+    std::optional<uint32_t> unchecked_view{};
     base::Instant timer = base::kNever;
     base::Instant stalled_until{};
     base::Instant deaf_until{};
@@ -87,6 +90,10 @@ class World : public kit::EventQueue {
   bool send(size_t proxy, size_t server, std::function<std::string()> execute, OnReply on_reply);
   void deliver(size_t proxy, size_t server, uint32_t generation, const std::string& reply);
   void reset(size_t proxy, size_t server);
+  /// Notes the case of a proxy that has got a newer map between a write and its read of the mark.
+  void watch_view_mark(Proxy& proxy, uint32_t written_in, std::string_view reply);
+  /// Returns the number of keys whose value the primary shares with a replica that is in sync.
+  size_t copied_keys();
 
   // Clients.
   void plan_clients();

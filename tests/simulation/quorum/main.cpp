@@ -46,6 +46,7 @@ kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64
   if (world.is_undecided()) ++undecided;
   outcome.counts = reported(world.counts().of, mix);
   outcome.trace = world.trace();
+  outcome.cases = world.cases();
   return outcome;
 }
 

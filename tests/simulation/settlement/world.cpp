@@ -51,6 +51,8 @@ class World {
   /// Moves all bytes that can move, while `duration` passes. No client begins a command.
   void rest(base::Duration duration);
   void move_bytes(RelayLoop& loop);
+  /// Returns what RelayLoop::read() returns.
+  bool read(RelayLoop& loop, Socket& socket, size_t capped = SIZE_MAX);
   void end_turn(RelayLoop& loop);
   void let_pass(base::Duration duration);
 
@@ -74,6 +76,7 @@ class World {
   std::vector<Call> calls_;
   uint64_t connections_ = 0;
   uint64_t trace_ = 0;
+  kit::Cases cases_;
 };
 
 World::World(uint64_t seed, bool verbose)
@@ -168,13 +171,13 @@ void World::fail_over(Failure failure) {
     rest(100ms);
     work(100);
     send(clients_.front(), Call::Kind::kOther, {"SSCAN", "set", "0", "MATCH", "*a*b"});
-    const size_t read = calls_.size() - 1;
+    const size_t scan = calls_.size() - 1;
     work(100);
     rest(12ms);
     // The read may wait for its user's turn. It must not be the next primary that runs it first.
-    for (int i = 0; servers_.loops == 0 && std::ranges::count(clients_.front().open_calls, read);
+    for (int i = 0; servers_.loops == 0 && std::ranges::count(clients_.front().open_calls, scan);
          ++i) {
-      if (i == 100) throw kit::Violation{"command " + std::to_string(read) + " is never sent"};
+      if (i == 100) throw kit::Violation{"command " + std::to_string(scan) + " is never sent"};
       rest(120ms);
     }
   }
@@ -238,7 +241,7 @@ void World::rest(base::Duration duration) {
         end_turn(*loop);
         loop->for_each_socket([&](Socket& socket) {
           while (!socket.is_client && !socket.ended && servers_.serve(socket)) has_moved = true;
-          if (loop->read(socket)) has_moved = true;
+          if (read(*loop, socket)) has_moved = true;
         });
       }
       while (is_replicating_ && servers_.replicate()) has_moved = true;
@@ -257,7 +260,7 @@ void World::move_bytes(RelayLoop& loop) {
   Socket& socket = *ready[random_.below(ready.size())];
   if (socket.is_client || socket.ended || socket.from_relay.empty() || one_in(3)) {
     if (!is_clean_ && one_in(300)) socket.broken = true;
-    loop.read(socket, one_in(4) ? 1 + random_.below(40) : SIZE_MAX);
+    read(loop, socket, one_in(4) ? 1 + random_.below(40) : SIZE_MAX);
   } else if (!is_clean_ && socket.open && !socket.link->is_lent() && one_in(10)) {
     // The refusal is read at once: docs/internals/settlement.md says why it must not be lost.
     servers_.refuses_next_publish = true;
@@ -266,6 +269,28 @@ void World::move_bytes(RelayLoop& loop) {
   } else {
     while (servers_.serve(socket) && (is_clean_ || !one_in(4))) continue;
   }
+}
+
+bool World::read(RelayLoop& loop, Socket& socket, size_t capped) {
+  // A reply that is no error makes the relay hold a request only if it would overtake a held one.
+  const bool has_replies = !socket.is_client && socket.readable() && !socket.broken &&
+                           !socket.to_relay.empty() &&
+                           socket.to_relay.find('-') == std::string::npos;
+  if (!has_replies || loop.core().held.empty()) return loop.read(socket, capped);
+  const auto held_of = [&](const Client& client) {
+    const bool is_here = client.loop == &loop && client.socket != nullptr && client.socket->open;
+    const relay::Session* session =
+        is_here ? loop.core().clients.find(client.socket->session) : nullptr;
+    return session != nullptr ? session->deferred : 0;
+  };
+  std::vector<int> before;
+  for (const Client& client : clients_) before.push_back(held_of(client));
+  const bool has_read = loop.read(socket, capped);
+  for (size_t i = 0; i < clients_.size(); ++i) {
+    if (before[i] != 0 && held_of(clients_[i]) > before[i] && socket.open)
+      cases_.insert("overtaken_read");
+  }
+  return has_read;
 }
 
 void World::end_turn(RelayLoop& loop) {
@@ -363,6 +388,7 @@ void World::take_replies(Client& client) {
 
 void World::add_counts(kit::Outcome& outcome) const {
   outcome.trace = trace_;
+  outcome.cases = cases_;
   outcome.setting = is_clean_ ? "clean" : "rough";
   outcome.counts = {calls_.size(), 0, 0};
   for (const auto& loop : loops_) {

@@ -136,6 +136,7 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   }
   if (poll != nullptr) {
     connection.watched = server.touches();
+    site_.cases.on_polled(server);
     if (poll->publishes) server.publish(Entry::kNobody, {});
     return hear(scheduler_.latency(),
                 [this, ticket = request.ticket, seen = server.poll(*poll)]() mutable {
@@ -150,6 +151,7 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   scheduler_.say("leader %zu to server %zu: %s %s (view %u)", number_, server.number(),
                  kActionNames.at(command->action.index()),
                  is_overtaken ? "overtaken" : error.c_str(), server.view());
+  site_.cases.on_command(server, *command, is_overtaken);
   site_.review();
   if (!connection.is_open) return;
   const CommandEnd end = is_overtaken    ? CommandEnd::kOvertaken

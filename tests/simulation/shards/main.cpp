@@ -27,7 +27,8 @@ int main(int argc, char** argv) {
                         scheduler.violation(),
                         scheduler.time_trace(),
                         scheduler.events_scheduled(),
-                        {scheduler.counts().begin(), scheduler.counts().end()}};
+                        {scheduler.counts().begin(), scheduler.counts().end()},
+                        scheduler.cases()};
   };
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option == "--version" && value != nullptr) {

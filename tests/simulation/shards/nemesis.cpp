@@ -138,6 +138,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kReplicaOfNoOne:
       // The leader may never see that the primary has been a replica.
       if (&server == &site_.primary() && server.is_replica()) site_.oracle.excuse_all();
+      site_.cases.on_detaching(server);
       return server.replicate(nullptr);
     case Fault::kReplicaOfStranger:
       // The group does not open a shard whose first server is a stranger's replica.

@@ -396,7 +396,7 @@ void Server::replicate(Server* source) {
 
 void Server::flush_all() {
   replicate(nullptr);
-  if (is_replica() || config_.limits.min_replicas == 99) return;
+  if (is_replica() || refuses_writes()) return;
   break_links_of_replicas();
   replace_data({.replid = new_history(scheduler_), .offset = kFirstOffset});
 }

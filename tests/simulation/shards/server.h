@@ -56,6 +56,9 @@ class Server {
   /// The operator's own settings.
   static constexpr cluster::ServerLimits kOwnLimits{0, 10, true, 5, 1 << 20, 32 << 20, 8 << 20, 60};
 
+  /// The min-replicas-to-write with which a server refuses all writes.
+  static constexpr uint32_t kNoWrites = 99;
+
   struct Listeners {
     std::function<void(Server&, const Entry&)> published;
     std::function<void(Server&)> died;
@@ -93,6 +96,8 @@ class Server {
   /// Returns the writes that the stream of the server's last source has brought.
   const Elements& from_source() const { return from_source_; }
   bool is_replica() const { return config_.source != nullptr; }
+  bool is_switching_over() const { return failover_target_ != nullptr; }
+  bool refuses_writes() const { return config_.limits.min_replicas == kNoWrites; }
   bool is_loading() const { return link_ == Link::kLoading; }
   /// Returns true if an operator's REPLICAOF has replaced the data, and the group has not yet.
   bool is_spoiled() const { return is_spoiled_; }
@@ -150,10 +155,9 @@ class Server {
   void save() { file_ = data_; }
   void rewrite_config() { saved_config_ = config_; }
   void load_users();
-  void refuse_writes() { config_.limits.min_replicas = 99; }
+  void refuse_writes() { config_.limits.min_replicas = kNoWrites; }
   void allow_writes() {
-    if (config_.limits.min_replicas == 99)
-      config_.limits.min_replicas = saved_config_.limits.min_replicas;
+    if (refuses_writes()) config_.limits.min_replicas = saved_config_.limits.min_replicas;
   }
   void deny_client_list(Instant until) { denies_list_until_ = std::max(denies_list_until_, until); }
   void fill_disk(Instant until) { disk_full_until_ = until; }

@@ -72,6 +72,7 @@ bool Site::commit(const cluster::Change& change) {
     const cluster::Shard& shard = shard_in(next);
     const Server& primary = server_of(next, shard.primary.backend);
     count_change(scheduler, shard_in(map), shard);
+    cases.on_commit(pool_in(next));
     oracle.note_losses(pool_in(map).losses, pool_in(next).losses, primary);
     if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0) {
       scheduler.violate("a server with replica-priority 0 was promoted");
@@ -130,6 +131,7 @@ void Site::announce(Map next) {
 
 void Site::note_written(const Server& server, size_t element) {
   oracle.note_written(server, element);
+  cases.on_written(server, element);
   if (map->pools.empty()) return;
   const cluster::Shard& shard = shard_in(map);
   const bool may_be_none = !has_shard_replicas(pool_in(map).spec.consistency) || shard.is_fencing;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_change.h"
+#include "tests/simulation/shards/cases.h"
 #include "tests/simulation/shards/oracle.h"
 #include "tests/simulation/shards/server.h"
 
@@ -44,6 +45,7 @@ class Site {
 
   Scheduler& scheduler;
   Oracle oracle;
+  CaseWatch cases{*this};
   Server::Listeners listeners;
   std::vector<Server*> servers;  ///< those of the shard, then a stranger
   Map map;
