@@ -6,6 +6,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/pop_queues.h"
+#include "proxy/redis/dialect.h"
 #include "proxy/redis/quorum/quorum_links.h"
 #include "tests/conversation/relay/exit_words.h"
 #include "tests/conversation/relay/stats_words.h"

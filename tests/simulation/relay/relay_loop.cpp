@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <cstring>
 
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/dialect.h"
+
 namespace quorate::simulation {
 
 using link::LinkKind;
@@ -45,14 +49,28 @@ std::shared_ptr<relay::ProcessFacts> with_fixed_nonces(std::shared_ptr<relay::Pr
 
 }  // namespace
 
+struct RelayLoop::Dialects {
+  relay::Core& core;
+  redis::RedisDialect redis{core};
+  memcached::CacheReplicas replicas{core};
+  memcached::DeleteFilter deletes{core, replicas};
+  memcached::TextDialect text{core, replicas, deletes};
+  memcached::BinaryDialect binary{core, replicas, deletes};
+
+  explicit Dialects(relay::Core& of_relay) : core(of_relay) {}
+};
+
 RelayLoop::RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan,
                      std::shared_ptr<relay::ProcessFacts> facts, uint32_t worker)
-    : shared_facts_(with_fixed_nonces(std::move(facts))), relay_(worker, seed, facts_) {
+    : shared_facts_(with_fixed_nonces(std::move(facts))),
+      relay_(worker, seed, facts_),
+      dialects_(std::make_unique<Dialects>(core_)),
+      redis_(dialects_->redis) {
   facts_.version = "0.0.0";
   facts_.run_id = std::string(40, 'f');
   facts_.os = "none";
   facts_.process_id = 1;
-  relay_.set_dialects({redis_, memcached_text_, memcached_binary_});
+  relay_.set_dialects({redis_, dialects_->text, dialects_->binary});
   core_.turn.set_wall_time(std::chrono::seconds(1'700'000'000));
   relay_.adopt(std::move(plan), now_);
   flush();

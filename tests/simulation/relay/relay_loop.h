@@ -15,10 +15,11 @@
 #include <string>
 #include <vector>
 
-#include "proxy/memcached/binary_dialect.h"
-#include "proxy/memcached/text_dialect.h"
-#include "proxy/redis/dialect.h"
 #include "proxy/relay/relay.h"
+
+namespace quorate::redis {
+class RedisDialect;
+}
 
 namespace quorate::simulation {
 
@@ -122,6 +123,8 @@ class RelayLoop {
   std::vector<relay::LinkEvent> events;  ///< events collected until the caller clears the list
 
  private:
+  struct Dialects;  // their headers would double the time to compile each user of this one
+
   static constexpr size_t kMaxBuffers = 64;
 
   void on_read(Socket& socket, std::string bytes);
@@ -145,11 +148,8 @@ class RelayLoop {
   base::Instant now_{std::chrono::seconds(1000)};
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
-  redis::RedisDialect redis_{core_};
-  memcached::CacheReplicas memcached_replicas_{core_};
-  memcached::DeleteFilter memcached_deletes_{core_, memcached_replicas_};
-  memcached::TextDialect memcached_text_{core_, memcached_replicas_, memcached_deletes_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_, memcached_deletes_};
+  const std::unique_ptr<Dialects> dialects_;
+  redis::RedisDialect& redis_;
   size_t next_resident_ = 0;
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;
