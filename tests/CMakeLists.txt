@@ -31,7 +31,7 @@ foreach(subject ${subjects})
 endforeach()
 if(NOT QUORATE_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_dependencies(planted_faults memcached_mutations)
-  add_test(NAME mutations/memcached COMMAND memcached_mutations deletes-not-sent skip-check)
+  add_test(NAME mutations/memcached COMMAND memcached_mutations --seeds 40 deletes-not-sent skip-check)
 endif()
 
 # These tests read the sources and the documents.

@@ -1,5 +1,6 @@
 // The program `memcached_mutations` plants each fault of memcached's replicas. See
 // tests/simulation/kit/planted_faults.h for the options.
+#include <algorithm>
 #include <array>
 #include <string>
 
@@ -44,7 +45,8 @@ kit::Run simulate(const kit::Options& options, uint64_t seeds, int mutation) {
 }
 
 kit::Failures without_fault(const kit::Options& options) {
-  const kit::Run simulation = simulate(options, 1000, kit::kNoFault);
+  const kit::Run simulation =
+      simulate(options, std::min<uint64_t>(options.seeds, 1000), kit::kNoFault);
   if (simulation.passed) return {};
   return {describe_simulation(simulation)};
 }

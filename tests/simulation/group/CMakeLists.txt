@@ -1,20 +1,17 @@
-# Simulates the layer above Raft: the cluster map, observers, failure detection. Debug and sanitizer
-# builds are slow and run few seeds, so some kinds of event may not occur (--allow-zero).
-if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 2 --allow-zero)
-  set(again 1)
-  set(crowd 100)
-else()
-  set(seeds 200)
-  set(again 10)
-  set(crowd 1000)
-endif()
+# Simulates the layer above Raft: the cluster map, observers, failure detection.
+# A world takes up to 20 s without optimization, so `make test` takes two short ones.
+quorate_seeds(seeds 1 2 200)
+quorate_seeds(first 5 1 1)
+quorate_seeds(first_again 7 50000 50000)
+quorate_seeds(again 1 1 10)
+quorate_seeds(crowd 100 100 1000)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(group_simulation ${sources} ../raft/network.cpp HEADERS cluster)
 quorate_optimize_under_asan(group_simulation)
 target_link_libraries(group_simulation PRIVATE quorate_consensus)
-add_test(NAME simulation/group COMMAND group_simulation --seeds ${seeds})
+add_test(NAME simulation/group
+         COMMAND group_simulation --seeds ${seeds} --from ${first} ${FEW_SEEDS})
 set_tests_properties(simulation/group PROPERTIES COST 100)
 add_test(NAME simulation/group/twice
-         COMMAND group_simulation --seeds ${again} --from 50000 --twice --allow-zero)
+         COMMAND group_simulation --seeds ${again} --from ${first_again} --twice --allow-zero)
 add_test(NAME simulation/group/crowd COMMAND group_simulation --seed 1 --crowd ${crowd})

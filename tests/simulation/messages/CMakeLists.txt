@@ -1,10 +1,5 @@
-# The simulation runs a production relay with subscribers. Debug and sanitizer builds are many
-# times slower, so they run fewer seeds.
-if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 10)
-else()
-  set(seeds 300)
-endif()
+# The simulation runs a production relay with subscribers.
+quorate_seeds(seeds 10 10 300)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(messages_simulation ${sources} HEADERS relay)
 target_compile_options(messages_simulation PRIVATE ${COMPILE_QUICKLY})

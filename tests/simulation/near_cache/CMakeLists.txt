@@ -1,10 +1,5 @@
-# The simulation runs two production relays with near caches. Debug and sanitizer builds are many
-# times slower, so they run fewer seeds.
-if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 40)
-else()
-  set(seeds 1000)
-endif()
+# The simulation runs two production relays with near caches.
+quorate_seeds(seeds 40 40 1000)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(near_cache_simulation ${sources} HEADERS relay)
 target_compile_options(near_cache_simulation PRIVATE ${COMPILE_QUICKLY})

@@ -1,6 +1,7 @@
 # The simulator's model of a backend. integration/acceptor_differential compares it with real
 # servers.
 add_library(acceptor_model STATIC acceptor_model.cpp keyspace.cpp)
+quorate_units(acceptor_model cluster)
 target_link_libraries(acceptor_model PUBLIC quorate_backends)
 
 # The checker for transactions. It has unit tests.
@@ -10,25 +11,16 @@ target_link_libraries(serial_history PUBLIC acceptor_model)
 
 # A simulated server that runs the real scripts.
 add_library(scripted_server STATIC scripted_server.cpp)
+quorate_units(scripted_server cluster)
 target_link_libraries(scripted_server PUBLIC acceptor_model PkgConfig::LUA51)
 
-# The simulation runs the production coordinator among failing proxies and backends. Debug and
-# sanitizer builds are many times slower, so they run fewer seeds.
-if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
-  set(seeds 30 --allow-zero)
-  set(again 10)
-  set(scripted 10)
-  set(transactions 15 --allow-zero)
-  set(few 5)
-  set(byzantine 30 --allow-zero)
-else()
-  set(seeds 4000)
-  set(again 200)
-  set(scripted 2000)
-  set(transactions 2000)
-  set(few 100)
-  set(byzantine 2000)
-endif()
+# The simulation runs the production coordinator among failing proxies and backends.
+quorate_seeds(seeds 10 30 4000)
+quorate_seeds(again 3 10 200)
+quorate_seeds(scripted 3 10 2000)
+quorate_seeds(transactions 5 15 2000)
+quorate_seeds(few 1 5 100)
+quorate_seeds(byzantine 10 30 2000)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 foreach(library acceptor_model keyspace scripted_server serial_history single_server)
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
@@ -36,9 +28,9 @@ endforeach()
 quorate_test_program(quorum_simulation ${sources} HEADERS cluster)
 target_link_libraries(quorum_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
-add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds})
+add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds} ${FEW_SEEDS})
 # A replica was silent when a tombstone was dropped, and kept it until the next routine sweep.
-add_test(NAME simulation/quorum/silent_at_drop COMMAND quorum_simulation --seed 5143061)
+quorate_seed_test(quorum silent_at_drop 5143061)
 add_test(NAME simulation/quorum/twice
          COMMAND quorum_simulation --seeds ${again} --from 50000 --twice --allow-zero)
 add_test(NAME simulation/quorum/exclusions
@@ -48,12 +40,12 @@ add_test(NAME simulation/quorum/forwards
 add_test(NAME simulation/quorum/scripts
          COMMAND quorum_simulation --seeds ${scripted} --from 70000 --scripts --allow-zero)
 add_test(NAME simulation/quorum/transactions
-         COMMAND quorum_simulation --mix transactions --seeds ${transactions})
+         COMMAND quorum_simulation --mix transactions --seeds ${transactions} ${FEW_SEEDS})
 add_test(NAME simulation/quorum/transactions/scripts
          COMMAND quorum_simulation --mix transactions --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)
 add_test(NAME simulation/quorum/byzantine
-         COMMAND quorum_simulation --mix byzantine --seeds ${byzantine})
+         COMMAND quorum_simulation --mix byzantine --seeds ${byzantine} ${FEW_SEEDS})
 add_test(NAME simulation/quorum/byzantine/scripts
          COMMAND quorum_simulation --mix byzantine --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)

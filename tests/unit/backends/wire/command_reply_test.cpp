@@ -12,6 +12,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/random.h"
+#include "tests/unit/effort.h"
 
 using namespace quorate::wire;
 
@@ -258,7 +259,7 @@ TEST_CASE("a damaged answer is refused, or names no position outside of the argu
   quorate::base::Random random(1);
   const std::vector<std::string_view> args{"m.x", "1", "2", "2", "3", "m.x", "2", "1", "1"};
   size_t learnt_count = 0;
-  for (int i = 0; i < 50'000; ++i) {
+  for (int i = 0; i < quorate::test::effort(50'000); ++i) {
     std::string damaged = whole;
     for (uint64_t left = 1 + random.below(3); left > 0; --left) {
       const size_t place = random.below(damaged.size());
@@ -273,7 +274,7 @@ TEST_CASE("a damaged answer is refused, or names no position outside of the argu
       REQUIRE(key.index < args.size());
     }
   }
-  CHECK(learnt_count > 1000);
+  CHECK(learnt_count > quorate::test::effort(1000U));
 }
 
 TEST_CASE("neither depth nor declared sizes cost anything before their bytes come") {

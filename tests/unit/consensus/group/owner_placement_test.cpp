@@ -7,6 +7,7 @@
 
 #include "consensus/group/leader_placement.h"
 #include "tests/unit/consensus/cluster/quorum_maps.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::group {
 namespace {
@@ -127,7 +128,7 @@ TEST_CASE("after any cut of one or two links, and any death, as many voters serv
   CutFleet fleet(3);
   const auto links = fleet.links();
   for (size_t first = 0; first < links.size(); ++first) {
-    for (size_t second = first; second < links.size(); ++second) {
+    for (size_t second = first; second < links.size(); second += test::stride()) {
       fleet.cuts = {links[first], links[second]};
       for (uint32_t dead = 0; dead <= fleet.voters + 3; ++dead) {
         CAPTURE(first);

@@ -13,6 +13,7 @@
 #include "consensus/base/random.h"
 #include "consensus/ring/placement.h"
 #include "consensus/ring/ring_name.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::ring {
 namespace {
@@ -90,7 +91,7 @@ void check_keys(const std::vector<Server>& servers, Distribution distribution, H
   const Oracle oracle(servers, distribution, theirs);
   const Placement placement = build(servers, distribution, ours);
   base::Random random(40);
-  for (size_t i = 0; i < 10'000; ++i) {
+  for (size_t i = 0; i < test::effort(10'000U); ++i) {
     std::string key = "key:" + std::to_string(random.next());
     if (i % 4 == 3) key += "\xc3\xa9\xe2\x82\xac";
     CAPTURE(key);

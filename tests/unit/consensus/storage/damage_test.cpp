@@ -9,6 +9,7 @@
 #include "consensus/storage/posix_directory.h"
 #include "tests/simulation/raft/simulated_disk.h"
 #include "tests/unit/consensus/storage/story.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::storage::tests {
 namespace {
@@ -66,7 +67,7 @@ void flip_every_bit(const Files& files, const Durable& expected, With with) {
   size_t refused = 0;
   size_t unharmed = 0;
   for (const auto& [name, bytes] : files) {
-    for (size_t bit = 0; bit < bytes.size() * 8; ++bit) {
+    for (size_t bit = 0; bit < bytes.size() * 8; bit += test::stride()) {
       std::string flipped = bytes;
       flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
       const Result<Recovery> found = with(name, flipped);

@@ -4,6 +4,7 @@
 
 #include "tests/simulation/raft/simulated_disk.h"
 #include "tests/unit/consensus/storage/story.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::storage::tests {
 namespace {
@@ -76,7 +77,7 @@ TEST_CASE("segments that a snapshot stands for are removed, and not before") {
 TEST_CASE("a power failure before or in any operation loses nothing that was synced") {
   const std::vector<Persist> orders = long_story();
   for (const uint64_t segment_bytes : {1u, 300u, 1u << 20}) {
-    for (uint64_t seed = 0; seed < 20; ++seed) {
+    for (uint64_t seed = 0; seed < test::effort(20U); ++seed) {
       bool finished = false;
       for (uint64_t operation = 0; !finished; ++operation) {
         SimulatedDisk disk(seed);
@@ -122,7 +123,7 @@ TEST_CASE("a crash while recovering changes nothing") {
 // the new one's name was not on disk yet.
 TEST_CASE("a kill in any operation and a power failure in any of the next start lose nothing") {
   const std::vector<Persist> orders = long_story();
-  for (uint64_t seed = 0; seed < 4; ++seed) {
+  for (uint64_t seed = 0; seed < test::effort(4U); ++seed) {
     bool finished = false;
     for (uint64_t operation = 0; !finished; ++operation) {
       bool started = false;

@@ -8,6 +8,7 @@
 
 #include "proxy/config/choices.h"
 #include "proxy/config/print.h"
+#include "tests/unit/effort.h"
 #include "tests/unit/proxy/config/random_settings.h"
 #include "tests/unit/proxy/config/world.h"
 
@@ -96,7 +97,7 @@ TEST_CASE("each key that changes is one line, with the class of its schema") {
 
 TEST_CASE("there is a difference exactly when two settings differ") {
   base::Random random(7);
-  for (int i = 0; i < 500; ++i) {
+  for (int i = 0; i < test::effort(500); ++i) {
     const Settings before = random_settings(random);
     CHECK(diff(before, before).empty());
     Settings after = random.below(2) == 0 ? random_settings(random) : before;
@@ -115,7 +116,7 @@ TEST_CASE("there is a difference exactly when two settings differ") {
 TEST_CASE("a password is in no line of any difference or print, whatever else changes") {
   base::Random random(11);
   const std::string needle = "n33dle";
-  for (int i = 0; i < 500; ++i) {
+  for (int i = 0; i < test::effort(500); ++i) {
     Settings before = random_settings(random);
     Settings after = random.below(2) == 0 ? random_settings(random) : before;
     for (Settings* settings : {&before, &after}) {

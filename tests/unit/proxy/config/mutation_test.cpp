@@ -11,6 +11,7 @@
 #include "consensus/base/random.h"
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
+#include "tests/unit/effort.h"
 #include "tests/unit/proxy/config/world.h"
 
 namespace quorate::config::testing {
@@ -151,15 +152,15 @@ void check_diagnostic(const Diagnostic& diagnostic, const std::vector<uint32_t>&
 
 TEST_CASE("a damaged file is settings or a diagnostic with a place, never a crash") {
 #ifdef __OPTIMIZE__
-  constexpr uint64_t kSeeds = 4'000;
+  const uint64_t seeds = 4'000;
 #else
-  constexpr uint64_t kSeeds = 300;
+  const uint64_t seeds = test::is_quick() ? 60 : 300;
 #endif
   const std::string reference = read_text(source_path("conf/quorate.toml"));
   REQUIRE(!reference.empty());
   uint64_t accepted = 0;
   uint64_t syntax = 0;
-  for (uint64_t seed = 0; seed < kSeeds; ++seed) {
+  for (uint64_t seed = 0; seed < seeds; ++seed) {
     INFO("seed: " << seed);
     const std::string text = Vandal(seed).damaged(reference);
     const LoadResult loaded = load_text(text);
@@ -182,9 +183,9 @@ TEST_CASE("a damaged file is settings or a diagnostic with a place, never a cras
     }
   }
   // Each of the three outcomes must be frequent, or the test proves little.
-  CHECK(accepted > kSeeds / 20);
-  CHECK(syntax > kSeeds / 20);
-  CHECK(kSeeds - accepted - syntax > kSeeds / 20);
+  CHECK(accepted > seeds / 20);
+  CHECK(syntax > seeds / 20);
+  CHECK(seeds - accepted - syntax > seeds / 20);
 }
 
 }  // namespace quorate::config::testing

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proxy/config/schema.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::config {
 
@@ -43,7 +44,7 @@ TEST_CASE("the edit distance is symmetric and obeys its bounds on every pair of 
 TEST_CASE("every slip of one letter in a key leads back to it") {
   const auto names = names_of_keys<PoolSettings>();
   for (std::string_view name : names) {
-    for (size_t i = 0; i < name.size(); ++i) {
+    for (size_t i = 0; i < name.size(); i += test::stride()) {
       std::string dropped(name);
       dropped.erase(i, 1);
       std::string doubled(name);

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "proxy/config/schema.h"
+#include "tests/unit/effort.h"
 #include "tests/unit/proxy/config/random_settings.h"
 #include "tests/unit/proxy/config/world.h"
 
@@ -10,7 +11,7 @@ namespace quorate::config::testing {
 
 TEST_CASE("what is printed loads to the same settings, and prints the same again") {
   base::Random random(3);
-  for (int i = 0; i < 500; ++i) {
+  for (int i = 0; i < test::effort(500); ++i) {
     Settings settings = random_settings(random);
     settings.cluster.secret.clear();
     settings.cluster.observer_secret.clear();

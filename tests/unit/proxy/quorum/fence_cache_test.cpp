@@ -21,6 +21,7 @@
 #include "tests/simulation/quorum/acceptor_model.h"
 #include "tests/simulation/quorum/owned.h"
 #include "tests/simulation/quorum/scripted_server.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::test::generations {
 namespace {
@@ -371,14 +372,14 @@ TEST_CASE("a batch that names a generation gets the answers of single requests")
   const Tables tables;
   REQUIRE(tables.after->slot(0).configuration > tables.before->slot(0).configuration);
   Reached reached;
-  for (uint64_t seed = 1; seed <= 80; ++seed) {
+  for (uint64_t seed = 1; seed <= test::effort(80U); ++seed) {
     INFO("seed ", seed);
     REQUIRE(World(seed, tables, reached).run(600) == "");
   }
-  CHECK(reached.unchecked_writes > 400);
-  CHECK(reached.reads_with_known_terms > 50);
-  CHECK(reached.repeated_reads > 10);
-  CHECK(reached.late_batches > 50);
+  CHECK(reached.unchecked_writes > test::effort(400U));
+  CHECK(reached.reads_with_known_terms > test::effort(50U));
+  CHECK(reached.repeated_reads > test::effort(10U));
+  CHECK(reached.late_batches > test::effort(50U));
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "proxy/config/policies.h"
 #include "proxy/control/apply/apply_plan.h"
 #include "proxy/control/plan/seed.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::control {
 namespace {
@@ -168,7 +169,7 @@ TEST_CASE("the map accepts each step between random policies, also after an inte
   config::Settings file = random_policies(random);
   cluster::ClusterMap map = map_of_file(file);
   const cluster::KeyPolicies& now = map.find_pool("p")->spec.policies;
-  for (int round = 0; round < 150; ++round) {
+  for (int round = 0; round < test::effort(150); ++round) {
     INFO("round " << round);
     file = random_policies(random);
     const cluster::KeyPolicies first = now;

@@ -6,6 +6,7 @@
 
 #include "consensus/base/limits.h"
 #include "proxy/control/plan/plan_builder.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::control {
 namespace {
@@ -43,7 +44,7 @@ TEST_CASE("the end of an exit does not count after the pool has come back") {
 
 TEST_CASE("pools that come and go keep the tables short") {
   PlanBuilder builder;
-  for (int turn = 0; turn < 2000; ++turn) {
+  for (int turn = 0; turn < test::effort(2000); ++turn) {
     const config::Settings settings = file_with_pool(std::to_string(turn));
     builder.build(settings, {});
     const auto plan = builder.plan_for_workers();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "consensus/base/random.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::canary {
 namespace {
@@ -124,8 +125,8 @@ std::vector<Event> draw(base::Random& random) {
 TEST_CASE("history: what no order of the operations explains is a violation, and nothing else") {
   base::Random random(7);
   int violations = 0;
-  constexpr int kHistories = 20'000;
-  for (int i = 0; i < kHistories; ++i) {
+  const int histories = test::effort(20'000);
+  for (int i = 0; i < histories; ++i) {
     const std::vector<Event> events = draw(random);
     History history;
     for (const Event& event : events) history.add(event);
@@ -134,8 +135,8 @@ TEST_CASE("history: what no order of the operations explains is a violation, and
     const auto found = history.violation();
     REQUIRE_MESSAGE(fits == !found, "history " << i << " " << found.value_or("is missed"));
   }
-  CHECK(violations > kHistories / 10);
-  CHECK(violations < kHistories * 9 / 10);
+  CHECK(violations > histories / 10);
+  CHECK(violations < histories * 9 / 10);
 }
 
 TEST_CASE("history: many operations with unknown ends do not make the search long") {

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "proxy/drill/canary/commands.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::canary {
 namespace {
@@ -189,7 +190,7 @@ TEST_CASE("canaries: one changed or old value is one wrong reply, and no loss") 
 }
 
 TEST_CASE("canaries: errors, unknown outcomes and late effects raise no alarm") {
-  for (uint64_t seed = 0; seed < 40; ++seed) {
+  for (uint64_t seed = 0; seed < 40; seed += test::stride()) {
     CAPTURE(seed);
     Stage stage({.is_cache = seed % 4 == 0}, seed);
     base::Random random(seed);
