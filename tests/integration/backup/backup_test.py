@@ -65,6 +65,7 @@ class Redis(Backups):
             self.pipe(address)
             self.same(picture(self.client(address)), wanted)
 
+    @slow
     def test_a_quorum_pool_reads_a_small_key_once_and_gives_the_same_file_without_that_shortcut(self):
         self.other_pools = {"other": {"backends": self.addresses(1)}}
         users = "user default on nopass ~* &* +@all\nuser saver on >secret ~* +@read +@connection +info"
@@ -85,6 +86,7 @@ class Redis(Backups):
         wait_until(lambda: reads_of_backup() < len(wanted) + 50, "a backup that repeats nothing")
         self.assertGreater(reads_of_backup("--user", "saver"), 4 * len(wanted))  # may not use MULTI
 
+    @slow
     def test_a_key_of_a_quorum_pool_is_whole_although_its_type_changes_after_the_listing(self):
         proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
         pool, ends = self.client(proxy.address()), threading.Event()

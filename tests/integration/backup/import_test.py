@@ -243,6 +243,7 @@ class Import(BackupTest):
         self.ok(self.cli(proxy, "import", "redis", server.address, "--replace", "--once", "--no-compare"))
         self.same(picture(pool), picture(source))
 
+    @slow
     def test_after_the_writers_have_stopped_only_changed_keys_are_read_and_each_difference_is_found(self):
         self.other_pools = {"none": {"backends": self.addresses(2)}}
         proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy

@@ -527,6 +527,7 @@ class LeaseScript(harness.Test):
         self.assertEqual(world.call(["a"], "release", "a", "long"), 1)
         self.assertEqual(world.call(["b"], "prepare", "b", "token", 1), b"token")
 
+    @slow
     def test_every_planted_fault_is_found(self):
         server = self.connect()
         for name, (part, replacement, mix, rule) in FAULTS.items():

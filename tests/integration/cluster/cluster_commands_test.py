@@ -67,6 +67,7 @@ class Commands(ClusterTest):
                     self.assertNotEqual(reply.get("outcome"), "invalid", reply)
                     break
 
+    @slow
     def test_ring_diff_says_what_a_file_would_move(self):
         same = self.json_of(self.observer, "ring", "diff", self.observer.config)
         self.assertEqual(same, [])

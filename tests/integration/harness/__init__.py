@@ -35,6 +35,9 @@ QUORATE = os.path.abspath(os.environ.get("QUORATE", "build-unoptimized/quorate")
 TIME_FACTOR = float(os.environ.get("QUORATE_TIME_FACTOR", "1"))
 EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
+# Seconds between two tries of wait_until(). The slow cases and the benchmarks measure times with it.
+SHORTEST_PAUSE = 0.005
+LONGEST_PAUSE = 0.05 if os.environ.get("QUORATE_CASES") == "quick" else SHORTEST_PAUSE
 SOURCE = str(Path(__file__).resolve().parents[3])  # the root of the source tree
 CLIENT_PROGRAMS = os.path.join(SOURCE, "tests", "integration", "clients", "programs")
 MiB = 1 << 20
@@ -63,15 +66,17 @@ def slow(test):
 
 
 def wait_until(condition, what, seconds=20):
-    """Returns the first true value of condition()."""
-    deadline = time.monotonic() + seconds * TIME_FACTOR
+    """Returns the first true value of condition(). The pauses grow, because each try costs the
+    unoptimized proxy some milliseconds of CPU time."""
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > seconds * TIME_FACTOR:
             raise AssertionError(f"waited in vain: {what}")
-        time.sleep(0.005)
+        time.sleep(min(SHORTEST_PAUSE + waited / 4, LONGEST_PAUSE))
 
 
 _given_ports = set()
@@ -629,15 +634,22 @@ def _print_skip(test, reason):
     print(f"SKIPPED: {sentence(test).replace(': ', ' ')}: {reason}", flush=True)
 
 
+def _cpu_seconds():
+    """Returns the CPU time of this process and of its children that have ended."""
+    return sum(os.times()[:4])
+
+
 class _Sentences(unittest.TextTestResult):
     began = time.monotonic()  # for a failure before the first case
+    cpu_before = 0
 
     def startTest(self, test):
-        self.began = time.monotonic()
+        self.began, self.cpu_before = time.monotonic(), _cpu_seconds()
         unittest.TestResult.startTest(self, test)
 
     def _say(self, how, test):
-        self.stream.writeln(f"{how:5} {sentence(test)} ({time.monotonic() - self.began:.1f} s)")
+        spent = f"{time.monotonic() - self.began:.1f} s, {_cpu_seconds() - self.cpu_before:.1f} s of CPU"
+        self.stream.writeln(f"{how:5} {sentence(test)} ({spent})")
         self.stream.flush()
 
     def addSuccess(self, test):

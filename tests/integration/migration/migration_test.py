@@ -254,6 +254,7 @@ class Plans(MigrationTest):
         self.ok(a.cli("backend", "add", second.address, "--yes"))
         self.assertIn(f"migrates {len(keys_on(second))} keys", plan)
 
+    @slow
     def test_a_migration_that_would_not_finish_is_refused(self):
         first, second = self.shard_server("--unixsocket", self.path("first.sock")), self.shard_server()
         (a,) = self.found_with_nodes([[first]])

@@ -57,6 +57,7 @@ class OwnersTest(QuorumTest):
 
 
 class Replies(OwnersTest):
+    @slow
     def test_each_key_is_written_by_the_proxy_that_the_slots_name(self):
         members, _ = self.quorum(**OWNERS)
         by_slot = self.agreed_owners(members)

@@ -116,6 +116,7 @@ class ScriptErrors(ShardsTest, QuorumTest):
         slot = direct.ask("CLUSTER", "KEYSLOT", "n")
         self.forge(proxy, TEXTS + [f"{code} {slot} {node.address}" for code in ("MOVED", "ASK")])
 
+    @slow
     def test_a_quorum_pool_closes_no_client(self):
         (member,), _ = self.quorum(proxies="a", close_on_failure=True)
         self.forge(member.proxy, only_eval=True)

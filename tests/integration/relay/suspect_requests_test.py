@@ -114,6 +114,7 @@ class SuspectRequests(FaultsTest, QuorumTest):
         self.start("all")
         self.check_bounds_of_publish(self.node)
 
+    @slow
     def test_quorum_bounds_the_work_of_a_publish(self):
         (member,), _ = self.quorum(proxies="a")
         client = self.check_bounds_of_publish(member)

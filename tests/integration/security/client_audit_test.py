@@ -3,7 +3,7 @@
 import json
 import re
 
-from harness import main, wait_until
+from harness import main, slow, wait_until
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
 
@@ -64,6 +64,7 @@ class ClientAudit(ShardsTest):
         self.assertEqual(client.ask("FLUSHALL"), b"OK")
         self.assertEqual(self.commands(member.proxy, 2), ["CONFIG SET", "FLUSHALL"])
 
+    @slow
     def test_the_other_members_of_a_quorum_pool_learn_of_it(self):
         a, b = self.found(
             "ab", {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum", "users": USERS}
