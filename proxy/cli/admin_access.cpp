@@ -132,8 +132,8 @@ base::Result<tls::Choice, std::string> admin_choice(TlsFlags flags,
 
 }  // namespace
 
-void add_admin_access(CLI::App& app) {
-  add_access_options(app);
+void add_admin_access(CLI::App& app, CLI::App& commands) {
+  add_access_options(commands);
   app.parse_complete_callback([&app] {
     CLI::App* command = &app;
     while (!command->get_subcommands().empty()) command = command->get_subcommands().front();

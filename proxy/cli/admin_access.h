@@ -26,9 +26,9 @@ class App;
 
 namespace quorate::cli {
 
-/// Adds the TLS options and --config to each command below `app` that has --admin. Takes the
-/// parse_complete_callback() of `app`.
-void add_admin_access(CLI::App& app);
+/// Adds the TLS options and --config to `commands`, and to each command below it, if it has
+/// --admin. Takes the parse_complete_callback() of `app`.
+void add_admin_access(CLI::App& app, CLI::App& commands);
 
 /// Returns the settings of a file, without reading its certificates. Prints the errors, if any.
 std::optional<config::Settings> read_settings(const std::string& file, std::ostream& err);

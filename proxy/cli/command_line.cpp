@@ -1,7 +1,9 @@
 #include "proxy/cli/command_line.h"
 
 #include <cstdlib>
+#include <functional>
 #include <iostream>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -53,6 +55,19 @@ std::string unknown_command(const CLI::App& app) {
   return text;
 }
 
+/// Returns the command that the first words name. Returns nullptr if `app` does not have it, or if
+/// it is only a group of commands.
+CLI::App* named_command(CLI::App& app, std::span<char*> words) {
+  if (words.empty()) return nullptr;
+  const auto found =
+      app.get_subcommands([&](CLI::App* one) { return one->get_name() == words[0]; });
+  if (found.empty()) return nullptr;
+  CLI::App& command = *found.front();
+  const bool is_group = command.get_require_subcommand_min() != 0 ||
+                        !command.get_subcommands([](CLI::App*) { return true; }).empty();
+  return is_group ? named_command(command, words.subspan(1)) : &command;
+}
+
 }  // namespace
 
 int run_command_line(int argc, char** argv, std::string_view commit) {
@@ -66,22 +81,32 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   app.require_subcommand(1);
   int result = kExitOk;
 
-  add_daily_commands(app, result);
-  add_setup_commands(app, {argv, argv + argc}, result);
-  add_init_command(app, result);
   ChangeOptions change_options;
-  add_change_commands(app, change_options, result);
   ApplyOptions apply_options;
-  add_apply_commands(app, apply_options, result);
-  add_recovery_commands(app, result);
-  add_backup_commands(app, result);
-  add_drill_commands(app, result);
-  add_kubernetes_commands(app, result);
+  const std::function<void()> declarations[] = {
+      [&] { add_daily_commands(app, result); },
+      [&] {
+        add_setup_commands(app, {argv, argv + argc}, result);
+      },
+      [&] { add_init_command(app, result); },
+      [&] { add_change_commands(app, change_options, result); },
+      [&] { add_apply_commands(app, apply_options, result); },
+      [&] { add_recovery_commands(app, result); },
+      [&] { add_backup_commands(app, result); },
+      [&] { add_drill_commands(app, result); },
+      [&] { add_kubernetes_commands(app, result); }};
+  // Declaring all commands takes longer than running most of them, so this stops at the named one.
+  CLI::App* named = nullptr;
+  for (const auto& declare : declarations) {
+    declare();
+    named = named_command(app, {argv + 1, argv + argc});
+    if (named != nullptr) break;
+  }
   add_manual_commands(app, result);
   auto* version = app.add_subcommand("version", "print the version and the commit");
   version->callback([&] { std::cout << version_line << "\n"; });
 
-  add_admin_access(app);
+  add_admin_access(app, named != nullptr ? *named : app);
   if (const char* admin = std::getenv("QUORATE_ADMIN"); admin != nullptr && *admin != 0) {
     set_default_admin(app, admin);
   }
