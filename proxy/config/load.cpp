@@ -19,7 +19,8 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   }
   if (!document) return base::Failure{findings.take()};
   Locations locations;
-  Settings settings = read_settings(document.value().table, environment, findings, locations);
+  Settings settings =
+      read_settings(document.value().table, scope, environment, findings, locations);
   // The keys stay in memory also if the file has an error.
   if (settings.has_keys() && !settings.allow_core_dumps && environment.forbid_core_dumps)
     environment.forbid_core_dumps();

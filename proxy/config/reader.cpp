@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <optional>
 #include <span>
 #include <type_traits>
@@ -55,7 +56,7 @@ class SettingsReader : public ValueReader {
  public:
   using ValueReader::ValueReader;
 
-  Settings read_document(const Table& document);
+  Settings read_document(const Table& document, Scope scope);
 
  private:
   template <class Owner>
@@ -76,6 +77,8 @@ class SettingsReader : public ValueReader {
   TlsSettings read_profile(const Entry& entry);
   PoolSettings read_pool(const Entry& entry);
   void fill_dependent_defaults(PoolSettings& pool, const std::string& path);
+  void fill_probes(PoolSettings& pool, const Table& table, const ClusterSettings& cluster,
+                   Scope scope);
   void join_listed_shards(PoolSettings& pool, const std::string& path);
   void refuse_other_protocol(const PoolSettings& pool, const std::string& path);
   template <class Owner>
@@ -98,6 +101,12 @@ class SettingsReader : public ValueReader {
   };
 
   std::vector<ShardList> shard_lists_;  // of the pool that is being read
+  /// The probe settings of the voters: their defaults, or the keys in [cluster], where release
+  /// 0.3.0 had them.
+  PoolSettings voters_probes_{
+      .probe_interval = std::chrono::milliseconds(cluster::DetectionSpec().interval_ms),
+      .probe_timeout = std::chrono::milliseconds(cluster::DetectionSpec().deadline_ms),
+      .probe_failures = cluster::DetectionSpec().count};
 };
 
 // ---- tables and keys
@@ -115,6 +124,10 @@ void SettingsReader::read_keys(const Table& table, Owner& owner, const std::stri
                                               toml_string(key->name) + "; set only one of them");
     } else if (key != keys.end()) {
       read_entry(entry, *key, owner, path);
+    } else if (std::is_same_v<Owner, ClusterSettings> && is_probe_key(entry.key)) {
+      const auto of_pool = keys_of<PoolSettings>();
+      read_entry(entry, *std::ranges::find(of_pool, entry.key, &Key<PoolSettings>::name),
+                 voters_probes_, path);
     } else if (!kIsTop<Owner> ||
                std::find(kTables.begin(), kTables.end(), entry.key) == kTables.end()) {
       report_unknown<Owner>(entry, path, where);
@@ -181,7 +194,7 @@ void SettingsReader::read_table(const Entry& entry, Owner& owner) {
   }
 }
 
-Settings SettingsReader::read_document(const Table& document) {
+Settings SettingsReader::read_document(const Table& document, Scope scope) {
   Settings settings;
   read_keys(document, settings, "", "");
   for (const Entry& entry : document.entries) {
@@ -196,6 +209,11 @@ Settings SettingsReader::read_document(const Table& document) {
       for (const Entry* one : named_tables<PoolSettings>(entry, "pool"))
         settings.pools.push_back(read_pool(*one));
     }
+  }
+  for (PoolSettings& pool : settings.pools) {
+    const Entry* entry = document.find("pool")->value.table()->find(pool.name);
+    if (pool.discovery == Discovery::kNone && entry->value.table() != nullptr)
+      fill_probes(pool, *entry->value.table(), settings.cluster, scope);
   }
   if (settings.pools.empty() && !findings_.has_errors()) {
     findings_.error({}, "there is no pool: nothing to serve; add a [pool.NAME]");
@@ -272,6 +290,35 @@ void SettingsReader::fill_dependent_defaults(PoolSettings& pool, const std::stri
     if (locations_.is_set(path + ".backends." + std::to_string(i) + ".name")) continue;
     backend.name = default_backend_name(backend.address, pool.distribution);
     if (backend.secrets.contains("address")) backend.secrets.names.insert("name");
+  }
+}
+
+/// Decides which probe settings the file gives to a cluster. A file of release 0.3.0 keeps its
+/// meaning: a key in [cluster] comes before the pool's, and `eject_after` does not reach the
+/// voters.
+void SettingsReader::fill_probes(PoolSettings& pool, const Table& table,
+                                 const ClusterSettings& cluster, Scope scope) {
+  for (const Key<PoolSettings>& key : keys_of<PoolSettings>()) {
+    if (!is_probe_key(key.name)) continue;
+    const std::string name(key.name);
+    const Entry* own = table.find(name);
+    if (own != nullptr && scope == Scope::kPools && !cluster.grouped())
+      pool.probe_keys_to_apply.insert(name);
+    if (!cluster.may_vote()) continue;
+    if (const Entry* former = key.former_name.empty() ? nullptr : table.find(key.former_name)) {
+      findings_.warning(former->key_location,
+                        former->key + " has no effect in a cluster; delete it, or write " + name);
+    }
+    if (own != nullptr && !locations_.is_set("cluster." + name)) continue;
+    if (voters_probes_.secrets.contains(name)) pool.secrets.names.insert(name);
+    std::visit(
+        [&](auto member) {
+          const auto& value = field_of(voters_probes_, member);
+          if (std::exchange(field_of(pool, member), value) == value || own == nullptr) return;
+          findings_.warning(own->key_location,
+                            name + " has no effect while [cluster] has that key for all pools");
+        },
+        key.member);
   }
 }
 
@@ -421,9 +468,9 @@ BackendSettings SettingsReader::read_backend(const Value& value, const Field& fi
 
 }  // namespace
 
-Settings read_settings(const Table& document, const Environment& environment, Findings& findings,
-                       Locations& locations) {
-  return SettingsReader(environment, findings, locations).read_document(document);
+Settings read_settings(const Table& document, Scope scope, const Environment& environment,
+                       Findings& findings, Locations& locations) {
+  return SettingsReader(environment, findings, locations).read_document(document, scope);
 }
 
 }  // namespace quorate::config

@@ -11,7 +11,7 @@
 namespace quorate::config {
 
 /// Returns the settings with all defaults filled in. They are usable only without errors.
-Settings read_settings(const Table& document, const Environment& environment, Findings& findings,
-                       Locations& locations);
+Settings read_settings(const Table& document, Scope scope, const Environment& environment,
+                       Findings& findings, Locations& locations);
 
 }  // namespace quorate::config

@@ -194,7 +194,7 @@ std::optional<std::string> public_key(std::string_view text) {
 }
 
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 22> kClusterKeys{{
+constexpr std::array<Key<C>, 19> kClusterKeys{{
     {"name", &C::name, restarted(kMembersKnow, {.validator = cluster_name})},
     {"member", &C::member, restarted(kMembersKnow, {.validator = member_name})},
     {"zone", &C::zone, restarted(kMembersKnow, {.validator = plain_text})},
@@ -213,9 +213,6 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
     {"session_expiry", &C::session_expiry, restarted(kJoinedWith, live(zero_or_between(2s, 24h)))},
     {"heartbeat_interval", &C::heartbeat_interval, restarted(kRaftTimes, live(between(1ms, 10s)))},
     {"election_timeout", &C::election_timeout, restarted(kRaftTimes, live(between(10ms, 1h)))},
-    {"probe_interval", &C::probe_interval, agreed(between(10ms, 1h))},
-    {"probe_timeout", &C::probe_timeout, agreed(between(1ms, 1h))},
-    {"probe_failures", &C::probe_failures, agreed({0, 100})},
     {"moving_slots", &C::moving_slots, live({1, 4096})},
     {"max_cluster_version", &C::max_cluster_version, restarted(kJoinedWith, live({0, 65535})),
      "max_rules"},
@@ -286,10 +283,10 @@ constexpr std::array<Key<P>, 76> kPoolKeys{{
     {"reconnect_backoff", &PoolLimits::reconnect_backoff, live(between(1ms, 1h))},
     {"reconnect_backoff_max", &PoolLimits::reconnect_backoff_max, live(between(1ms, 1h))},
 
-    {"eject_after", &P::eject_after, live({0, 1'000'000})},
-    {"on_eject", &P::on_eject, live()},
     {"probe_interval", &P::probe_interval, live(between(10ms, 1h))},
     {"probe_timeout", &P::probe_timeout, live(between(1ms, 1h))},
+    {"probe_failures", &P::probe_failures, live({0, 1'000'000}), "eject_after"},
+    {"on_eject", &P::on_eject, live()},
     {"readmit_after", &P::readmit_after, live({1, 100})},
     {"min_up", &P::min_up, live({0, 1'000'000})},
 
@@ -392,7 +389,7 @@ constexpr std::array<Foreign, 45> kForeign{{
     {"host", "address"},
     {"tcpkeepalive", "keepalive"},
     {"auto_eject_hosts", "on_eject"},
-    {"server_failure_limit", "eject_after"},
+    {"server_failure_limit", "probe_failures"},
     {"server_connections", "connections"},
     {"client_connections", "max_clients"},
     {"loglevel", "level"},

@@ -173,6 +173,11 @@ std::vector<std::string_view> names_of_keys() {
   return names;
 }
 
+/// Returns true for a pool's probe_interval, probe_timeout and probe_failures.
+inline bool is_probe_key(std::string_view name) {
+  return name == "probe_interval" || name == "probe_timeout" || name == "probe_failures";
+}
+
 /// Returns quorate's key for another program's key ("backends" for "servers"), or an empty view.
 std::string_view foreign_key(std::string_view name);
 

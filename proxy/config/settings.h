@@ -178,10 +178,14 @@ struct PoolSettings {
 
   PoolLimits limits{};
 
-  uint32_t eject_after = 3;  ///< failed probes in a row; zero turns ejection off
-  OnEject on_eject = OnEject::kKeep;
+  // These are the defaults for a proxy that probes for itself. In a voter's file, load() fills in
+  // those of cluster::DetectionSpec.
   Duration probe_interval = 1s;
   Duration probe_timeout = 200ms;
+  uint32_t probe_failures = 3;  ///< failed probes in a row that eject; zero turns ejection off
+  /// No key: the probe_ keys that a file of Scope::kPools without a [cluster] sets.
+  std::set<std::string> probe_keys_to_apply{};
+  OnEject on_eject = OnEject::kKeep;
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;  ///< zero only with OnEject::kKeep
 
@@ -264,9 +268,6 @@ struct ClusterSettings {
 
   Duration heartbeat_interval = 40ms;
   Duration election_timeout = 200ms;
-  Duration probe_interval = 200ms;
-  Duration probe_timeout = 250ms;
-  uint32_t probe_failures = 2;       ///< failures in a row; zero turns ejection off
   uint32_t moving_slots = 4096;      ///< slots that move at once in each quorum pool
   uint32_t max_cluster_version = 0;  ///< hides newer versions from the cluster; 0: no limit
 
@@ -274,6 +275,8 @@ struct ClusterSettings {
   bool operator==(const ClusterSettings&) const = default;
 
   bool grouped() const { return !member.empty(); }
+  /// Returns true for a voter, and for a learner, which may become one.
+  bool may_vote() const { return grouped() && role != MemberRole::kObserver; }
   /// Returns the address that other members connect to, or nothing if there is no peer port.
   std::optional<Address> own_address() const;
 };

@@ -191,11 +191,6 @@ void check_certificates_alone(const Settings& settings, const TableFindings& tab
 void check_cluster(const Settings& settings, const TableFindings& table) {
   const ClusterSettings& cluster = settings.cluster;
   check_election_times(cluster, table);
-  if (table.are_valid({"probe_failures"}) && cluster.probe_failures == 1) {
-    table.error("probe_failures",
-                "probe_failures: must be 0 (never eject) or at least 2; with 1, one slow reply "
-                "would eject a backend");
-  }
   if (!table.are_valid({"member"})) return;
   if (!cluster.grouped()) return check_alone(cluster, table);
   check_role(cluster, table);

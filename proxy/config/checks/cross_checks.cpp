@@ -262,6 +262,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
     const TableFindings table("pool." + pool.name, locations, findings);
     check_rules(settings, scope, pool, table);
     check_pool(pool, table);
+    check_probes(pool, settings.cluster, table, is_alone);
     check_consistency(pool, scope, table, is_alone);
     check_policies(settings, scope, pool, table);
     check_dns_names(pool, table);

@@ -26,13 +26,6 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
             ") is longer than reconnect_backoff_max (" +
             shown_duration(pool, "reconnect_backoff_max", pool.limits.reconnect_backoff_max) + ")");
   }
-  if (table.are_valid({"probe_timeout", "probe_interval"}) &&
-      pool.probe_timeout > pool.probe_interval) {
-    table.error(table.first_set("probe_timeout", "probe_interval"),
-                "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
-                    ") is longer than probe_interval (" +
-                    shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
-  }
   if (table.are_valid({"keepalive"}) && pool.limits.keepalive % 1s != 0s) {
     table.error("keepalive", "keepalive: must be a whole number of seconds");
   }
@@ -102,7 +95,7 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
   ignored("points", pool.points != defaults.points);
   ignored("hash_tag", pool.hash_tag != defaults.hash_tag);
   ignored("on_eject", pool.on_eject != defaults.on_eject);
-  ignored("eject_after", pool.eject_after != defaults.eject_after);
+  ignored("probe_failures", pool.probe_failures != defaults.probe_failures);
   ignored("readmit_after", pool.readmit_after != defaults.readmit_after);
   ignored("min_up", pool.min_up != defaults.min_up);
 }
@@ -189,7 +182,8 @@ void check_spares(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_ejection(const PoolSettings& pool, const TableFindings& table) {
-  if (!table.are_valid({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
+  if (!table.are_valid({"min_up", "on_eject", "probe_failures", "backends", "readmit_after"}))
+    return;
   const auto nodes = pool.ring_nodes();
   const auto regular = pool.has_shards()
                            ? std::ssize(nodes)
@@ -205,12 +199,12 @@ void check_ejection(const PoolSettings& pool, const TableFindings& table) {
     table.error("min_up", "min_up: 0 with on_eject " + toml_of(pool.on_eject) +
                               " could leave no backend to move keys to; use at least 1");
   }
-  if (pool.eject_after > 0) return;
+  if (pool.probe_failures > 0) return;
   const PoolSettings defaults;
   const auto unused = [&](std::string_view key, bool differs) {
     if (table.is_set(key) && differs) {
       table.warning(key,
-                    std::string(key) + " has no effect: with eject_after 0 nothing is ejected");
+                    std::string(key) + " has no effect: with probe_failures 0 nothing is ejected");
     }
   };
   unused("on_eject", pool.on_eject != defaults.on_eject);
@@ -331,6 +325,25 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
   check_backends(pool, table);
   check_users(pool, table);
   check_unused(pool, table);
+}
+
+void check_probes(const PoolSettings& pool, const ClusterSettings& cluster,
+                  const TableFindings& table, bool is_alone) {
+  if (is_alone && table.are_valid({"probe_timeout", "probe_interval"}) &&
+      pool.probe_timeout > pool.probe_interval) {
+    table.error(table.first_set("probe_timeout", "probe_interval"),
+                "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
+                    ") is longer than probe_interval (" +
+                    shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
+  }
+  if (!cluster.may_vote() || pool.discovery != Discovery::kNone) return;
+  if (pool.probe_failures == 1 || pool.probe_failures > 100) {
+    table.error("probe_failures",
+                "probe_failures: in a cluster, it must be 0 (never eject) or 2 to 100; with 1, one "
+                "slow reply would eject a backend");
+  } else if (pool.probe_failures == 0 && pool.has_shards() && table.is_set("probe_failures")) {
+    table.warning("probe_failures", "probe_failures: with 0, no replica replaces a dead primary");
+  }
 }
 
 void check_ring_builds(const PoolSettings& pool, const TableFindings& table) {

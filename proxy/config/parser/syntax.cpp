@@ -103,12 +103,12 @@ std::optional<BareWord> bare_word_at(std::string_view line, size_t at) {
 }
 
 // A parser state of toml++, and its description for the operator.
-struct Scope {
+struct ParserScope {
   std::string_view parser;
   std::string_view reader;
   bool bare_value;  // a number, date or word: possibly a string without its quotes
 };
-constexpr std::array<Scope, 19> kScopes{{
+constexpr std::array<ParserScope, 19> kScopes{{
     {"array", "inside a list", false},
     {"inline table", "inside { }", false},
     {"table header", "inside a [table] line", false},
@@ -130,8 +130,8 @@ constexpr std::array<Scope, 19> kScopes{{
     {"binary integer", "inside a number", true},
 }};
 
-Scope scope_of(std::string_view parser) {
-  for (const Scope& scope : kScopes) {
+ParserScope scope_of(std::string_view parser) {
+  for (const ParserScope& scope : kScopes) {
     if (scope.parser == parser) return scope;
   }
   return {parser, {}, false};

@@ -145,15 +145,15 @@ class PoolWriter {
       remark(
           {"auto_eject_hosts: false counts no failures: every command tries its server. Quorate's",
            "default moves no keys either, but while a backend is down it answers errors at once:",
-           "eject_after = 3 and on_eject = \"keep\"."});
-      set("eject_after", "0");
+           "probe_failures = 3 and on_eject = \"keep\"."});
+      set("probe_failures", "0");
       return;
     }
     remark(
         {"auto_eject_hosts: true takes a failing server off the ring, and puts it back after",
          "server_retry_timeout without a check. quorate waits until readmit_after = 2 probes in",
          "a row succeed, one in each probe_interval = \"1s\". The last backend is never",
-         "ejected (min_up = 1). server_failure_limit is eject_after, but only probes count:",
+         "ejected (min_up = 1). server_failure_limit is probe_failures, but only probes count:",
          "a closed connection or a late reply moves no keys. A server that hangs is ejected after",
          "busy_timeout (default \"5s\")."});
     if (pool_.server_retry_timeout) {
@@ -162,7 +162,7 @@ class PoolWriter {
     }
     // In twemproxy, 0 ejects at the first failure. In quorate, 0 never ejects.
     const uint32_t limit = std::max(pool_.server_failure_limit.value_or(2), 1U);
-    set("eject_after", limited("server_failure_limit", limit, 1, kMaxFailures));
+    set("probe_failures", limited("server_failure_limit", limit, 1, kMaxFailures));
     set("on_eject", toml_string("rehash"));
   }
 

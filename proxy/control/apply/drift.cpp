@@ -133,7 +133,7 @@ class DifferenceList {
               "id " + to_string(wanted.mac_key_id));
     for (const AgreedSetting& setting : agreed_settings()) {
       if (!setting.differs(current, wanted)) continue;
-      add((setting.members.is_of_cluster ? "cluster." : "") + setting.key,
+      add(setting.key,
           shown(setting.message_text(current)) + " -> " + shown(setting.message_text(wanted)));
     }
   }
@@ -245,12 +245,12 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
                         .has_shards = !agreed.shards.empty() || pool.has_shards(),
                         .nodes = {},
                         .secrets = secrets_of(pool)};
-  if (!file.cluster.grouped() || file.cluster.role == config::MemberRole::kObserver) {
-    // Only a voter's file has the settings of [cluster].
-    for (const AgreedSetting& setting : agreed_settings()) {
-      if (setting.members.is_of_cluster)
-        setting.members.set(result.wanted, setting.members.get(agreed.spec));
-    }
+  for (const AgreedSetting& setting : agreed_settings()) {
+    if (file.cluster.may_vote() || !setting.is_of_probes()) continue;
+    // Any other proxy has probe settings for itself. A file of pools changes those that it sets.
+    const bool applies = !map.members.empty() && pool.probe_keys_to_apply.contains(setting.key);
+    setting.members.set(result.wanted,
+                        applies ? setting.members.in_file(pool) : setting.members.get(agreed.spec));
   }
   std::vector<cluster::BackendSpec> backends = definition_of(map, agreed).backends;
   // DNS decides which addresses an entry has. The file decides the rest.
@@ -295,7 +295,6 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
 }
 
 std::string Difference::text() const {
-  if (key.starts_with("cluster.")) return fmt::format("{}: {} (pool {})", key, what, pool);
   return fmt::format("pool.{}{}{}: {}", pool, key.empty() ? "" : ".", key, what);
 }
 

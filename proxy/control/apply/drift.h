@@ -50,7 +50,7 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
 
 struct Difference {
   std::string pool;
-  std::string key;   ///< such as "hash", "backends" or "cluster.probe_interval"; empty for the pool
+  std::string key;   ///< such as "hash" or "backends"; empty for the pool
   std::string what;  ///< from the map to the file: "1 -> 2", "+ 10.0.0.4:6379"
 
   /// Returns a line like those of a reload: "pool.cache.backends: + 10.0.0.4:6379".

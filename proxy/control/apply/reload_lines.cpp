@@ -32,34 +32,29 @@ std::string_view table_key(std::string_view key) {
 }
 
 /// Returns true if the cluster keeps this key of a pool's table.
-bool is_agreed_key(std::string_view key) {
+bool is_agreed_key(std::string_view key, const config::ClusterSettings& cluster) {
   for (const AgreedSetting& setting : agreed_settings()) {
-    if (setting.key == key) return !setting.members.is_of_cluster;
+    if (setting.key == key) return cluster.may_vote() || !setting.is_of_probes();
   }
   if (key.find('[') == key.npos) return std::ranges::count(kAgreedPoolKeys, table_key(key)) != 0;
   return std::ranges::count(kAgreedBackendKeys, key.substr(key.rfind('.') + 1)) != 0;
 }
 
-std::string line_in_cluster(const config::Change& change, const cluster::ClusterMap& map,
-                            const std::vector<Difference>& drift) {
-  if (change.reload == config::Reload::kRestart) return config::render(change);
-  std::string_view pool;
+std::string line_in_cluster(const config::Change& change, const config::ClusterSettings& cluster,
+                            const cluster::ClusterMap& map, const std::vector<Difference>& drift) {
   std::string_view key = change.path;
-  if (key.starts_with("pool.") && key.find('.', 5) != std::string_view::npos) {
-    pool = key.substr(5, key.find('.', 5) - 5);
-    key.remove_prefix(5 + pool.size() + 1);
-    const auto is_its = [&](const Difference& one) { return one.pool == pool && one.key == key; };
-    if (key == "encrypt_keys" && std::ranges::any_of(drift, is_its))
-      return change.text() + "  (loaded; quorate apply makes the cluster use them)";
-    if (!is_agreed_key(key)) return config::render(change);
-    const cluster::Pool* agreed = map.find_pool(pool);
-    if (agreed == nullptr) return change.text();
-    if (agreed->is_released()) return change.text() + "  (not applied: the pool was released)";
-  } else if (change.reload != config::Reload::kAgreed) {
-    return config::render(change);
-  }
+  if (!key.starts_with("pool.") || key.find('.', 5) == key.npos) return config::render(change);
+  const std::string_view pool = key.substr(5, key.find('.', 5) - 5);
+  key.remove_prefix(5 + pool.size() + 1);
+  const auto is_its = [&](const Difference& one) { return one.pool == pool && one.key == key; };
+  if (key == "encrypt_keys" && std::ranges::any_of(drift, is_its))
+    return change.text() + "  (loaded; quorate apply makes the cluster use them)";
+  if (!is_agreed_key(key, cluster)) return config::render(change);
+  const cluster::Pool* agreed = map.find_pool(pool);
+  if (agreed == nullptr) return change.text();
+  if (agreed->is_released()) return change.text() + "  (not applied: the pool was released)";
   const bool differs = std::ranges::any_of(drift, [&](const Difference& one) {
-    return (pool.empty() || one.pool == pool) && table_key(one.key) == table_key(key);
+    return one.pool == pool && table_key(one.key) == table_key(key);
   });
   return differs ? base::text_of(base::ErrorKind::kLeftToApply, {change.text()})
                  : change.text() + "  (the cluster has this already)";
@@ -203,7 +198,8 @@ std::vector<std::string> reload_lines(const config::Settings& running,
     if (adds_dns_name(change, wanted)) {
       lines.push_back(base::text_of(base::ErrorKind::kNewDnsName, {change.text()}));
     } else {
-      lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
+      lines.push_back(is_grouped ? line_in_cluster(change, running.cluster, map, drift)
+                                 : config::render(change));
     }
   }
   for (const config::PoolSettings& pool : wanted.pools) {

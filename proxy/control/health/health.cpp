@@ -7,7 +7,7 @@ namespace quorate::control {
 HealthOptions health_options(const config::PoolSettings& pool, bool alone) {
   // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
   const bool judges = alone && pool.discovery == config::Discovery::kNone;
-  return {.eject_after = judges ? pool.eject_after : 0,
+  return {.probe_failures = judges ? pool.probe_failures : 0,
           .readmit_after = pool.readmit_after,
           .min_up = pool.min_up};
 }
@@ -33,7 +33,7 @@ void Health::set_pool(cluster::PoolId pool_id, const HealthOptions& options,
   pool.options = options;
   pool.backends = backends;
   for (const cluster::BackendId id : backends) backends_[id].pool = pool_id;
-  if (options.eject_after == 0) {
+  if (options.probe_failures == 0) {
     for (const cluster::BackendId id : backends) {
       if (ejected_.erase(id) > 0) changes_.push_back({id, false, 0});
     }
@@ -101,7 +101,8 @@ void Health::on_undecided(cluster::BackendId id, base::Duration outage) {
 void Health::consider_ejecting(cluster::BackendId id, uint32_t failures) {
   Backend& backend = backends_[id];
   const Pool& pool = pools_[backend.pool];
-  if (pool.options.eject_after == 0 || failures / multiplier_ < pool.options.eject_after) return;
+  if (pool.options.probe_failures == 0 || failures / multiplier_ < pool.options.probe_failures)
+    return;
   if (ejected_.contains(id)) return;
   const auto up = std::ranges::count_if(
       pool.backends, [this](cluster::BackendId other) { return !ejected_.contains(other); });

@@ -1,7 +1,7 @@
 // Health: decides from probe results which backends are ejected. Pure. The process has one
 // instance, on the control thread.
 //
-// A backend is ejected after `eject_after` failed probes in a row (outage.h defines a failure),
+// A backend is ejected after `probe_failures` failed probes in a row (outage.h defines a failure),
 // unless fewer than `min_up` backends of its pool would be left. A backend is readmitted after
 // `readmit_after` answered probes in a row. Errors that workers see only make probes come sooner.
 #pragma once
@@ -19,7 +19,7 @@
 namespace quorate::control {
 
 struct HealthOptions {
-  uint32_t eject_after = 3;  ///< zero disables ejection
+  uint32_t probe_failures = 3;  ///< zero disables ejection
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;
 };
@@ -41,7 +41,7 @@ class Health {
                 const std::vector<cluster::BackendId>& backends);
   void remove_pool(cluster::PoolId pool);
 
-  /// Multiplies `eject_after` while this process is slow itself (group/local_health.h).
+  /// Multiplies `probe_failures` while this process is slow itself (group/local_health.h).
   void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
   void on_probe(cluster::BackendId backend, bool answered);
   /// Records an unanswered probe that is no failure yet. `outage` is the length of the silence.

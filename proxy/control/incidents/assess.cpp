@@ -436,18 +436,12 @@ Finding descriptor_shortage() {
 
 Finding drift_from_file(const Situation& situation) {
   const size_t others = situation.drift.size() - 1;
-  // No export ends this drift if `quorate pool set` has changed only one of several pools.
-  const bool is_of_probes = std::ranges::all_of(
-      situation.drift, [](const std::string& line) { return line.starts_with("cluster.probe_"); });
   return {
       {.kind = IncidentKind::kDrift,
        .what = "has a file that is not applied",
        .why = situation.drift.front() + (others == 0 ? "" : fmt::format(", and {} more", others)),
-       .advice = is_of_probes
-                     ? "a file has one value for all pools: write the one that you want into "
-                       "[cluster]; to give it to every pool"
-                     : "if the running pools are right, put what `quorate pool export` prints into "
-                       "the file, and reload; if the file is right",
+       .advice = "if the running pools are right, put what `quorate pool export` prints into "
+                 "the file, and reload; if the file is right",
        .command = "quorate apply " + situation.config_file + situation.admin_option},
       Certainty::kPassing};
 }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <tuple>
 #include <type_traits>
 
 #include "proxy/common/json_fields.h"
+#include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::control {
@@ -57,19 +57,18 @@ std::vector<T> possible_values() {
   }
 }
 
-template <class InFile, class Table, class InMap, class Holder>
-AgreedSetting::Members members_of(InFile Table::*in_file, InMap Holder::*in_map) {
+template <class InFile, class InMap, class Holder>
+AgreedSetting::Members members_of(InFile config::PoolSettings::*in_file, InMap Holder::*in_map) {
   static_assert(
       std::is_same_v<InMap,
                      std::conditional_t<std::is_same_v<InFile, base::Duration>, uint32_t, InFile>>,
       "both members have one type, except that the map keeps a duration as milliseconds");
-  AgreedSetting::Members members{.type = type_of_setting<InFile>(),
-                                 .is_of_cluster = std::is_same_v<Table, config::ClusterSettings>};
+  AgreedSetting::Members members{.type = type_of_setting<InFile>()};
   if constexpr (std::is_same_v<InMap, bool> || std::is_enum_v<InMap>) {
     for (const InMap one : possible_values<InMap>()) members.words.push_back(config::text_of(one));
   }
-  members.in_file = [in_file](const auto&... tables) {
-    return setting_value(std::get<const Table&>(std::tie(tables...)).*in_file);
+  members.in_file = [in_file](const config::PoolSettings& pool) {
+    return setting_value(pool.*in_file);
   };
   members.get = [in_map](const cluster::PoolSpec& spec) {
     return setting_value(member_in_spec(spec, in_map));
@@ -94,7 +93,6 @@ AgreedSetting::Members members_of(InFile Table::*in_file, InMap Holder::*in_map)
 std::span<const AgreedSetting> agreed_settings() {
   using cluster::DetectionSpec;
   using cluster::PoolSpec;
-  using config::ClusterSettings;
   using config::PoolSettings;
   using ring::PlacementSpec;
   using enum AgreedSetting::Step;
@@ -117,11 +115,11 @@ std::span<const AgreedSetting> agreed_settings() {
      kPlain, 6, "never eject if fewer backends than this would be left"},
     {"readmit_after", members_of(&PoolSettings::readmit_after, &DetectionSpec::readmit_count),
      kPlain, 5, "readmit a backend after this many passed checks in a row"},
-    {"probe_interval", members_of(&ClusterSettings::probe_interval, &DetectionSpec::interval_ms),
+    {"probe_interval", members_of(&PoolSettings::probe_interval, &DetectionSpec::interval_ms),
      kPlain, 2, "time between two health checks of each voter, such as 200ms"},
-    {"probe_timeout", members_of(&ClusterSettings::probe_timeout, &DetectionSpec::deadline_ms),
+    {"probe_timeout", members_of(&PoolSettings::probe_timeout, &DetectionSpec::deadline_ms),
      kPlain, 3, "connect timeout of a health check, such as 250ms"},
-    {"probe_failures", members_of(&ClusterSettings::probe_failures, &DetectionSpec::count),
+    {"probe_failures", members_of(&PoolSettings::probe_failures, &DetectionSpec::count),
      kPlain, 4, "eject a backend when a majority of voters sees\n"
                 "this many failed checks in a row (0: never)"},
   };
@@ -138,16 +136,17 @@ std::span<const AgreedSetting> agreed_settings_by_position() {
   return kRows;
 }
 
-void copy_agreed_settings(const config::PoolSettings& pool, const config::ClusterSettings& cluster,
-                          cluster::PoolSpec& spec) {
+void copy_agreed_settings(const config::PoolSettings& pool, cluster::PoolSpec& spec) {
   for (const AgreedSetting& setting : agreed_settings())
-    setting.members.set(spec, setting.members.in_file(pool, cluster));
+    setting.members.set(spec, setting.members.in_file(pool));
 }
 
 std::string plain_text(const AgreedSetting::Value& value) {
   const auto* number = std::get_if<uint32_t>(&value);
   return number != nullptr ? std::to_string(*number) : std::get<std::string>(value);
 }
+
+bool AgreedSetting::is_of_probes() const { return config::is_probe_key(key); }
 
 std::string AgreedSetting::flag() const {
   std::string text = "--" + key;

@@ -41,9 +41,8 @@ struct AgreedSetting {
   /// What follows from the two members that a row names: the file's, and the map's.
   struct Members {
     Type type;
-    bool is_of_cluster;                ///< the file has the key in [cluster], once for all pools
     std::vector<std::string> words{};  ///< the possible values; empty for a number or a free text
-    std::function<Value(const config::PoolSettings&, const config::ClusterSettings&)> in_file{};
+    std::function<Value(const config::PoolSettings&)> in_file{};
     std::function<Value(const cluster::PoolSpec&)> get{};
     /// Returns false, and changes nothing, if the value is none of `words`.
     std::function<bool(cluster::PoolSpec&, const Value&)> set{};
@@ -58,6 +57,9 @@ struct AgreedSetting {
   bool is_number() const {
     return members.type == Type::kNumber || members.type == Type::kMilliseconds;
   }
+  /// Returns true for a probe_ key. Only voters read these from the map; other proxies use the
+  /// file.
+  bool is_of_probes() const;
   /// Returns the option of `pool set`: "--probe-interval".
   std::string flag() const;
   /// Returns the name in the admin API: "probe_interval_ms".
@@ -81,7 +83,6 @@ std::span<const AgreedSetting> agreed_settings();
 std::span<const AgreedSetting> agreed_settings_by_position();
 
 /// Gives each agreed setting of `spec` the value of the file.
-void copy_agreed_settings(const config::PoolSettings& pool, const config::ClusterSettings& cluster,
-                          cluster::PoolSpec& spec);
+void copy_agreed_settings(const config::PoolSettings& pool, cluster::PoolSpec& spec);
 
 }  // namespace quorate::control

@@ -1,7 +1,6 @@
 #include "proxy/control/plan/seed.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
@@ -55,21 +54,13 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   spec.mac_key_id = pool.mac_key_id();
   spec.prefixes = pool.prefix_rules();
   spec.policies = pool.policies();
-  copy_agreed_settings(pool, cluster, spec);
+  copy_agreed_settings(pool, spec);
+  // Health uses the file's probe settings, which allow values that the map refuses.
+  if (!cluster.may_vote()) spec.detection = {.readmit_count = pool.readmit_after};
   for (const config::BackendSettings& backend : pool.backends) {
     if (!config::is_expanded(pool, backend)) seed.backends.push_back(spec_of(backend));
   }
   return seed;
-}
-
-cluster::DetectionSpec detection_without_cluster(const config::PoolSettings& pool) {
-  config::ClusterSettings probes;
-  probes.probe_interval = std::chrono::floor<std::chrono::milliseconds>(pool.probe_interval);
-  probes.probe_timeout = std::chrono::floor<std::chrono::milliseconds>(pool.probe_timeout);
-  probes.probe_failures = pool.eject_after;
-  cluster::PoolSpec spec;
-  copy_agreed_settings(pool, probes, spec);
-  return spec.detection;
 }
 
 std::optional<std::string> withheld_password(const config::Settings& settings,

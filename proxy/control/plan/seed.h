@@ -14,13 +14,11 @@ cluster::BackendSpec spec_of(const config::BackendSettings& backend);
 /// Returns false for a pool with discovery, which is in no map, and for one that the Resolver
 /// defines.
 bool has_seed(const config::PoolSettings& pool);
-/// Returns the pool's seed. The probe settings of `cluster` apply only in a cluster (see health.h).
+/// Returns the pool's seed. It has the pool's probe settings only if this proxy may vote.
 /// The seed lacks the entries that stand for the addresses of a DNS name
 /// (control/discovery/dns_changes.h).
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
-/// Returns the health checks of a proxy without a cluster, which has them in the pool's own table.
-cluster::DetectionSpec detection_without_cluster(const config::PoolSettings& pool);
 
 /// Returns why the cluster cannot adopt the file's pool `name` at its cluster version, or nullopt.
 std::optional<std::string> wait_for_version(const config::Settings& settings, std::string_view name,

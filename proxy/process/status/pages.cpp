@@ -35,8 +35,8 @@ int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
     return spec.count == 0 ? 0 : spec.deadline_ms + int64_t{spec.count} * spec.interval_ms;
   }
   const auto own = std::ranges::find(page.settings.pools, pool.name, &config::PoolSettings::name);
-  if (own == page.settings.pools.end() || own->eject_after == 0) return 0;
-  return (2 * own->probe_timeout + own->eject_after * own->probe_interval) /
+  if (own == page.settings.pools.end() || own->probe_failures == 0) return 0;
+  return (2 * own->probe_timeout + own->probe_failures * own->probe_interval) /
          std::chrono::milliseconds(1);
 }
 
@@ -236,8 +236,11 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
 /// its probes from its file.
 admin::PoolSettingsReply settings_reply(cluster::PoolSpec spec, const config::Settings& settings) {
   const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
-  if (!settings.cluster.grouped() && own != settings.pools.end())
-    spec.detection = control::detection_without_cluster(*own);
+  if (!settings.cluster.grouped() && own != settings.pools.end()) {
+    cluster::PoolSpec in_file;
+    control::copy_agreed_settings(*own, in_file);
+    spec.detection = in_file.detection;
+  }
   admin::PoolSettingsReply reply{.consistency = spec.consistency,
                                  .replicas = spec.replicas,
                                  .on_eject = spec.on_eject,

@@ -121,23 +121,6 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
          "  # only ids: in a proxy's own file, keep the line that has the keys\n";
 }
 
-/// Returns a comment with the pool's settings that a file has in [cluster], or "" if `in_file` has
-/// the same values.
-std::string note_on_cluster_keys(const cluster::PoolSpec& spec, const cluster::PoolSpec& in_file) {
-  std::vector<std::string> values;
-  bool differs = false;
-  for (const control::AgreedSetting& setting : control::agreed_settings()) {
-    if (!setting.members.is_of_cluster) continue;
-    values.push_back(setting.key + " = " + setting.toml_text(spec));
-    differs = differs || setting.differs(spec, in_file);
-  }
-  if (!differs) return {};
-  return fmt::format(
-      "# This pool has {}.\n"
-      "# A file has these in [cluster], and `quorate apply` gives them to ALL pools.\n",
-      fmt::join(values, ", "));
-}
-
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
   const cluster::PoolSpec& spec = pool.spec;
@@ -159,19 +142,17 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
         "key\n",
         config::kKeyIdMark, to_string(spec.mac_key_id));
   }
-  cluster::PoolSpec defaults;
-  control::copy_agreed_settings(usual, settings.cluster, defaults);
+  const cluster::PoolSpec defaults = control::seed_of(usual, {}).spec;
   for (const control::AgreedSetting& setting : control::agreed_settings()) {
     // The distribution decides the default of the hash. So it comes first, and `usual` has it.
     if (setting.key == "hash")
       add("distribution", spec.placement.distribution, ring::Distribution::kRing);
-    if (!setting.members.is_of_cluster && setting.differs(spec, defaults))
+    if (setting.differs(spec, defaults))
       text += setting.key + " = " + setting.toml_text(spec) + "\n";
   }
   add("resolve", own.resolve, usual.resolve);
   text += "backends = " + exported_backends(exported_entries(map, pool, own), pool) + "\n";
   text += exported_policies(spec.policies);
-  text += note_on_cluster_keys(spec, defaults);
   for (const cluster::PrefixRule& rule : spec.prefixes) {
     text += fmt::format("[[pool.{}.rule]]\nprefix = {}\n", spec.name, config::literal(rule.prefix));
     add("pool", rule.pool, "");

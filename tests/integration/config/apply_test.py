@@ -156,7 +156,7 @@ class InCluster(ApplyTest):
             self.assertNotIn(".db", self.ok(member.proxy.reload()))
             self.assertEqual(self.found_keys(member.proxy), len(KEYS))
 
-    def test_the_hint_for_the_probes_of_one_pool_ends_the_drift(self):
+    def test_the_probes_of_one_pool_are_drift_which_apply_ends(self):
         self.other_pools = {
             "q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}
         }
@@ -165,7 +165,7 @@ class InCluster(ApplyTest):
             lambda: member.cli("pool", "set", "--pool", "q", "--probe-interval", "70ms", "--yes").returncode == 0,
             "pool q",
         )
-        self.assertIn("one value for all pools", wait_until(lambda: self.drift(member.proxy), "the drift")["next"])
+        self.assertIn("pool export", wait_until(lambda: self.drift(member.proxy), "the drift")["next"])
         self.assertEqual(self.applied(member), ["pool set --probe-interval 20ms --pool q"])
 
     def test_a_secret_address_is_not_shown(self):

@@ -729,7 +729,7 @@ class Members(HintsTest):
         self.assertTrue(leader.member_status()["has_leader"])
 
     def test_a_new_server_or_pool_does_not_make_the_fleet_unready(self):
-        members = self.found("abc", {"backends": [self.redis().address], "probe_interval": "2s"})
+        members = self.found("abc", {"backends": [self.redis().address]})
         for member in members:
             member.proxy.wait_until_ready()
         silent = self.redis()

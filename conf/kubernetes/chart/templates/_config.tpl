@@ -118,6 +118,8 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- $_ = set $pool ($isRedis | ternary "password" "users") (print ($isRedis | ternary "" "user default on >") "${file:/run/secrets/quorate/password}") }}
 {{- end }}
 {{- if ne $role "agent" }}{{ $pool = mergeOverwrite $pool .Values.pool }}{{ end }}
+{{- /* The Job is an observer, so it could not apply these keys to the voters. */}}
+{{- if eq $role "proxy" }}{{ $pool = omit $pool "probe_interval" "probe_timeout" "probe_failures" "eject_after" }}{{ end }}
 
 [pool.main]
 {{- range $key, $value := $pool }}

@@ -59,8 +59,7 @@ struct OneDifference {
              ? "consistency = 'async'\nbackends = [['a:1', 'b:1']]\n"
              : "backends = ['a:1', 'b:1']\n");
     usual = voter_file("", pool);
-    other = setting.members.is_of_cluster ? voter_file(line + "\n", pool)
-                                          : voter_file("", pool + line + "\n");
+    other = voter_file("", pool + line + "\n");
     for (const cluster::Change& change : std::initializer_list<cluster::Change>{
              cluster::FoundCluster{{1, 1}}, cluster::RaiseVersion{cluster::kNewestClusterVersion},
              seed_of(usual.pools.front(), usual.cluster)}) {
@@ -127,7 +126,7 @@ TEST_CASE("each agreed setting is a drift, which a reload leaves and apply ends"
     CHECK(drift_of(pool.usual, pool.map).empty());
     const std::vector<Difference> drift = drift_of(pool.other, pool.map);
     REQUIRE(drift.size() == 1);
-    CHECK(drift.front().key == (setting.members.is_of_cluster ? "cluster." : "") + setting.key);
+    CHECK(drift.front().key == setting.key);
 
     const std::vector<std::string> lines = reload_lines(pool.usual, pool.other, pool.map);
     REQUIRE(!lines.empty());
@@ -151,11 +150,30 @@ TEST_CASE("the export has each agreed setting, unless it has its default") {
     const cluster::ClusterMap changed = pool.after(request);
     const std::string other = process::export_pools(changed, pool.usual, "p").value();
     CHECK(other.find(pool.line) != std::string::npos);
-    // A key of [cluster] is only in a comment.
-    const config::Settings file =
-        voter_file(setting.members.is_of_cluster ? pool.line : "", "\n" + other);
-    CHECK(drift_of(file, changed).empty());
+    CHECK(drift_of(voter_file("", other), changed).empty());
   });
+}
+
+TEST_CASE("a file of pools changes only the probe settings that it sets, and only in a cluster") {
+  const OneDifference pool(agreed_settings().back());
+  cluster::ClusterMap map = pool.map;
+  map.pools.begin()->second.spec.detection.interval_ms = 70;
+  const auto differences = [&map](const std::string& line) {
+    const auto loaded =
+        config::load("[pool.p]\nprotocol = 'redis'\nbackends = ['a:1', 'b:1']\n" + line,
+                     "pools.toml", config::Environment{}, config::Scope::kPools);
+    REQUIRE(loaded.ok());
+    std::string text;
+    for (const Difference& one : differences_to_apply(loaded.value().settings, map, {}))
+      text += one.text();
+    return text;
+  };
+  CHECK(differences("probe_failures = 5") == "");
+  map.members[raft::MemberId{1}].name = "a";
+  CHECK(differences("") == "");
+  CHECK(differences("eject_after = 0") == "");
+  CHECK(differences("probe_failures = 5") == "pool.p.probe_failures: 2 -> 5");
+  CHECK(differences("probe_interval = '100ms'") == "pool.p.probe_interval: 70ms -> 100ms");
 }
 
 }  // namespace quorate::control

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <set>
 
+#include "proxy/config/text_of.h"
 #include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/config/twemproxy/twemproxy_pool.h"
 #include "tests/unit/proxy/config/world.h"
@@ -50,6 +51,44 @@ max_rules = 2
         R"("max_rules" is the former name of "max_cluster_version"; set only one of them)");
 }
 
+TEST_CASE(
+    "a pool has one set of probe settings, and the keys of release 0.3.0 mean what they did") {
+  const std::string voter = R"(
+member = "a"
+listen = "127.0.0.1:7400"
+data_dir = "/tmp/q"
+bootstrap = ["a=127.0.0.1:7400"]
+)";
+  const std::string observer = "member = 'a'\nrole = 'observer'\njoin = ['127.0.0.1:7400']\n";
+  const auto probes = [](const std::string& of_pool, const std::string& of_cluster) {
+    const LoadResult loaded =
+        load_text(std::string(kSmallPool) + of_pool + "\n[cluster]\n" + of_cluster);
+    if (!loaded.ok()) return loaded.error().front().message;
+    const PoolSettings& pool = loaded.value().settings.pools.front();
+    std::string text = text_of(pool.probe_interval) + " " + text_of(pool.probe_timeout) + " " +
+                       text_of(pool.probe_failures);
+    for (const Diagnostic& warning : loaded.value().warnings) text += ": " + warning.message;
+    return text;
+  };
+  CHECK(probes("", "") == "1s 200ms 3");
+  CHECK(probes("", observer) == "1s 200ms 3");
+  CHECK(probes("", voter) == "200ms 250ms 2");
+  CHECK(probes("probe_interval = '50ms'\nprobe_failures = 4", voter) == "50ms 250ms 4");
+  CHECK(probes("probe_failures = 1", "") == "1s 200ms 1");
+  CHECK(probes("probe_failures = 1", voter).starts_with("probe_failures: in a cluster, it must"));
+
+  const std::string for_all = "probe_interval = '20ms'\nprobe_timeout = '2s'\nprobe_failures = 9\n";
+  CHECK(probes("", voter + for_all) == "20ms 2s 9");
+  CHECK(probes("", observer + for_all) == "1s 200ms 3");
+  CHECK(probes("probe_interval = '20ms'", voter + for_all) == "20ms 2s 9");
+  CHECK(probes("probe_interval = '1s'", voter + for_all) ==
+        "20ms 2s 9: probe_interval has no effect while [cluster] has that key for all pools");
+  CHECK(probes("eject_after = 1", "") == "1s 200ms 1");
+  CHECK(
+      probes("eject_after = 0", voter) ==
+      "200ms 250ms 2: eject_after has no effect in a cluster; delete it, or write probe_failures");
+}
+
 TEST_CASE("every key arrives in its own member") {
   const Settings settings = settings_of(R"(
 workers = 3
@@ -87,7 +126,7 @@ pinned_connections = 118
 preconnect = false
 reconnect_backoff = "19ms"
 reconnect_backoff_max = "20ms"
-eject_after = 21
+probe_failures = 21
 on_eject = "rehash"
 probe_interval = "22ms"
 probe_timeout = "21ms"
@@ -139,7 +178,7 @@ password = "client"
   b.limits.preconnect = false;
   b.limits.reconnect_backoff = 19ms;
   b.limits.reconnect_backoff_max = 20ms;
-  b.eject_after = 21;
+  b.probe_failures = 21;
   b.on_eject = OnEject::kRehash;
   b.probe_interval = 22ms;
   b.probe_timeout = 21ms;

@@ -203,7 +203,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
     pool.hash_tag = defaults.hash_tag;
     pool.points = defaults.points;
     pool.on_eject = defaults.on_eject;
-    pool.eject_after = defaults.eject_after;
+    pool.probe_failures = defaults.probe_failures;
     pool.readmit_after = defaults.readmit_after;
     pool.min_up = defaults.min_up;
   } else if (pool.discovery != Discovery::kSentinel) {
@@ -241,6 +241,8 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.limits.reconnect_backoff =
       std::min(pool.limits.reconnect_backoff, pool.limits.reconnect_backoff_max);
   pool.probe_timeout = std::min(pool.probe_timeout, pool.probe_interval);
+  if (cluster.may_vote() && pool.discovery == Discovery::kNone)
+    pool.probe_failures = std::clamp(pool.probe_failures, 2U, 100U);
   draw_policies(pool);
   return pool;
 }
@@ -251,7 +253,6 @@ ClusterSettings Draw::cluster() {
   if (cluster.secret.empty() || cluster.secret == cluster.observer_secret) {
     cluster.observer_secret.clear();
   }
-  if (cluster.probe_failures == 1) cluster.probe_failures = 2;
   if (cluster.name.empty()) cluster.name = "quorate";
   cluster.election_timeout = std::max(cluster.election_timeout, 3 * cluster.heartbeat_interval);
   if (coin()) {

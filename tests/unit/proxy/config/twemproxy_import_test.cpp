@@ -76,7 +76,7 @@ TEST_CASE("a pool with nothing but what it must have gets twemproxy's defaults, 
   CHECK(pool["hash_tag"].value<std::string>() == "");
   CHECK(pool["request_timeout"].value<std::string>() == "0s");
   CHECK(pool["preconnect"].value<bool>() == false);
-  CHECK(pool["eject_after"].value<int>() == 0);
+  CHECK(pool["probe_failures"].value<int>() == 0);
   CHECK_FALSE(pool.contains("backlog"));
   CHECK_FALSE(pool.contains("connections"));
   CHECK_FALSE(pool.contains("on_eject"));
@@ -117,7 +117,7 @@ TEST_CASE("settings become their equivalents") {
   CHECK(pool["preconnect"].value<bool>() == true);
   CHECK(pool["connections"].value<int>() == 4);
   CHECK(pool["password"].value<std::string>() == "secret");
-  CHECK(pool["eject_after"].value<int>() == 5);
+  CHECK(pool["probe_failures"].value<int>() == 5);
   CHECK(pool["on_eject"].value<std::string>() == "rehash");
   const toml::table& first = *pool["backends"][0].as_table();
   CHECK(first["address"].value<std::string>() == "a:1");
@@ -131,9 +131,9 @@ TEST_CASE("settings become their equivalents") {
 }
 
 TEST_CASE("twemproxy's failure limit defaults to 2, and 0 ejects at the first failure") {
-  CHECK(pool_of(with("  auto_eject_hosts: true\n"))["eject_after"].value<int>() == 2);
+  CHECK(pool_of(with("  auto_eject_hosts: true\n"))["probe_failures"].value<int>() == 2);
   CHECK(pool_of(with("  auto_eject_hosts: true\n"
-                     "  server_failure_limit: 0\n"))["eject_after"]
+                     "  server_failure_limit: 0\n"))["probe_failures"]
             .value<int>() == 1);
 }
 
