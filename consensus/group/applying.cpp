@@ -4,12 +4,12 @@
 // (upgrading.cpp).
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
-#include "consensus/group/state.h"
 
 namespace quorate::group {
 
-void Group::State::take_committed(raft::Output& output) {
+void Group::take_committed(raft::Output& output) {
   if (output.restore != nullptr) restore(*output.restore);
   for (const raft::EntryRef& entry : output.apply) {
     if (fatal_) return;
@@ -18,7 +18,7 @@ void Group::State::take_committed(raft::Output& output) {
   if (map_changed_ || (outdated_ && !output.apply.empty())) watch_map();
 }
 
-void Group::State::restore(const raft::Snapshot& snapshot) {
+void Group::restore(const raft::Snapshot& snapshot) {
   if (auto why = cluster::too_old_for_map(snapshot.state, process_.program)) {
     return become_outdated(std::move(*why));
   }
@@ -35,7 +35,7 @@ void Group::State::restore(const raft::Snapshot& snapshot) {
   feed_.restart(map_.index);
 }
 
-void Group::State::apply(const raft::EntryRef& entry) {
+void Group::apply(const raft::EntryRef& entry) {
   ASSERT(entry->index == map_.index + 1);
   if (const auto* command = std::get_if<raft::Command>(&entry->data)) {
     apply_command(*entry, command->bytes);
@@ -55,7 +55,7 @@ void Group::State::apply(const raft::EntryRef& entry) {
   feed_.append(entry);
 }
 
-void Group::State::apply_command(const raft::Entry& entry, const std::string& bytes) {
+void Group::apply_command(const raft::Entry& entry, const std::string& bytes) {
   const auto read = cluster::read_committed(map_, bytes, process_.program);
   if (!read) {
     if (!mutated(Mutation::kSkipUnknownChange)) become_outdated(read.error());
@@ -97,7 +97,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   }
 }
 
-void Group::State::watch_map() {
+void Group::watch_map() {
   if (is_voter()) detector_.follow(map_, now_);
   if (leads_) ejection_vote_.follow(map_, now_);
   decision_wanted_ = true;
@@ -116,7 +116,7 @@ void Group::State::watch_map() {
   removed_ = removed;
 }
 
-void Group::State::maybe_take_snapshot() {
+void Group::maybe_take_snapshot() {
   if (outdated_ || map_.index < snapshot_index_ + options_.snapshot_every) return;
   raft_.on_snapshot_taken(map_.index, cluster::encode(map_));
 }

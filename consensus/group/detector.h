@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "consensus/group/group.h"
+#include "consensus/group/connectivity.h"
 #include "consensus/group/messages.h"
 #include "consensus/group/output.h"
 

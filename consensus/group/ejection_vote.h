@@ -21,13 +21,19 @@
 #include <variant>
 #include <vector>
 
-#include "consensus/group/group.h"
 #include "consensus/group/messages.h"
 #include "consensus/group/options.h"
 #include "consensus/group/output.h"
 #include "consensus/raft/configuration.h"
 
 namespace quorate::group {
+
+/// The session of a member, or of an observer of any voter.
+struct SessionStatus {
+  SessionId session{};
+  Index confirmed = 0;  ///< the process's applied index, from the voters' last reports
+  Instant heard{};
+};
 
 class EjectionVote {
  public:

@@ -17,11 +17,21 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/group/group.h"
 #include "consensus/group/messages.h"
+#include "consensus/group/options.h"
+#include "consensus/group/output.h"
 #include "consensus/raft/entry.h"
+#include "consensus/raft/raft.h"
 
 namespace quorate::group {
+
+struct ObserverStatus {
+  ConnectionId connection{};
+  std::string name;
+  SessionId session{};
+  Index confirmed = 0;  ///< the applied index that the observer has reported
+  Instant heard{};
+};
 
 class Feed {
  public:

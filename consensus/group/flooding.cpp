@@ -1,7 +1,7 @@
 // Link states: each member floods its own (link_states.h), and the leader hands its role to a voter
 // that reaches more (leader_placement.h). The leader also chooses the owners of slots
 // (owner_placement.h).
-#include "consensus/group/state.h"
+#include "consensus/group/group.h"
 
 namespace quorate::group {
 
@@ -11,19 +11,19 @@ constexpr size_t kPaddingBytes = 1500;
 
 }  // namespace
 
-void Group::State::set_health(HealthSummary health) {
+void Group::set_health(HealthSummary health) {
   if (health.readiness != health_.readiness) next_flood_ = now_;
   health_ = std::move(health);
 }
 
 /// A member that has just started learns the cluster version from the leader. If it is cut off from
 /// the leader, the link states of the others show that the version allows them.
-bool Group::State::floods() const {
+bool Group::floods() const {
   return (map_.cluster_version >= 3 || has_heard_link_states_) && !outdated_ &&
          raft_.configuration().contains(self_);
 }
 
-void Group::State::flood() {
+void Group::flood() {
   const Duration interval = link_states_.interval();
   next_flood_ = now_ + interval;
   LinkState own{.health = health_, .observers = feed_.health(), .next_backend = map_.next_backend};
@@ -54,18 +54,18 @@ void Group::State::flood() {
   }
 }
 
-void Group::State::tell_stored_indexes(MemberId to) {
+void Group::tell_stored_indexes(MemberId to) {
   Advertisements message{{}, stored_.all()};
   if (!message.stored.empty() && versions_.program_of(to) != nullptr) send(to, std::move(message));
 }
 
-std::string Group::State::stored_indexes() const {
+std::string Group::stored_indexes() const {
   Advertisements message{{}, stored_.all()};
   std::erase_if(message.stored, [this](const Stored& one) { return one.member == self_; });
   return message.stored.empty() ? "" : encode(MemberMessage(std::move(message)));
 }
 
-void Group::State::restore_stored_indexes(std::string_view bytes) {
+void Group::restore_stored_indexes(std::string_view bytes) {
   const auto decoded = decode_member_message(bytes);
   const auto* message = decoded ? std::get_if<Advertisements>(&*decoded) : nullptr;
   if (message == nullptr) return;
@@ -73,7 +73,7 @@ void Group::State::restore_stored_indexes(std::string_view bytes) {
   stored_.keep_only(raft_.configuration());
 }
 
-void Group::State::handle(MemberId from, const Advertisements& message) {
+void Group::handle(MemberId from, const Advertisements& message) {
   const raft::Configuration& configuration = raft_.configuration();
   for (const Stored& one : message.stored) {
     if (!configuration.contains(from) || !configuration.contains(one.member)) continue;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/group/observer_core_state.h"
 
 namespace quorate::group {
 namespace {
@@ -15,7 +14,7 @@ constexpr Duration kSessionRetryInterval = std::chrono::milliseconds(200);
 
 }  // namespace
 
-ObserverCore::State::State(ProcessInfo process, const Options& options,
+ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
                            std::vector<std::string> voters, uint64_t seed, Instant now)
     : process_(std::move(process)),
       options_(options),
@@ -28,7 +27,7 @@ ObserverCore::State::State(ProcessInfo process, const Options& options,
 
 // ---- Time.
 
-void ObserverCore::State::on_time(Instant now) {
+void ObserverCore::on_time(Instant now) {
   ASSERT(now >= now_);
   now_ = now;
   const Duration timeout = interval() * options_.max_missed_keepalives;
@@ -41,7 +40,7 @@ void ObserverCore::State::on_time(Instant now) {
   check_whether_behind();
 }
 
-Instant ObserverCore::State::next_deadline() const {
+Instant ObserverCore::next_deadline() const {
   Instant next = base::kNever;
   if (link_ == Link::kNone) {
     next = next_try_;
@@ -53,29 +52,26 @@ Instant ObserverCore::State::next_deadline() const {
   return next;
 }
 
-void ObserverCore::State::set_voters(std::vector<std::string> voters) {
-  voters_ = std::move(voters);
-}
+void ObserverCore::set_voters(std::vector<std::string> voters) { voters_ = std::move(voters); }
 
 // ---- Requests.
 
-void ObserverCore::State::send(const ObserverMessage& message) {
+void ObserverCore::send(const ObserverMessage& message) {
   output_.send.push_back(std::make_shared<const std::string>(encode(message)));
 }
 
-void ObserverCore::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row,
-                                     Instant now) {
+void ObserverCore::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
   now_ = now;
   if (link_ == Link::kOpen && failures_in_a_row > 0)
     send(FailureReport{backend, failures_in_a_row});
 }
 
-void ObserverCore::State::request(RequestId id, Request what, Instant now) {
+void ObserverCore::request(RequestId id, Request what, Instant now) {
   now_ = now;
   start(id, std::move(what));
 }
 
-void ObserverCore::State::start(std::optional<RequestId> id, Request what) {
+void ObserverCore::start(std::optional<RequestId> id, Request what) {
   const uint64_t number = ++last_request_;
   pending_.emplace(number, Pending{id, std::move(what), now_ + options_.request_timeout, false});
   if (pending_.size() > options_.max_requests) {
@@ -84,7 +80,7 @@ void ObserverCore::State::start(std::optional<RequestId> id, Request what) {
   send_waiting();
 }
 
-void ObserverCore::State::send_waiting() {
+void ObserverCore::send_waiting() {
   if (link_ != Link::kOpen) return;
   std::map<uint64_t, Refused> unreadable;
   for (auto& [number, pending] : pending_) {
@@ -98,11 +94,11 @@ void ObserverCore::State::send_waiting() {
   for (auto& [number, refused] : unreadable) finish(number, std::move(refused));
 }
 
-void ObserverCore::State::handle(const ProposeEnd& message) {
+void ObserverCore::handle(const ProposeEnd& message) {
   if (pending_.contains(message.request)) finish(message.request, message.outcome);
 }
 
-void ObserverCore::State::finish(uint64_t number, Outcome outcome) {
+void ObserverCore::finish(uint64_t number, Outcome outcome) {
   const auto found = pending_.find(number);
   const std::optional<RequestId> id = found->second.id;
   pending_.erase(found);
@@ -124,7 +120,7 @@ void ObserverCore::State::finish(uint64_t number, Outcome outcome) {
   }
 }
 
-void ObserverCore::State::expire_requests() {
+void ObserverCore::expire_requests() {
   std::vector<uint64_t> over;
   for (const auto& [number, pending] : pending_) {
     if (now_ >= pending.deadline) over.push_back(number);
@@ -136,7 +132,7 @@ void ObserverCore::State::expire_requests() {
   }
 }
 
-void ObserverCore::State::want_session() {
+void ObserverCore::want_session() {
   const bool missing = process_.must_open(map_, session_);
   if (!missing || !outdated_.empty() || session_asked_ || link_ != Link::kOpen || !has_map_) return;
   if (map_.index < session_index_ || now_ < next_session_try_) return;
@@ -151,7 +147,7 @@ void ObserverCore::State::want_session() {
 
 // ---- Output.
 
-ObserverOutput ObserverCore::State::take_output() {
+ObserverOutput ObserverCore::take_output() {
   if (std::exchange(map_changed_, false)) {
     published_ = std::make_shared<const cluster::ClusterMap>(map_);
     output_.map = published_;
@@ -159,7 +155,7 @@ ObserverOutput ObserverCore::State::take_output() {
   return std::exchange(output_, {});
 }
 
-ObserverCoreStatus ObserverCore::State::status(Instant now) const {
+ObserverCoreStatus ObserverCore::status(Instant now) const {
   ObserverCoreStatus status;
   status.voter = voter_;
   status.connected = link_ == Link::kOpen && heard_anything_;
@@ -175,42 +171,5 @@ ObserverCoreStatus ObserverCore::State::status(Instant now) const {
   status.outdated = outdated_;
   return status;
 }
-
-// ---- The public interface.
-
-ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
-                           std::vector<std::string> voters, uint64_t seed, Instant now)
-    : state_(std::make_unique<State>(std::move(process), options, std::move(voters), seed, now)) {}
-ObserverCore::~ObserverCore() = default;
-
-void ObserverCore::on_connected(raft::MemberId member, const cluster::Program& program,
-                                Instant now) {
-  state_->on_connected(member, program, now);
-}
-void ObserverCore::on_lost(Instant now) { state_->on_lost(now); }
-bool ObserverCore::on_message(std::string_view bytes, Instant now) {
-  return state_->on_message(bytes, now);
-}
-void ObserverCore::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
-  state_->on_traffic(backend, failures_in_a_row, now);
-}
-void ObserverCore::on_time(Instant now) { state_->on_time(now); }
-void ObserverCore::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
-std::shared_ptr<const Connectivity> ObserverCore::connectivity() const {
-  return state_->connectivity();
-}
-void ObserverCore::set_voters(std::vector<std::string> voters) {
-  state_->set_voters(std::move(voters));
-}
-void ObserverCore::request(RequestId id, Request what, Instant now) {
-  state_->request(id, std::move(what), now);
-}
-ObserverOutput ObserverCore::take_output() { return state_->take_output(); }
-Instant ObserverCore::next_deadline() const { return state_->next_deadline(); }
-const cluster::ClusterMap& ObserverCore::map() const { return state_->map(); }
-std::shared_ptr<const cluster::ClusterMap> ObserverCore::published() const {
-  return state_->published();
-}
-ObserverCoreStatus ObserverCore::status(Instant now) const { return state_->status(now); }
 
 }  // namespace quorate::group

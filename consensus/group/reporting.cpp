@@ -5,8 +5,8 @@
 //   voter, when a result changes or a session is new: HealthReport at once, with the last stamp
 #include <algorithm>
 
+#include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
-#include "consensus/group/state.h"
 
 namespace quorate::group {
 namespace {
@@ -15,7 +15,7 @@ int64_t stamp_of(Instant when) { return when.time_since_epoch().count(); }
 
 }  // namespace
 
-void Group::State::begin_to_lead() {
+void Group::begin_to_lead() {
   began_to_lead_ = now_;
   inherited_ = raft_.log().last_index();
   next_report_request_ = now_;
@@ -25,7 +25,7 @@ void Group::State::begin_to_lead() {
   next_version_note_ = now_ + options_.version_delay;
 }
 
-void Group::State::request_reports() {
+void Group::request_reports() {
   next_report_request_ = now_ + options_.report_interval;
   for (const MemberId id : raft_.configuration().members()) {
     if (id != self_) send(id, ReportRequest{term_, stamp_of(now_)});
@@ -35,7 +35,7 @@ void Group::State::request_reports() {
   report_wanted_ = true;
 }
 
-void Group::State::handle(MemberId from, const ReportRequest& message) {
+void Group::handle(MemberId from, const ReportRequest& message) {
   // The first ReportRequest of a term arrives before the leader's first Raft message.
   if (leader_.value_or(from) != from || message.term != term_) return;
   // Ignore a ReportRequest that a newer ReportRequest has overtaken, but only for one interval.
@@ -50,7 +50,7 @@ void Group::State::handle(MemberId from, const ReportRequest& message) {
   report_wanted_ = true;
 }
 
-HealthReport Group::State::make_report() const {
+HealthReport Group::make_report() const {
   HealthReport report;
   report.term = term_;
   report.summaries = detector_.summaries(now_);
@@ -59,7 +59,7 @@ HealthReport Group::State::make_report() const {
   return report;
 }
 
-void Group::State::report() {
+void Group::report() {
   if (outdated_) return;  // the backends in an old map may have other addresses by now
   if (leads_) {
     ejection_vote_.on_report(self_, make_report(), now_, now_);
@@ -76,17 +76,17 @@ void Group::State::report() {
 }
 
 /// Returns true for a stamp from this leader's current term.
-bool Group::State::answers_own_report_request(raft::Term term, int64_t stamp) const {
+bool Group::answers_own_report_request(raft::Term term, int64_t stamp) const {
   return leads_ && term == term_ && stamp <= stamp_of(now_) && stamp >= stamp_of(began_to_lead_);
 }
 
-void Group::State::handle(MemberId from, const HealthReport& message) {
+void Group::handle(MemberId from, const HealthReport& message) {
   if (!answers_own_report_request(message.term, message.stamp)) return;
   ejection_vote_.on_report(from, message, Instant(Duration(message.stamp)), now_);
   decision_wanted_ = true;
 }
 
-void Group::State::decide() {
+void Group::decide() {
   decision_wanted_ = false;
   for (EjectionVote::Proposal& proposal :
        ejection_vote_.decide(map_, raft_.configuration(), now_)) {

@@ -13,8 +13,8 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
-#include "consensus/group/state.h"
 
 namespace quorate::group {
 namespace {
@@ -49,7 +49,7 @@ bool renames_another(const Request& request, MemberId sender, const cluster::Clu
 
 }  // namespace
 
-void Group::State::start(Origin origin, Request what) {
+void Group::start(Origin origin, Request what) {
   if (pending_.size() >= options_.max_requests) {
     return finish(origin, Refused{Reason::kBusy, "too many requests are under way"});
   }
@@ -68,14 +68,14 @@ void Group::State::start(Origin origin, Request what) {
 
 /// Returns true if the request neither waits nor is forwarded. A request is forwarded at most once.
 /// The evidence of the EjectionVote and of the VersionTracker ages, and they decide again.
-bool Group::State::is_for_this_leader(const Origin& origin) {
+bool Group::is_for_this_leader(const Origin& origin) {
   const auto* own = std::get_if<Own>(&origin);
   return std::holds_alternative<OfMember>(origin) ||
          std::holds_alternative<EjectionVote::Subject>(origin) ||
          (own != nullptr && (*own == Own::kClusterVersion || *own == Own::kOwners));
 }
 
-void Group::State::route(uint64_t id) {
+void Group::route(uint64_t id) {
   Pending& pending = pending_.at(id);
   const bool stays = is_for_this_leader(pending.origin);
   if (outdated_)
@@ -100,11 +100,11 @@ void Group::State::route(uint64_t id) {
 
 // ---- On the leader.
 
-void Group::State::carry_out(uint64_t id, Pending& pending) {
+void Group::carry_out(uint64_t id, Pending& pending) {
   std::visit([&](const auto& what) { carry_out(id, pending, what); }, pending.what);
 }
 
-void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
+void Group::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
   if (const auto refusal = cluster::refusal_for(map_, change)) {
     // The map of a new leader may still lack committed changes, most of all after a restart.
     if (map_.index < inherited_)
@@ -119,7 +119,7 @@ void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Chang
   await(id, pending, index.value());
 }
 
-void Group::State::carry_out(uint64_t id, Pending& pending, const raft::Change& change) {
+void Group::carry_out(uint64_t id, Pending& pending, const raft::Change& change) {
   for (const auto& step : change) {
     // Member ids must come from the map, so that no id is used twice.
     const auto* add = std::get_if<raft::AddLearner>(&step);
@@ -132,14 +132,14 @@ void Group::State::carry_out(uint64_t id, Pending& pending, const raft::Change& 
 }
 
 /// Marks the request as proposed. Raft reports its outcome and handles its timeout.
-void Group::State::await(uint64_t id, Pending& pending, Index index) {
+void Group::await(uint64_t id, Pending& pending, Index index) {
   pending.stage = Stage::kProposed;
   pending.deadline = base::kNever;
   pending.index = index;
   proposed_[index] = id;
 }
 
-void Group::State::carry_out(uint64_t id, Pending& pending, const TransferLeadership& transfer) {
+void Group::carry_out(uint64_t id, Pending& pending, const TransferLeadership& transfer) {
   if (transfer.target == self_) return finish(id, Done{});
   const auto term = raft_.transfer_leadership(transfer.target, now_);
   if (!term) return refuse(id, pending, term.error());
@@ -150,7 +150,7 @@ void Group::State::carry_out(uint64_t id, Pending& pending, const TransferLeader
   next_expiry_ = std::min(next_expiry_, pending.deadline);
 }
 
-void Group::State::refuse(uint64_t id, Pending& pending, const raft::Refusal& refusal) {
+void Group::refuse(uint64_t id, Pending& pending, const raft::Refusal& refusal) {
   switch (refusal.reason) {
     case raft::RefusalReason::kNotLeader:
     case raft::RefusalReason::kTransferring:
@@ -177,7 +177,7 @@ void Group::State::refuse(uint64_t id, Pending& pending, const raft::Refusal& re
   }
 }
 
-void Group::State::handle(MemberId from, const Forward& message) {
+void Group::handle(MemberId from, const Forward& message) {
   Forwards& known = forwards_[from];
   if (known.life != message.life) known = {message.life, {}};
   // Ignore a duplicate. The first copy may have been carried out, and gets the reply.
@@ -194,7 +194,7 @@ void Group::State::handle(MemberId from, const Forward& message) {
   start(origin, message.what);
 }
 
-void Group::State::take_ended(const raft::ProposalEnd& end) {
+void Group::take_ended(const raft::ProposalEnd& end) {
   const uint64_t id = raft::number(end.id);
   const auto found = pending_.find(id);
   if (found == pending_.end()) return;
@@ -211,7 +211,7 @@ void Group::State::take_ended(const raft::ProposalEnd& end) {
 
 // ---- On the forwarding member.
 
-void Group::State::handle(MemberId, const ForwardEnd& message) {
+void Group::handle(MemberId, const ForwardEnd& message) {
   const auto found = pending_.find(message.request);
   if (message.life != life_ || found == pending_.end()) return;
   Pending& pending = found->second;
@@ -229,7 +229,7 @@ void Group::State::handle(MemberId, const ForwardEnd& message) {
   finish(message.request, message.outcome);
 }
 
-void Group::State::give_up_forwarded(MemberId target) {
+void Group::give_up_forwarded(MemberId target) {
   std::vector<uint64_t> lost;
   for (const auto& [id, pending] : pending_) {
     if (pending.stage == Stage::kForwarded && pending.target == target) lost.push_back(id);
@@ -239,7 +239,7 @@ void Group::State::give_up_forwarded(MemberId target) {
 
 // ---- Outcomes.
 
-void Group::State::finish(uint64_t id, Outcome outcome) {
+void Group::finish(uint64_t id, Outcome outcome) {
   const auto found = pending_.find(id);
   const Origin origin = found->second.origin;
   const auto proposed = proposed_.find(found->second.index);
@@ -251,7 +251,7 @@ void Group::State::finish(uint64_t id, Outcome outcome) {
   finish(origin, std::move(outcome));
 }
 
-void Group::State::finish(const Origin& origin, Outcome outcome) {
+void Group::finish(const Origin& origin, Outcome outcome) {
   if (const auto* local = std::get_if<Local>(&origin)) {
     ended_.push_back({local->id, std::move(outcome)});
   } else if (const auto* observer = std::get_if<OfObserver>(&origin)) {
@@ -266,7 +266,7 @@ void Group::State::finish(const Origin& origin, Outcome outcome) {
   }
 }
 
-void Group::State::retry_waiting() {
+void Group::retry_waiting() {
   next_retry_ = base::kNever;
   std::vector<uint64_t> waiting;
   for (const auto& [id, pending] : pending_) {
@@ -275,7 +275,7 @@ void Group::State::retry_waiting() {
   for (const uint64_t id : waiting) route(id);
 }
 
-void Group::State::expire_requests() {
+void Group::expire_requests() {
   if (now_ >= next_retry_) retry_waiting();
   if (now_ < next_expiry_) return;
   next_expiry_ = base::kNever;
@@ -298,7 +298,7 @@ void Group::State::expire_requests() {
 }
 
 /// Ends leadership transfers after a new term has begun. A transfer succeeded if its target leads.
-void Group::State::end_transfers() {
+void Group::end_transfers() {
   std::vector<uint64_t> over;
   for (const auto& [id, pending] : pending_) {
     if (pending.stage == Stage::kTransfer && term_ > pending.term && leader_) over.push_back(id);
@@ -312,13 +312,13 @@ void Group::State::end_transfers() {
 
 // ---- This process's own requests.
 
-bool Group::State::may_start_own() const {
+bool Group::may_start_own() const {
   return map_.index >= std::max<Index>(own_index_, 1) && now_ >= next_own_ && !removed_;
 }
 
 /// Requests the cluster's id, this member's name and release, and this process's session, if the
 /// map lacks them.
-void Group::State::start_own_requests() {
+void Group::start_own_requests() {
   if (!may_start_own()) return;
   const auto want = [&](Own own, cluster::Change change) {
     if (own_.insert(own).second) start(own, std::move(change));
@@ -346,7 +346,7 @@ void Group::State::start_own_requests() {
   }
 }
 
-void Group::State::finish_own(Own own, const Outcome& outcome) {
+void Group::finish_own(Own own, const Outcome& outcome) {
   own_.erase(own);
   if (const auto* done = std::get_if<Done>(&outcome)) {
     own_index_ = std::max(own_index_, done->index);

@@ -1,10 +1,9 @@
-#include "consensus/group/state.h"
-
 #include <algorithm>
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/stop_reasons.h"
+#include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
 #include "consensus/raft/jumps.h"
 
@@ -49,8 +48,8 @@ bool proves_set_back(const raft::Message& message, MemberId self, const cluster:
 
 }  // namespace
 
-Group::State::State(MemberId self, ProcessInfo process, const Options& options,
-                    const raft::Durable& durable, uint64_t seed, Instant now)
+Group::Group(MemberId self, ProcessInfo process, const Options& options,
+             const raft::Durable& durable, uint64_t seed, Instant now)
     : self_(self),
       process_(std::move(process)),
       options_(options),
@@ -68,7 +67,16 @@ Group::State::State(MemberId self, ProcessInfo process, const Options& options,
   finish_event();
 }
 
-void Group::State::advance(Instant now) {
+std::optional<std::string> Group::problem_with(const raft::Durable& durable) {
+  if (durable.snapshot == nullptr) return std::nullopt;
+  // A member that is too old for its snapshot starts as outdated.
+  if (cluster::too_old_for_map(durable.snapshot->state, {})) return std::nullopt;
+  const auto map = cluster::decode_map(durable.snapshot->state);
+  if (map) return std::nullopt;
+  return std::string("the snapshot cannot be read: ") + to_string(map.error());
+}
+
+void Group::advance(Instant now) {
   ASSERT(now >= now_);
   // This process received nothing while it was stalled, so that time must not cause timeouts.
   const Duration gap = now - now_;
@@ -87,8 +95,8 @@ void Group::State::advance(Instant now) {
 
 // ---- Events.
 
-bool Group::State::on_message(MemberId from, const cluster::Program& program,
-                              std::string_view bytes, Instant now) {
+bool Group::on_message(MemberId from, const cluster::Program& program, std::string_view bytes,
+                       Instant now) {
   advance(now);
   const auto message = decode_member_message(bytes);
   if (!message) {
@@ -119,7 +127,7 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
   return true;
 }
 
-void Group::State::handle(MemberId from, const raft::Message& message) {
+void Group::handle(MemberId from, const raft::Message& message) {
   if (std::holds_alternative<raft::AppendEntries>(message) && !has_room_for_entries()) return;
   // Each election begins with pre-votes. So a member that was set back stops before it votes.
   if (std::holds_alternative<raft::PreVote>(message) ||
@@ -129,7 +137,7 @@ void Group::State::handle(MemberId from, const raft::Message& message) {
   raft_.on_message(from, message, now_);
 }
 
-void Group::State::on_connection_lost(MemberId member, Instant now) {
+void Group::on_connection_lost(MemberId member, Instant now) {
   advance(now);
   raft_.on_connection_lost(member);
   link_states_.on_connection_lost(member);
@@ -138,15 +146,14 @@ void Group::State::on_connection_lost(MemberId member, Instant now) {
   finish_event();
 }
 
-void Group::State::on_observer_connected(ConnectionId connection, const cluster::Program& program,
-                                         Instant now) {
+void Group::on_observer_connected(ConnectionId connection, const cluster::Program& program,
+                                  Instant now) {
   advance(now);
   feed_.on_connected(connection, program, now);
   finish_event();
 }
 
-bool Group::State::on_observer_message(ConnectionId connection, std::string_view bytes,
-                                       Instant now) {
+bool Group::on_observer_message(ConnectionId connection, std::string_view bytes, Instant now) {
   advance(now);
   auto message = decode_observer_message(bytes);
   bool fine = message.has_value();
@@ -175,33 +182,33 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
   return fine;
 }
 
-void Group::State::on_observer_lost(ConnectionId connection, Instant now) {
+void Group::on_observer_lost(ConnectionId connection, Instant now) {
   advance(now);
   feed_.on_lost(connection);
   rights_.forget(connection);
   finish_event();
 }
 
-void Group::State::on_persisted(uint64_t sequence, Instant now) {
+void Group::on_persisted(uint64_t sequence, Instant now) {
   advance(now);
   raft_.on_persisted(sequence, now);
   last_persisted_ = sequence;
   finish_event();
 }
 
-void Group::State::on_probe(const ProbeResult& result, Instant now) {
+void Group::on_probe(const ProbeResult& result, Instant now) {
   advance(now);
   detector_.on_result(result, now);
   finish_event();
 }
 
-void Group::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
+void Group::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
   advance(now);
   if (failures_in_a_row > 0) detector_.on_traffic(backend, now);
   finish_event();
 }
 
-void Group::State::on_time(Instant now) {
+void Group::on_time(Instant now) {
   advance(now);
   if (now >= raft_.next_deadline()) raft_.on_time(now);
   // No other event orders probes. An order may end the previous probe at once, and a slow process
@@ -211,13 +218,13 @@ void Group::State::on_time(Instant now) {
   finish_event();
 }
 
-void Group::State::request(RequestId id, Request what, Instant now) {
+void Group::request(RequestId id, Request what, Instant now) {
   advance(now);
   start(Local{id}, std::move(what));
   finish_event();
 }
 
-void Group::State::read(raft::ReadId id, Instant now) {
+void Group::read(raft::ReadId id, Instant now) {
   advance(now);
   raft_.read(id, now);
   finish_event();
@@ -225,7 +232,7 @@ void Group::State::read(raft::ReadId id, Instant now) {
 
 // ---- After each event.
 
-void Group::State::finish_event() {
+void Group::finish_event() {
   watch_leader();
   watch_configuration();
   for (Event& event : detector_.take_news(now_)) {
@@ -249,7 +256,7 @@ void Group::State::finish_event() {
   }
 }
 
-void Group::State::watch_leader() {
+void Group::watch_leader() {
   const raft::Status status = raft_.status();
   const bool leads = status.role == raft::RoleName::kLeader;
   if (leads == leads_ && status.leader == leader_ && status.term == term_) return;
@@ -270,7 +277,7 @@ void Group::State::watch_leader() {
 }
 
 /// Derives the set of peers from the latest configuration, committed or not.
-void Group::State::watch_configuration() {
+void Group::watch_configuration() {
   const raft::Configuration& configuration = raft_.configuration();
   std::erase_if(leaving_, [&](const auto& one) {
     const bool over = now_ >= one.second.second || configuration.contains(one.first);
@@ -290,13 +297,13 @@ void Group::State::watch_configuration() {
   is_voter() ? detector_.follow(map_, now_) : detector_.rest();
 }
 
-void Group::State::send(MemberId to, const MemberMessage& message) {
+void Group::send(MemberId to, const MemberMessage& message) {
   to_members_.push_back({to, std::make_shared<const std::string>(encode(message))});
 }
 
 // ---- Output.
 
-Output Group::State::take_output() {
+Output Group::take_output() {
   Output output;
   if (fatal_) {
     output.fatal = fatal_;
@@ -346,7 +353,7 @@ Output Group::State::take_output() {
   return output;
 }
 
-Instant Group::State::next_deadline() const {
+Instant Group::next_deadline() const {
   Instant next = std::min(raft_.next_deadline(), detector_.next_deadline());
   next = std::min({next, next_retry_, next_expiry_});
   if (leads_) next = std::min(next, next_report_request_);
@@ -358,7 +365,7 @@ Instant Group::State::next_deadline() const {
   return next;
 }
 
-GroupStatus Group::State::status() const {
+GroupStatus Group::status() const {
   return {.raft = raft_.status(),
           .session = session_,
           .observers = feed_.status(),
@@ -367,88 +374,17 @@ GroupStatus Group::State::status() const {
           .removed = removed_};
 }
 
-std::vector<std::string> Group::State::version_waits_for() const {
+std::vector<std::string> Group::version_waits_for() const {
   if (!leads_ || outdated_) return {};
   return versions_.waits_for(map_, raft_.configuration(), now_);
 }
 
-void Group::State::check_invariants() const {
+void Group::check_invariants() const {
   raft_.check_invariants();
   cluster::check_invariants(map_);
   ASSERT(outdated_ || map_.index == raft_.status().applied);
   ASSERT(map_.cluster_version <= process_.program.cluster_version);
   for (const auto& [index, id] : proposed_) ASSERT(pending_.contains(id));
 }
-
-// ---- The public interface.
-
-Group::Group(MemberId self, ProcessInfo process, const Options& options,
-             const raft::Durable& durable, uint64_t seed, Instant now)
-    : state_(std::make_unique<State>(self, std::move(process), options, durable, seed, now)) {}
-Group::~Group() = default;
-
-std::optional<std::string> Group::problem_with(const raft::Durable& durable) {
-  if (durable.snapshot == nullptr) return std::nullopt;
-  // A member that is too old for its snapshot starts as outdated.
-  if (cluster::too_old_for_map(durable.snapshot->state, {})) return std::nullopt;
-  const auto map = cluster::decode_map(durable.snapshot->state);
-  if (map) return std::nullopt;
-  return std::string("the snapshot cannot be read: ") + to_string(map.error());
-}
-
-bool Group::on_message(MemberId from, const cluster::Program& program, std::string_view bytes,
-                       Instant now) {
-  return state_->on_message(from, program, bytes, now);
-}
-bool Group::was_set_back() const { return state_->was_set_back(); }
-std::string Group::stored_indexes() const { return state_->stored_indexes(); }
-void Group::restore_stored_indexes(std::string_view bytes) {
-  state_->restore_stored_indexes(bytes);
-}
-void Group::on_connection_lost(MemberId member, Instant now) {
-  state_->on_connection_lost(member, now);
-}
-void Group::on_observer_connected(ConnectionId connection, const cluster::Program& program,
-                                  Instant now) {
-  state_->on_observer_connected(connection, program, now);
-}
-void Group::restrict_observer(ConnectionId connection, const std::string& name) {
-  state_->restrict_observer(connection, name);
-}
-bool Group::on_observer_message(ConnectionId connection, std::string_view bytes, Instant now) {
-  return state_->on_observer_message(connection, bytes, now);
-}
-void Group::on_observer_lost(ConnectionId connection, Instant now) {
-  state_->on_observer_lost(connection, now);
-}
-void Group::on_persisted(uint64_t sequence, Instant now) { state_->on_persisted(sequence, now); }
-void Group::on_probe(const ProbeResult& result, Instant now) { state_->on_probe(result, now); }
-void Group::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
-  state_->on_traffic(backend, failures_in_a_row, now);
-}
-void Group::on_time(Instant now) { state_->on_time(now); }
-void Group::on_local_delay(Duration delay, Instant now) { state_->on_local_delay(delay, now); }
-void Group::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
-void Group::request(RequestId id, Request what, Instant now) {
-  state_->request(id, std::move(what), now);
-}
-void Group::read(raft::ReadId id, Instant now) { state_->read(id, now); }
-Output Group::take_output() { return state_->take_output(); }
-Instant Group::next_deadline() const { return state_->next_deadline(); }
-const cluster::ClusterMap& Group::map() const { return state_->map(); }
-std::shared_ptr<const cluster::ClusterMap> Group::published() const { return state_->published(); }
-std::shared_ptr<const Connectivity> Group::connectivity() const { return state_->connectivity(); }
-std::optional<MemberId> Group::leader() const { return state_->leader(); }
-SessionId Group::session() const { return state_->session(); }
-const raft::Configuration& Group::configuration() const { return state_->configuration(); }
-GroupStatus Group::status() const { return state_->status(); }
-void Group::check_invariants() const { state_->check_invariants(); }
-std::optional<std::string> Group::refusal_for(MemberId member,
-                                              const cluster::Program& program) const {
-  return state_->refusal_for(member, program);
-}
-const std::optional<std::string>& Group::outdated() const { return state_->outdated(); }
-std::vector<std::string> Group::version_waits_for() const { return state_->version_waits_for(); }
-Programs Group::programs() const { return state_->programs(); }
 
 }  // namespace quorate::group

@@ -9,19 +9,19 @@
 
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/mutation.h"
-#include "consensus/group/observer_core_state.h"
+#include "consensus/group/observer_core.h"
 #include "consensus/raft/jumps.h"
 
 namespace quorate::group {
 
 /// Returns the keepalive interval. Only a session without its own TTL needs the short interval.
-Duration ObserverCore::State::interval() const {
+Duration ObserverCore::interval() const {
   const bool often = process_.wants_session && process_.session_ttl_ms == 0;
   return options_.keepalive_interval * (often ? 1 : 5);
 }
 
 /// Returns the map's voters, then the initial addresses, without duplicates.
-std::vector<std::string> ObserverCore::State::known_voters() const {
+std::vector<std::string> ObserverCore::known_voters() const {
   std::vector<std::string> known;
   const auto add = [&](const std::string& address) {
     if (!address.empty() && std::ranges::find(known, address) == known.end()) {
@@ -35,7 +35,7 @@ std::vector<std::string> ObserverCore::State::known_voters() const {
   return known;
 }
 
-void ObserverCore::State::connect() {
+void ObserverCore::connect() {
   const std::vector<std::string> known = known_voters();
   if (known.empty()) {
     next_try_ = now_ + options_.reconnect_backoff_max;
@@ -53,7 +53,7 @@ void ObserverCore::State::connect() {
 }
 
 /// Resets the connection's state, schedules a reconnect, and ends the requests in flight.
-void ObserverCore::State::lose() {
+void ObserverCore::lose() {
   link_ = Link::kNone;
   output_.connect.reset();
   output_.send.clear();
@@ -80,14 +80,14 @@ void ObserverCore::State::lose() {
   for (const uint64_t number : sent) finish(number, Unknown{});
 }
 
-void ObserverCore::State::leave(const std::string& why) {
+void ObserverCore::leave(const std::string& why) {
   note(EventKind::kSubscription, "disconnecting from " + voter_ + ": " + why);
   lose();
   output_.disconnect = true;
 }
 
-void ObserverCore::State::on_connected(raft::MemberId member, const cluster::Program& program,
-                                       Instant now) {
+void ObserverCore::on_connected(raft::MemberId member, const cluster::Program& program,
+                                Instant now) {
   now_ = now;
   if (link_ != Link::kConnecting) return;
   link_ = Link::kOpen;
@@ -108,14 +108,14 @@ void ObserverCore::State::on_connected(raft::MemberId member, const cluster::Pro
   send_waiting();
 }
 
-void ObserverCore::State::on_lost(Instant now) {
+void ObserverCore::on_lost(Instant now) {
   now_ = now;
   if (link_ == Link::kNone) return;
   if (link_ == Link::kOpen) note(EventKind::kSubscription, "lost the connection to " + voter_);
   lose();
 }
 
-bool ObserverCore::State::on_message(std::string_view bytes, Instant now) {
+bool ObserverCore::on_message(std::string_view bytes, Instant now) {
   now_ = now;
   if (link_ != Link::kOpen) return true;
   auto message = decode_voter_message(bytes);
@@ -135,7 +135,7 @@ bool ObserverCore::State::on_message(std::string_view bytes, Instant now) {
 
 // ---- The map.
 
-void ObserverCore::State::handle(Piece message) {
+void ObserverCore::handle(Piece message) {
   ++messages_;
   if (message.offset == 0) snapshot_.clear();
   if (message.offset != snapshot_.size()) return leave("a piece of a snapshot is missing");
@@ -147,7 +147,7 @@ void ObserverCore::State::handle(Piece message) {
   if (link_ == Link::kOpen) confirm();
 }
 
-void ObserverCore::State::take_map(const std::string& bytes) {
+void ObserverCore::take_map(const std::string& bytes) {
   if (const auto why = cluster::too_old_for_map(bytes, process_.program))
     return become_outdated(*why);
   auto decoded = cluster::decode_map(bytes);
@@ -174,7 +174,7 @@ void ObserverCore::State::take_map(const std::string& bytes) {
   watch_map();
 }
 
-void ObserverCore::State::handle(const Changes& message) {
+void ObserverCore::handle(const Changes& message) {
   ++messages_;
   if (is_voter_set_back_) return confirm();
   const bool gap = !has_map_ || message.previous != map_.index;
@@ -191,7 +191,7 @@ void ObserverCore::State::handle(const Changes& message) {
 }
 
 /// Returns false, and leaves the map unchanged, if the entry cannot be applied.
-bool ObserverCore::State::apply(const FeedEntry& entry) {
+bool ObserverCore::apply(const FeedEntry& entry) {
   if (const auto* configuration = std::get_if<raft::Configuration>(&entry.data)) {
     cluster::apply(map_, entry.index, *configuration);
     return true;
@@ -213,12 +213,12 @@ bool ObserverCore::State::apply(const FeedEntry& entry) {
   return true;
 }
 
-void ObserverCore::State::become_outdated(const std::string& why) {
+void ObserverCore::become_outdated(const std::string& why) {
   if (std::exchange(outdated_, why) != why) note(EventKind::kUpgradeNeeded, why);
   leave("this proxy must be upgraded");
 }
 
-void ObserverCore::State::watch_map() {
+void ObserverCore::watch_map() {
   map_changed_ = true;
   voters_index_ = std::max(voters_index_, map_.index);
   const cluster::Session* own = map_.find_session(process_.nonce);
@@ -227,7 +227,7 @@ void ObserverCore::State::watch_map() {
   output_.events.push_back(event_of_session(before, session_));
 }
 
-void ObserverCore::State::handle(const Keepalive& message) {
+void ObserverCore::handle(const Keepalive& message) {
   voters_index_ = message.index;
   term_ = message.term;
   leader_ = message.leader;
@@ -237,31 +237,31 @@ void ObserverCore::State::handle(const Keepalive& message) {
   if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("the voter knows no leader");
 }
 
-void ObserverCore::State::handle(const Goodbye& message) { leave(to_string(message.reason)); }
+void ObserverCore::handle(const Goodbye& message) { leave(to_string(message.reason)); }
 
-void ObserverCore::State::handle(Advertisements message) {
+void ObserverCore::handle(Advertisements message) {
   Connectivity table;
   for (Advertisement& one : message.all) table.members[one.origin] = std::move(one.state);
   connectivity_ = std::make_shared<const Connectivity>(std::move(table));
 }
 
-void ObserverCore::State::set_health(HealthSummary health) {
+void ObserverCore::set_health(HealthSummary health) {
   if (health == health_) return;
   health_ = std::move(health);
   send_health();
 }
 
-void ObserverCore::State::send_health() {
+void ObserverCore::send_health() {
   if (link_ == Link::kOpen) send(health_);
 }
 
-void ObserverCore::State::confirm() {
+void ObserverCore::confirm() {
   send(Confirm{messages_, map_.index, session_});
   next_confirm_ = now_ + interval();
 }
 
 /// A voter without peers never lags, so its data_dir was set back.
-bool ObserverCore::State::is_ahead_of_only_voter() const {
+bool ObserverCore::is_ahead_of_only_voter() const {
   const auto is_voter = [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   };
@@ -269,7 +269,7 @@ bool ObserverCore::State::is_ahead_of_only_voter() const {
          std::ranges::count_if(map_.members, is_voter) == 1;
 }
 
-void ObserverCore::State::check_whether_behind() {
+void ObserverCore::check_whether_behind() {
   const bool hears = link_ == Link::kOpen && heard_anything_ &&
                      now_ <= led_ + interval() * options_.max_missed_keepalives;
   // A new connection proves nothing while no voter knows a leader.

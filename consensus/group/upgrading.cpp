@@ -8,8 +8,8 @@
 // then differ from the other maps at the same index. So its map stays as it is, and it gives up its
 // session, its observers and the leadership. It still votes and stores the log, so that the group
 // keeps its majority. After an upgrade, the member applies the rest of its log.
+#include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
-#include "consensus/group/state.h"
 
 namespace quorate::group {
 namespace {
@@ -27,16 +27,16 @@ std::string listed(const std::vector<std::string>& texts) {
 
 // ---- Raising the cluster version.
 
-VersionReport Group::State::make_version_report(int64_t stamp) const {
+VersionReport Group::make_version_report(int64_t stamp) const {
   return {term_, stamp, outdated_.has_value(), feed_.observer_groups()};
 }
 
-void Group::State::handle(MemberId from, const VersionReport& message) {
+void Group::handle(MemberId from, const VersionReport& message) {
   if (!answers_own_report_request(message.term, message.stamp)) return;
   versions_.on_version_report(from, message, Instant(Duration(message.stamp)));
 }
 
-void Group::State::watch_version() {
+void Group::watch_version() {
   if (!map_.cluster || map_.cluster_version >= process_.program.cluster_version) return;
   const auto due = versions_.due(map_.cluster_version, raft_.configuration(), now_);
   if (due && may_start_own() && own_.insert(Own::kClusterVersion).second) {
@@ -50,7 +50,7 @@ void Group::State::watch_version() {
                                     std::to_string(map_.cluster_version) + " because of " + waits);
 }
 
-std::optional<Refused> Group::State::refusal_of(const cluster::RaiseVersion& raise) const {
+std::optional<Refused> Group::refusal_of(const cluster::RaiseVersion& raise) const {
   const auto without =
       versions_.members_without(raise.cluster_version, map_, raft_.configuration(), now_);
   if (without.empty() || mutated(Mutation::kRaiseOnRequest)) return std::nullopt;
@@ -61,8 +61,8 @@ std::optional<Refused> Group::State::refusal_of(const cluster::RaiseVersion& rai
 
 // ---- Proxies that are too old.
 
-std::optional<std::string> Group::State::refusal_for(MemberId member,
-                                                     const cluster::Program& program) const {
+std::optional<std::string> Group::refusal_for(MemberId member,
+                                              const cluster::Program& program) const {
   if (program.cluster_version >= map_.cluster_version || mutated(Mutation::kAdmitTooOld))
     return std::nullopt;
   // An outdated voter still counts for the majority.
@@ -70,13 +70,13 @@ std::optional<std::string> Group::State::refusal_for(MemberId member,
   return cluster::too_old(program, map_.cluster_version);
 }
 
-void Group::State::become_outdated(std::string why) {
+void Group::become_outdated(std::string why) {
   if (!outdated_) note(EventKind::kUpgradeNeeded, why);
   outdated_ = std::move(why);
   map_changed_ = true;  // the caller must learn that the session is gone
 }
 
-void Group::State::hand_over() {
+void Group::hand_over() {
   const auto successor = versions_.successor(raft_.configuration(), now_);
   if (!successor || mutated(Mutation::kLeadThoughOutdated)) return;
   // A refusal means that a transfer is under way. The next ReportRequest tries again.
@@ -85,7 +85,7 @@ void Group::State::hand_over() {
 
 /// An outdated member cannot take a snapshot, so only the leader's snapshot can shorten its log.
 /// The leader sends one when it has dropped the entries that this member lacks.
-bool Group::State::has_room_for_entries() const {
+bool Group::has_room_for_entries() const {
   const Index max = snapshot_index_ + kSnapshotsMissed * options_.snapshot_every;
   return !outdated_ || raft_.log().last_index() < max;
 }
