@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "consensus/base/text.h"
+#include "proxy/config/utf8.h"
 
 namespace quorate::config {
 namespace {
@@ -75,10 +76,8 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
     return Failure{"the path of a unix socket has at most " + std::to_string(kLongestPath) +
                    " bytes; this one has " + std::to_string(path.size())};
   }
-  const bool control = std::any_of(path.begin(), path.end(), [](char c) {
-    return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
-  });
-  if (control) return Failure{std::string("a path cannot contain control characters")};
+  if (std::ranges::any_of(path, is_control_character))
+    return Failure{std::string("a path cannot contain control characters")};
   return Address{"", 0, std::string(path)};
 }
 

@@ -1,8 +1,10 @@
 // The words that stand for an enumeration in the file, in messages and in metrics.
 #pragma once
 
+#include <array>
 #include <span>
 #include <string_view>
+#include <type_traits>
 
 #include "consensus/base/assert.h"
 #include "proxy/config/settings.h"
@@ -15,44 +17,134 @@ struct Choice {
   Enumeration value;
 };
 
-/// Returns the values that the file accepts, with their words, in the order that messages use.
+/// Each enumeration has a table of its own below.
 template <class Enumeration>
-std::span<const Choice<Enumeration>> choices();
+inline constexpr auto kChoices = nullptr;
 
 template <>
-std::span<const Choice<Protocol>> choices<Protocol>();
+inline constexpr auto kChoices<Protocol> = std::to_array<Choice<Protocol>>({
+    {"redis", Protocol::kRedis},
+    {"memcached", Protocol::kMemcached},
+});
+
 template <>
-std::span<const Choice<HashKind>> choices<HashKind>();
+inline constexpr auto kChoices<LogLevel> = std::to_array<Choice<LogLevel>>({
+    {"trace", LogLevel::kTrace},
+    {"debug", LogLevel::kDebug},
+    {"info", LogLevel::kInfo},
+    {"warn", LogLevel::kWarn},
+    {"error", LogLevel::kError},
+});
+
 template <>
-std::span<const Choice<Distribution>> choices<Distribution>();
+inline constexpr auto kChoices<LogFormat> = std::to_array<Choice<LogFormat>>({
+    {"logfmt", LogFormat::kLogfmt},
+    {"json", LogFormat::kJson},
+});
+
 template <>
-std::span<const Choice<LogLevel>> choices<LogLevel>();
+inline constexpr auto kChoices<OnEject> = std::to_array<Choice<OnEject>>({
+    {"keep", OnEject::kKeep},
+    {"rehash", OnEject::kRehash},
+    {"spare", OnEject::kSpare},
+});
+
 template <>
-std::span<const Choice<LogFormat>> choices<LogFormat>();
+inline constexpr auto kChoices<MemberRole> = std::to_array<Choice<MemberRole>>({
+    {"voter", MemberRole::kVoter},
+    {"learner", MemberRole::kLearner},
+    {"observer", MemberRole::kObserver},
+});
+
 template <>
-std::span<const Choice<OnEject>> choices<OnEject>();
+inline constexpr auto kChoices<Discovery> = std::to_array<Choice<Discovery>>({
+    {"none", Discovery::kNone},
+    {"sentinel", Discovery::kSentinel},
+    {"cluster", Discovery::kCluster},
+});
+
 template <>
-std::span<const Choice<MemberRole>> choices<MemberRole>();
+inline constexpr auto kChoices<Reads> = std::to_array<Choice<Reads>>({
+    {"primary", Reads::kPrimary},
+    {"replica", Reads::kReplica},
+    {"nearest", Reads::kNearest},
+    {"early", Reads::kEarly},
+});
+
 template <>
-std::span<const Choice<Consistency>> choices<Consistency>();
+inline constexpr auto kChoices<Compress> = std::to_array<Choice<Compress>>({
+    {"read", Compress::kRead},
+    {"on", Compress::kOn},
+});
+
 template <>
-std::span<const Choice<Discovery>> choices<Discovery>();
+inline constexpr auto kChoices<RolloutStage> = std::to_array<Choice<RolloutStage>>({
+    {"read", RolloutStage::kRead},
+    {"write", RolloutStage::kWrite},
+    {"strict", RolloutStage::kStrict},
+});
+
 template <>
-std::span<const Choice<Reads>> choices<Reads>();
+inline constexpr auto kChoices<Resolve> = std::to_array<Choice<Resolve>>({
+    {"one", Resolve::kOne},
+    {"all", Resolve::kAll},
+});
+
 template <>
-std::span<const Choice<Compress>> choices<Compress>();
+inline constexpr auto kChoices<Consistency> = std::to_array<Choice<Consistency>>({
+    {to_string(Consistency::kNone), Consistency::kNone},
+    {to_string(Consistency::kAsync), Consistency::kAsync},
+    {to_string(Consistency::kAll), Consistency::kAll},
+    {to_string(Consistency::kQuorum), Consistency::kQuorum},
+    {to_string(Consistency::kByzantine), Consistency::kByzantine},
+});
+
 template <>
-std::span<const Choice<RolloutStage>> choices<RolloutStage>();
+inline constexpr auto kChoices<tls::Clients> = std::to_array<Choice<tls::Clients>>({
+    {"none", tls::Clients::kNone},
+    {"optional", tls::Clients::kOptional},
+    {"required", tls::Clients::kRequired},
+});
+
 template <>
-std::span<const Choice<Resolve>> choices<Resolve>();
+inline constexpr auto kChoices<tls::UserFrom> = std::to_array<Choice<tls::UserFrom>>({
+    {"none", tls::UserFrom::kNone},
+    {"cn", tls::UserFrom::kCommonName},
+    {"san", tls::UserFrom::kAlternativeName},
+});
+
 template <>
-std::span<const Choice<tls::Clients>> choices<tls::Clients>();
+inline constexpr auto kChoices<tls::Version> = std::to_array<Choice<tls::Version>>({
+    {"1.2", tls::Version::k12},
+    {"1.3", tls::Version::k13},
+});
+
 template <>
-std::span<const Choice<tls::UserFrom>> choices<tls::UserFrom>();
-template <>
-std::span<const Choice<tls::Version>> choices<tls::Version>();
-template <>
-std::span<const Choice<tls::Verify>> choices<tls::Verify>();
+inline constexpr auto kChoices<tls::Verify> = std::to_array<Choice<tls::Verify>>({
+    {"full", tls::Verify::kFull},
+    {"ca", tls::Verify::kCa},
+    {"none", tls::Verify::kNone},
+});
+
+/// Returns the values that the file accepts, with their words, in the order that messages use.
+template <class Enumeration>
+std::span<const Choice<Enumeration>> choices() {
+  constexpr bool kIsHash = std::is_same_v<Enumeration, HashKind>;
+  if constexpr (kIsHash || std::is_same_v<Enumeration, Distribution>) {
+    // The placement code has the names of these two.
+    static const auto kNamed = [] {
+      std::array<Choice<Enumeration>, kIsHash ? ring::kHashKinds : ring::kDistributions> all{};
+      for (size_t i = 0; i < all.size(); ++i) {
+        const auto value = static_cast<Enumeration>(i);
+        all[i] = {ring::name_of(value), value};
+      }
+      return all;
+    }();
+    return kNamed;
+  } else {
+    return kChoices<Enumeration>;
+  }
+}
 
 template <class Enumeration>
 std::string_view choice_text(Enumeration value) {

@@ -16,17 +16,6 @@ namespace {
 
 constexpr std::string_view kSecret = "(secret)";
 
-template <class T>
-const T* find_named(const std::vector<T>& list, const std::string& name) {
-  const auto found =
-      std::find_if(list.begin(), list.end(), [&](const T& one) { return one.name == name; });
-  return found == list.end() ? nullptr : &*found;
-}
-
-std::string name_of(const BackendSettings& backend) {
-  return backend.secrets.contains("name") ? std::string(kSecret) : backend.name;
-}
-
 // Returns the address, followed in brackets by the values that differ from the defaults.
 std::string description(const BackendSettings& backend, Distribution distribution) {
   const bool hidden = backend.secrets.contains("address");
@@ -99,6 +88,10 @@ class Comparison {
                       std::vector<BackendSettings> PoolSettings::*member, const Line& line);
   void compare_member(const PoolSettings& before, const PoolSettings& after,
                       std::vector<RuleSettings> PoolSettings::*member, const Line& line);
+  /// Calls `on_removed(old)`, and then `on_added(fresh)` or `on_kept(old, fresh)` in the new order.
+  template <class T>
+  void compare_named(const std::vector<T>& before, const std::vector<T>& after,
+                     const std::string& path, auto on_removed, auto on_added, auto on_kept);
   void compare_profiles(const Settings& before, const Settings& after);
   void compare_pools(const Settings& before, const Settings& after);
 
@@ -168,36 +161,52 @@ void Comparison::compare_member(const Owner& before_owner, const Owner& after_ow
   if (changes_.size() == changes) add(line.path, "order changed", Reload::kLive);
 }
 
+template <class T>
+void Comparison::compare_named(const std::vector<T>& before, const std::vector<T>& after,
+                               const std::string& path, auto on_removed, auto on_added,
+                               auto on_kept) {
+  std::vector<std::string> kept_before;
+  std::vector<std::string> kept_after;
+  for (const T& old : before) {
+    if (std::ranges::find(after, old.name, &T::name) == after.end()) {
+      on_removed(old);
+    } else {
+      kept_before.push_back(old.name);
+    }
+  }
+  for (const T& fresh : after) {
+    const auto old = std::ranges::find(before, fresh.name, &T::name);
+    if (old == before.end()) {
+      on_added(fresh);
+    } else {
+      kept_after.push_back(fresh.name);
+      on_kept(*old, fresh);
+    }
+  }
+  if (kept_before != kept_after) add(path, "order changed", Reload::kLive);
+}
+
 void Comparison::compare_member(const PoolSettings& before, const PoolSettings& after,
                                 std::vector<BackendSettings> PoolSettings::*, const Line& line) {
   const std::string& path = line.path;
-  std::vector<std::string> kept_before;
-  std::vector<std::string> kept_after;
   // The ring has shards, so a server moves keys only if its shard comes or goes with it.
   const auto lacks_shard = [](const PoolSettings& pool, const BackendSettings& server) {
     return std::ranges::count(pool.backends, server.shard_name(), &BackendSettings::shard_name) ==
            0;
   };
-  for (const BackendSettings& old : before.backends) {
-    if (find_named(after.backends, old.name) == nullptr) {
-      add(path, "- " + description(old, before.distribution), Reload::kDrain,
-          lacks_shard(after, old));
-    } else {
-      kept_before.push_back(old.name);
-    }
-  }
-  for (const BackendSettings& fresh : after.backends) {
-    const BackendSettings* old = find_named(before.backends, fresh.name);
-    if (old == nullptr) {
-      add(path, "+ " + description(fresh, after.distribution), Reload::kLive,
-          lacks_shard(before, fresh));
-      continue;
-    }
-    kept_after.push_back(fresh.name);
-    const bool hidden = old->secrets.contains("name");
-    compare(*old, fresh, path + "[" + (hidden ? std::string(kSecret) : name_of(fresh)) + "].");
-  }
-  if (kept_before != kept_after) add(path, "order changed", Reload::kLive);
+  const auto on_removed = [&](const BackendSettings& old) {
+    add(path, "- " + description(old, before.distribution), Reload::kDrain,
+        lacks_shard(after, old));
+  };
+  const auto on_added = [&](const BackendSettings& fresh) {
+    add(path, "+ " + description(fresh, after.distribution), Reload::kLive,
+        lacks_shard(before, fresh));
+  };
+  const auto on_kept = [&](const BackendSettings& old, const BackendSettings& fresh) {
+    const bool hidden = old.secrets.contains("name") || fresh.secrets.contains("name");
+    compare(old, fresh, path + "[" + (hidden ? std::string(kSecret) : fresh.name) + "].");
+  };
+  compare_named(before.backends, after.backends, path, on_removed, on_added, on_kept);
 }
 
 void Comparison::compare_member(const PoolSettings& before, const PoolSettings& after,
@@ -217,30 +226,20 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
 }
 
 void Comparison::compare_profiles(const Settings& before, const Settings& after) {
-  std::vector<std::string> kept_before;
-  std::vector<std::string> kept_after;
-  for (const TlsSettings& old : before.tls) {
-    if (find_named(after.tls, old.name) == nullptr) {
-      add("tls." + old.name, "- profile", Reload::kLive);
-    } else {
-      kept_before.push_back(old.name);
+  const auto on_removed = [&](const TlsSettings& old) {
+    add("tls." + old.name, "- profile", Reload::kLive);
+  };
+  const auto on_added = [&](const TlsSettings& fresh) {
+    add("tls." + fresh.name, "+ profile" + validity(fresh), Reload::kLive);
+  };
+  const auto on_kept = [&](const TlsSettings& old, const TlsSettings& fresh) {
+    compare(old, fresh, "tls." + fresh.name + ".");
+    if (old.loaded.profile != nullptr && fresh.loaded.profile != nullptr &&
+        old.loaded.profile->fingerprint() != fresh.loaded.profile->fingerprint()) {
+      add("tls." + fresh.name, "new certificates" + validity(fresh), Reload::kLive);
     }
-  }
-  for (const TlsSettings& fresh : after.tls) {
-    const std::string path = "tls." + fresh.name;
-    const TlsSettings* old = find_named(before.tls, fresh.name);
-    if (old == nullptr) {
-      add(path, "+ profile" + validity(fresh), Reload::kLive);
-      continue;
-    }
-    kept_after.push_back(fresh.name);
-    compare(*old, fresh, path + ".");
-    if (old->loaded.profile != nullptr && fresh.loaded.profile != nullptr &&
-        old->loaded.profile->fingerprint() != fresh.loaded.profile->fingerprint()) {
-      add(path, "new certificates" + validity(fresh), Reload::kLive);
-    }
-  }
-  if (kept_before != kept_after) add("tls", "order changed", Reload::kLive);
+  };
+  compare_named(before.tls, after.tls, "tls", on_removed, on_added, on_kept);
 }
 
 void Comparison::compare_pools(const Settings& before, const Settings& after) {
@@ -255,24 +254,16 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
     return text_of(pool.protocol) + (listen.empty() ? "" : " on " + listen) + ", " +
            std::to_string(count) + (count == 1 ? " backend" : " backends");
   };
-  std::vector<std::string> kept_before;
-  std::vector<std::string> kept_after;
-  for (const PoolSettings& old : before.pools) {
-    if (find_named(after.pools, old.name) == nullptr) {
-      add("pool." + old.name, "- " + summary(old), Reload::kDrain);
-    } else {
-      kept_before.push_back(old.name);
-    }
-  }
-  for (const PoolSettings& fresh : after.pools) {
-    if (const PoolSettings* old = find_named(before.pools, fresh.name)) {
-      kept_after.push_back(fresh.name);
-      compare(*old, fresh, "pool." + fresh.name + ".");
-    } else {
-      add("pool." + fresh.name, "+ " + summary(fresh), Reload::kLive);
-    }
-  }
-  if (kept_before != kept_after) add("pool", "order changed", Reload::kLive);
+  const auto on_removed = [&](const PoolSettings& old) {
+    add("pool." + old.name, "- " + summary(old), Reload::kDrain);
+  };
+  const auto on_added = [&](const PoolSettings& fresh) {
+    add("pool." + fresh.name, "+ " + summary(fresh), Reload::kLive);
+  };
+  const auto on_kept = [&](const PoolSettings& old, const PoolSettings& fresh) {
+    compare(old, fresh, "pool." + fresh.name + ".");
+  };
+  compare_named(before.pools, after.pools, "pool", on_removed, on_added, on_kept);
 }
 
 std::vector<Change> Comparison::run(const Settings& before, const Settings& after) {

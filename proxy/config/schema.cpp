@@ -7,6 +7,7 @@
 #include "backends/wire/acl.h"
 #include "proxy/config/host_pattern.h"
 #include "proxy/config/policies.h"
+#include "proxy/config/utf8.h"
 
 namespace quorate::config {
 namespace {
@@ -22,20 +23,15 @@ constexpr Range zero_or_between(Duration least, Duration max) {
   return {nanoseconds(least), nanoseconds(max), true};
 }
 
-bool has_control_character(std::string_view text) {
-  return std::any_of(text.begin(), text.end(), [](char c) {
-    const auto byte = static_cast<unsigned char>(c);
-    return byte < 0x20 || byte == 0x7F;
-  });
+/// Refuses a text that is longer than `longest` bytes, or has a control character.
+std::optional<std::string> short_line(std::string_view text, size_t longest) {
+  if (text.size() > longest) return "must have at most " + std::to_string(longest) + " bytes";
+  if (std::ranges::any_of(text, is_control_character)) return "cannot contain control characters";
+  return std::nullopt;
 }
 
 // Names end up in metrics, logs and error replies.
-std::optional<std::string> plain_text(std::string_view text) {
-  constexpr size_t kLongest = 255;
-  if (text.size() > kLongest) return "must have at most 255 bytes";
-  if (has_control_character(text)) return "cannot contain control characters";
-  return std::nullopt;
-}
+std::optional<std::string> plain_text(std::string_view text) { return short_line(text, 255); }
 
 std::optional<std::string> backend_name(std::string_view text) {
   if (text.empty()) return "cannot be empty";
@@ -43,9 +39,7 @@ std::optional<std::string> backend_name(std::string_view text) {
 }
 
 std::optional<std::string> file_path(std::string_view text) {
-  constexpr size_t kLongest = 4095;
-  if (text.size() > kLongest) return "must have at most 4095 bytes";
-  if (has_control_character(text)) return "cannot contain control characters";
+  if (auto problem = short_line(text, 4095)) return problem;
   if (text.ends_with('/')) return "names a folder, not a file";
   return std::nullopt;
 }
@@ -59,12 +53,7 @@ std::optional<std::string> pem_path(std::string_view text) {
   return "takes the path of a file, not its content";
 }
 
-std::optional<std::string> cipher_list(std::string_view text) {
-  constexpr size_t kLongest = 4096;
-  if (text.size() > kLongest) return "must have at most 4096 bytes";
-  if (has_control_character(text)) return "cannot contain control characters";
-  return std::nullopt;
-}
+std::optional<std::string> cipher_list(std::string_view text) { return short_line(text, 4096); }
 
 std::optional<std::string> hash_tag(std::string_view text) {
   if (text.empty()) return std::nullopt;
@@ -127,8 +116,13 @@ constexpr std::string_view kPeersProved = "the connections between the members w
 constexpr std::string_view kJoinedWith = "this proxy has entered its cluster with it";
 constexpr std::string_view kRaftTimes = "Raft's timers run with it";
 
+/// Each kind of table has a list of its own below.
+template <class Owner>
+constexpr auto kKeysOf = nullptr;
+
 using S = Settings;
-constexpr std::array<Key<S>, 7> kTopKeys{{
+template <>
+constexpr auto kKeysOf<S> = std::to_array<Key<S>>({
     {"workers", &S::workers, restarted(kWorkersOwn, live({0, limits::kWorkers}))},
     {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
     {"shutdown_delay", &S::shutdown_delay, live(between(0s, 1h))},
@@ -136,14 +130,15 @@ constexpr std::array<Key<S>, 7> kTopKeys{{
     {"max_handshakes", &S::max_handshakes, live({1, 1'000'000})},
     {"handshake_timeout", &S::handshake_timeout, live(between(100ms, 1h))},
     {"allow_core_dumps", &S::allow_core_dumps, live()},
-}};
+});
 
 using L = LogSettings;
-constexpr std::array<Key<L>, 3> kLogKeys{{
+template <>
+constexpr auto kKeysOf<L> = std::to_array<Key<L>>({
     {"level", &L::level, live()},
     {"format", &L::format, live()},
     {"file", &L::file, {.validator = file_path}},
-}};
+});
 
 std::optional<std::string> certificate_name(std::string_view text) {
   constexpr size_t kLongest = 200;  // of the name in a drill's record
@@ -153,14 +148,16 @@ std::optional<std::string> certificate_name(std::string_view text) {
 }
 
 using A = AdminSettings;
-constexpr std::array<Key<A>, 4> kAdminKeys{{
+template <>
+constexpr auto kKeysOf<A> = std::to_array<Key<A>>({
     {"listen", &A::listen, live()},
     {"hosts", &A::hosts, {.validator = problem_with_host_pattern}},
     {"tls", &A::tls},
     {"operators", &A::operators, {.validator = certificate_name}},
-}};
+});
 
-constexpr std::array<Key<TlsSettings>, 10> kTlsKeys{{
+template <>
+constexpr auto kKeysOf<TlsSettings> = std::to_array<Key<TlsSettings>>({
     {"certificate", &TlsSettings::certificate, {.validator = pem_path}},
     {"key", &TlsSettings::key, {.validator = pem_path}},
     {"key_password", &TlsSettings::key_password, {.validator = credential, .secret = true}},
@@ -171,12 +168,13 @@ constexpr std::array<Key<TlsSettings>, 10> kTlsKeys{{
     {"ciphers", &TlsSettings::ciphers, {.validator = cipher_list}},
     {"server_name", &TlsSettings::server_name, {.validator = plain_text}},
     {"verify", &TlsSettings::verify},
-}};
+});
 
-constexpr std::array<Key<ListenerTable>, 2> kListenerKeys{{
+template <>
+constexpr auto kKeysOf<ListenerTable> = std::to_array<Key<ListenerTable>>({
     {"address", &ListenerTable::address, {.required = true}},
     {"tls", &ListenerTable::tls},
-}};
+});
 
 std::optional<std::string> member_name(std::string_view text) {
   if (text.empty() || is_member_name(text)) return std::nullopt;
@@ -194,7 +192,8 @@ std::optional<std::string> public_key(std::string_view text) {
 }
 
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 19> kClusterKeys{{
+template <>
+constexpr auto kKeysOf<C> = std::to_array<Key<C>>({
     {"name", &C::name, restarted(kMembersKnow, {.validator = cluster_name})},
     {"member", &C::member, restarted(kMembersKnow, {.validator = member_name})},
     {"zone", &C::zone, restarted(kMembersKnow, {.validator = plain_text})},
@@ -216,10 +215,11 @@ constexpr std::array<Key<C>, 19> kClusterKeys{{
     {"moving_slots", &C::moving_slots, live({1, 4096})},
     {"max_cluster_version", &C::max_cluster_version, restarted(kJoinedWith, live({0, 65535})),
      "max_rules"},
-}};
+});
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 76> kPoolKeys{{
+template <>
+constexpr auto kKeysOf<P> = std::to_array<Key<P>>({
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -333,21 +333,19 @@ constexpr std::array<Key<P>, 76> kPoolKeys{{
      &PoolLimits::near_cache_admit_after,
      {.range = {1, 1000}, .only = Protocol::kRedis}},
     {"rule", &P::rules, {.moves_keys = true}},
-}};
-
-std::optional<std::string> key_prefix(std::string_view text) {
-  return cluster::prefix_problem(text);
-}
+});
 
 using R = RuleSettings;
-constexpr std::array<Key<R>, 3> kRuleKeys{{
-    {"prefix", &R::prefix, {.validator = key_prefix, .required = true}},
+template <>
+constexpr auto kKeysOf<R> = std::to_array<Key<R>>({
+    {"prefix", &R::prefix, {.validator = cluster::prefix_problem, .required = true}},
     {"consistency", &R::consistency},
     {"pool", &R::pool, {.validator = plain_text}},
-}};
+});
 
 using B = BackendSettings;
-constexpr std::array<Key<B>, 11> kBackendKeys{{
+template <>
+constexpr auto kKeysOf<B> = std::to_array<Key<B>>({
     {"address", &B::address, {.reload = Reload::kDrain, .required = true}},
     {"name", &B::name, {.validator = backend_name, .moves_keys = true}},
     {"weight",
@@ -363,7 +361,7 @@ constexpr std::array<Key<B>, 11> kBackendKeys{{
     {"shard", &B::shard, {.validator = plain_text, .moves_keys = true}},
     {"replicate_from", &B::replicate_from, {.only = Protocol::kRedis}},
     {"tls", &B::tls, {.reload = Reload::kDrain, .validator = plain_text}},
-}};
+});
 
 // A key of twemproxy, Redis, memcached or HAProxy, and quorate's key for the same setting.
 struct Foreign {
@@ -426,42 +424,19 @@ bool has_key(std::string_view name) {
 
 }  // namespace
 
-template <>
-std::span<const Key<Settings>> keys_of<Settings>() {
-  return kTopKeys;
+template <class Owner>
+std::span<const Key<Owner>> keys_of() {
+  return kKeysOf<Owner>;
 }
-template <>
-std::span<const Key<LogSettings>> keys_of<LogSettings>() {
-  return kLogKeys;
-}
-template <>
-std::span<const Key<AdminSettings>> keys_of<AdminSettings>() {
-  return kAdminKeys;
-}
-template <>
-std::span<const Key<ClusterSettings>> keys_of<ClusterSettings>() {
-  return kClusterKeys;
-}
-template <>
-std::span<const Key<PoolSettings>> keys_of<PoolSettings>() {
-  return kPoolKeys;
-}
-template <>
-std::span<const Key<BackendSettings>> keys_of<BackendSettings>() {
-  return kBackendKeys;
-}
-template <>
-std::span<const Key<RuleSettings>> keys_of<RuleSettings>() {
-  return kRuleKeys;
-}
-template <>
-std::span<const Key<TlsSettings>> keys_of<TlsSettings>() {
-  return kTlsKeys;
-}
-template <>
-std::span<const Key<ListenerTable>> keys_of<ListenerTable>() {
-  return kListenerKeys;
-}
+template std::span<const Key<Settings>> keys_of();
+template std::span<const Key<LogSettings>> keys_of();
+template std::span<const Key<AdminSettings>> keys_of();
+template std::span<const Key<ClusterSettings>> keys_of();
+template std::span<const Key<PoolSettings>> keys_of();
+template std::span<const Key<BackendSettings>> keys_of();
+template std::span<const Key<RuleSettings>> keys_of();
+template std::span<const Key<TlsSettings>> keys_of();
+template std::span<const Key<ListenerTable>> keys_of();
 
 std::string_view foreign_key(std::string_view name) {
   std::string spelled(name);

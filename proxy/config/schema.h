@@ -147,25 +147,6 @@ struct Key {
 template <class Owner>
 std::span<const Key<Owner>> keys_of();
 
-template <>
-std::span<const Key<Settings>> keys_of<Settings>();
-template <>
-std::span<const Key<LogSettings>> keys_of<LogSettings>();
-template <>
-std::span<const Key<AdminSettings>> keys_of<AdminSettings>();
-template <>
-std::span<const Key<ClusterSettings>> keys_of<ClusterSettings>();
-template <>
-std::span<const Key<PoolSettings>> keys_of<PoolSettings>();
-template <>
-std::span<const Key<BackendSettings>> keys_of<BackendSettings>();
-template <>
-std::span<const Key<RuleSettings>> keys_of<RuleSettings>();
-template <>
-std::span<const Key<TlsSettings>> keys_of<TlsSettings>();
-template <>
-std::span<const Key<ListenerTable>> keys_of<ListenerTable>();
-
 template <class Owner>
 std::vector<std::string_view> names_of_keys() {
   std::vector<std::string_view> names;

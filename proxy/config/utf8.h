@@ -10,6 +10,11 @@ namespace quorate::config {
 
 inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
+/// Returns true for C0 and DEL.
+constexpr bool is_control_character(char c) {
+  return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
+}
+
 /// Returns the byte length of the first code point. Returns 0 if the text is empty or the sequence
 /// is broken, overlong, a surrogate or beyond U+10FFFF (Unicode standard, table 3-7).
 constexpr size_t code_point_length(std::string_view text) {

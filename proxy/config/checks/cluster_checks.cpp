@@ -1,11 +1,11 @@
-#include "proxy/config/checks/cluster_checks.h"
-
+// The cross-checks of [cluster]: election times, role, initial members, peer port and secrets.
 #include <algorithm>
 #include <string>
 
 #include "backends/tls/profile.h"
 #include "consensus/raft/configuration.h"
 #include "proxy/config/address.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {

@@ -1,5 +1,5 @@
-#include "proxy/config/checks/consistency_checks.h"
-
+// The cross-checks of a pool's `consistency`. The guarantees of a quorum pool depend on every
+// condition here, so all findings are errors.
 #include <algorithm>
 #include <map>
 #include <string>
@@ -7,6 +7,7 @@
 
 #include "consensus/cluster/shard.h"
 #include "proxy/config/address.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 

@@ -1,8 +1,7 @@
 // The cross-checks: they find values that are valid alone but wrong or useless together. An error
 // rejects the file; a warning does not.
 //
-// cross_checks.cpp has the checks that span several tables. pool_checks.h, consistency_checks.h and
-// cluster_checks.h each look at one table.
+// cross_checks.cpp has the checks that span several tables. table_checks.h has the others.
 #pragma once
 
 #include "proxy/config/parser/diagnostic.h"

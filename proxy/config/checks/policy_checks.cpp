@@ -1,5 +1,4 @@
-#include "proxy/config/checks/policy_checks.h"
-
+// The cross-checks of a pool's compression, encryption, leases and near cache.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 
 #include "backends/codec/value_codec.h"
 #include "consensus/cluster/changes/prefix_lists.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 

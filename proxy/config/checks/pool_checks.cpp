@@ -1,5 +1,4 @@
-#include "proxy/config/checks/pool_checks.h"
-
+// The cross-checks of one [pool.NAME]: timeouts, discovery, placement, ejection, backends, users.
 #include <algorithm>
 #include <map>
 #include <string>
@@ -7,6 +6,7 @@
 
 #include "backends/wire/acl.h"
 #include "proxy/config/address.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {

@@ -1,5 +1,4 @@
-#include "proxy/config/checks/rule_checks.h"
-
+// The cross-checks of [[pool.NAME.rule]], which may involve two pools.
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -8,6 +7,7 @@
 #include <vector>
 
 #include "backends/wire/acl.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/parser/nearest.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/tls_profiles.h"

@@ -1,5 +1,4 @@
-#include "proxy/config/checks/tls_checks.h"
-
+// The cross-checks between the profiles [tls.NAME] and the keys that name them.
 #include <algorithm>
 #include <set>
 #include <string>
@@ -8,6 +7,7 @@
 
 #include "backends/tls/profile.h"
 #include "proxy/config/address.h"
+#include "proxy/config/checks/table_checks.h"
 #include "proxy/config/checks/table_findings.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/parser/nearest.h"
