@@ -19,11 +19,9 @@
 #include "proxy/control/changes/migration_control.h"
 #include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/control/changes/policy_commands.h"
-#include "proxy/control/changes/prefix_commands.h"
 #include "proxy/control/changes/ramp_command.h"
-#include "proxy/control/changes/settings_commands.h"
-#include "proxy/control/changes/shard_commands.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/relay/shared/busy_script_list.h"
 

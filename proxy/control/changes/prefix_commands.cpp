@@ -1,5 +1,4 @@
-#include "proxy/control/changes/prefix_commands.h"
-
+// Plans `pool rule add` and `pool rule remove`, which change the prefix rules of a pool. Pure.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,6 +7,7 @@
 #include <vector>
 
 #include "proxy/config/policies.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

@@ -1,5 +1,5 @@
-#include "proxy/control/changes/settings_commands.h"
-
+// Plans the commands that set what a file says about a ring or a server: `backend set`, and
+// `pool set` with a hash, a distribution, a hash tag or points. Pure.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "proxy/config/address.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {

@@ -1,5 +1,8 @@
-#include "proxy/control/changes/shard_commands.h"
-
+// Plans `quorate backend …` for pools with shards.
+//
+// A command on one server of a shard moves no key. A command that adds or removes a whole shard, or
+// changes its weight, gives keys to other owners without their data: see
+// OperatorCommand::hides_keys. Pure. Called by operator_command.cpp.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -11,6 +14,7 @@
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
 #include "proxy/control/changes/migration_plan.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

@@ -1,5 +1,4 @@
-#include "proxy/control/incidents/delete_assessment.h"
-
+// The incident `deletes_kept`: servers have missed deletes, and have not got them yet. Pure.
 #include <fmt/format.h>
 
 #include <string>
@@ -7,6 +6,7 @@
 
 #include "backends/link/error_replies.h"
 #include "consensus/base/format.h"
+#include "proxy/control/incidents/assessments.h"
 
 namespace quorate::control {
 

@@ -1,5 +1,6 @@
-#include "proxy/control/incidents/policy_assessment.h"
-
+// The incidents of key policies: a key that this proxy lacks, stored values that cannot be
+// decoded, a rollout that waits, fills that are not kept, and a near cache that is off. Pure;
+// assess() calls it.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 #include "consensus/base/format.h"
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/incidents/assessments.h"
 #include "proxy/control/incidents/causes.h"
 #include "proxy/control/phrases.h"
 

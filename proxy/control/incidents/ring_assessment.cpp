@@ -1,5 +1,5 @@
-#include "proxy/control/incidents/ring_assessment.h"
-
+// Finds what a change of a pool's ring has left to do: a migration that does not advance, and
+// orphaned keys. Both come from the map, so every proxy reports them. Called by assess(). Pure.
 #include <fmt/format.h>
 
 #include <utility>
@@ -7,6 +7,7 @@
 #include "consensus/base/format.h"
 #include "consensus/base/problem.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/incidents/assessments.h"
 #include "proxy/control/incidents/causes.h"
 #include "proxy/control/orphans/orphan_schedule.h"
 #include "proxy/control/phrases.h"

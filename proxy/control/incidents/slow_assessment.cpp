@@ -1,5 +1,5 @@
-#include "proxy/control/incidents/slow_assessment.h"
-
+// The incidents about slow pools. They rest on the very numbers that the status shows, so it never
+// says "All is well" above a p99 of a second. Pure.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,6 +7,7 @@
 
 #include "consensus/base/error.h"
 #include "proxy/control/fleet/fleet_stats.h"
+#include "proxy/control/incidents/assessments.h"
 #include "proxy/control/incidents/situation.h"
 
 namespace quorate::control {

@@ -1,15 +1,86 @@
 #include "proxy/control/metrics/top_page.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <utility>
 #include <vector>
 
-#include "proxy/control/metrics/hot_keys.h"
+#include "consensus/cluster/changes/prefix_lists.h"
+#include "proxy/config/text_of.h"
+#include "proxy/config/utf8.h"
 
 namespace quorate::control {
 
 namespace {
+
+using NearCacheAdvice = decltype(admin::TopPoolReply::near_cache_advice)::value_type;
+
+constexpr size_t kMaxAdvisedKeys = 3;
+
+/// Returns nullptr if a rule names a pool that this proxy does not serve.
+const relay::PoolPlan* pool_with_key(const relay::ServingPlan& plan, const relay::PoolPlan& pool,
+                                     std::string_view key) {
+  const relay::PrefixPlan* rule = cluster::rule_for(pool.prefixes, key);
+  if (rule == nullptr) return &pool;
+  return rule->refuser ? nullptr : plan.pools[rule->target_pool].get();
+}
+
+bool may_add_to_near_cache(const relay::PoolPlan& pool, const std::string& key) {
+  cluster::PoolSpec spec;
+  spec.protocol = pool.protocol;
+  spec.consistency = pool.consistency;
+  const bool has_owner = pool.placement.explain(key).node.has_value();
+  return has_owner && !cluster::kNearCacheList.refusal_for(spec) && !pool.by_slot &&
+         !pool.reads_from_replicas && !pool.holds_reply_for(key) &&
+         !pool.policies.is_in_near_cache_list(key) && !cluster::prefix_problem(key) &&
+         config::printable(key) == key;
+}
+
+/// `pool` is the pool that the clients connected to. Returns nullopt if the key has not exactly one
+/// backend.
+std::optional<std::string> backend_of_hot_key(const relay::ServingPlan& plan,
+                                              const relay::PoolPlan& pool, std::string_view key) {
+  const relay::PoolPlan* holder = pool_with_key(plan, pool, key);
+  if (holder == nullptr || holder->is_quorum()) return std::nullopt;
+  const auto node = holder->placement.explain(key).node;
+  if (!node) return std::nullopt;
+  const relay::BackendPlan& backend = *plan.backends[holder->nodes[*node]];
+  return backend.is_placeholder() ? std::nullopt : std::optional(backend.label);
+}
+
+/// Returns a line for the table of each pool that has hot keys: its present entries, and the
+/// hottest new keys. A new entry is a whole key, because a shorter prefix could also cover keys
+/// such as locks.
+std::vector<NearCacheAdvice> advise_on_near_cache(const relay::ServingPlan& plan,
+                                                  const relay::PoolPlan& pool,
+                                                  const std::vector<Top::HotKey>& hot_keys) {
+  std::map<cluster::PoolId, std::vector<std::string>> lists;
+  size_t added = 0;
+  for (const Top::HotKey& hot : hot_keys) {
+    const relay::PoolPlan* holder = pool_with_key(plan, pool, hot.start);
+    if (!hot.suits_near_cache || !hot.is_whole || holder == nullptr ||
+        !may_add_to_near_cache(*holder, hot.start) ||
+        holder->policies.near_cache_prefixes.size() + added >= cluster::kMaxListedPrefixes) {
+      continue;
+    }
+    lists.try_emplace(holder->id, holder->policies.near_cache_prefixes)
+        .first->second.push_back(hot.start);
+    if (++added == kMaxAdvisedKeys) break;
+  }
+  std::vector<NearCacheAdvice> advice;
+  advice.reserve(lists.size());
+  for (const auto& [id, list] : lists) {
+    const relay::PoolPlan& holder = *plan.pools[id];
+    advice.push_back(
+        {holder.name, "near_cache_prefixes = " + config::toml_of(list),
+         fmt::format("A reply for a key that begins so may then be up to {} old; list no locks.",
+                     config::text_of(holder.limits.near_cache_max_staleness))});
+  }
+  return advice;
+}
 
 admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::string& pool,
                                    const Traffic& traffic) {
@@ -89,10 +160,8 @@ std::vector<admin::TopPoolReply> top_pools(const relay::ServingPlan& plan, const
     if (pool->has_codec()) reply.counts.values = reply_of(recent.values_of(pool->name));
     add_cache_counts(*pool, recent.cache_counts_of_pool(pool->name), recent.hit_rate_of(pool->name),
                      reply.counts);
-    if (!with_keys) continue;
-    for (const NearCacheAdvice& one : advise_on_near_cache(plan, *pool, top.hot_keys(pool->id))) {
-      reply.near_cache_advice.push_back({one.pool, one.line, one.price});
-    }
+    if (with_keys)
+      reply.near_cache_advice = advise_on_near_cache(plan, *pool, top.hot_keys(pool->id));
   }
   for (const auto* pool : traffic.all(Traffic::Kind::kPool)) {
     if (plan.pool_named(pool->first.pool) == nullptr)

@@ -1,4 +1,5 @@
-// Formats the pools of /api/v1/top. Pure.
+// Formats the pools of /api/v1/top, with advice on their hot keys. The keys are hostile bytes.
+// Pure.
 #pragma once
 
 #include <vector>

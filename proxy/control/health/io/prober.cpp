@@ -13,7 +13,6 @@
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/timer.h"
-#include "proxy/control/control_link.h"
 
 namespace quorate::control {
 
@@ -212,8 +211,7 @@ void Prober::ping(Probe& probe) {
   if (probe.target.protocol != cluster::Protocol::kRedis) {
     request = memcached::greeting(probe.link().flavor(), {}).bytes;
   }
-  queue_requests(probe.link(), chunks_, request);
-  send(probe);
+  send_request(probe, request);
 }
 
 /// Dials the IP address of the open connection: DNS may be slow, or may have changed.
@@ -296,8 +294,18 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
   send(probe);
 }
 
+void Prober::send_request(Probe& probe, std::string_view request) {
+  probe.link().requests().append(chunks_, request);
+  probe.link().push({.kind = link::PendingKind::kReceiver});
+  send(probe);
+}
+
 void Prober::send(Probe& probe) {
-  std::string bytes = unsent_bytes(probe.link());
+  std::string bytes;
+  probe.link().visit_unsent([&bytes](const char* part, size_t size) {
+    bytes.append(part, size);
+    return true;
+  });
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const ssize_t written = probe.stream->is_writing() ? 0 : probe.stream->try_write(&buffer, 1);
   if (written < 0) return;  // closed by the server: on_read() and on_end() will follow
@@ -314,15 +322,17 @@ void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
     return succeed(probe);
   }
   const uint64_t opening = link.opening();
-  const auto on_piece = [&](const link::ReplyPiece& piece) {
-    if (!piece.whole()) return AfterPiece::kInvalid;
+  link.framer.begin_bytes(link.carry.put_before(bytes), bytes + count);
+  link::ReplyPiece piece;
+  while (true) {
+    const auto result = link.next_piece(piece);
+    if (result == link::ReadResult::kMore) return link.end_bytes(chunks_);
+    if (result == link::ReadResult::kBroken || !piece.whole()) break;
     judge(probe, piece.view());
-    const bool is_open = probe.stream == &stream && link.opening() == opening;
-    return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
-  };
-  if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
-    refuse(probe, base::error_of(base::ErrorKind::kOtherProtocol, {"the pool's protocol"}));
+    // A link that judge() has closed must not be touched any more.
+    if (probe.stream != &stream || link.opening() != opening) return;
   }
+  refuse(probe, base::error_of(base::ErrorKind::kOtherProtocol, {"the pool's protocol"}));
 }
 
 void Prober::judge(Probe& probe, std::string_view reply) {
@@ -379,16 +389,14 @@ void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
     wire::append_command(request, {is_eval ? "FUNCTION" : "SCRIPT", "KILL"});
   }
   probe.busy_reply = std::move(busy_reply);
-  queue_requests(probe.link(), chunks_, request);
-  send(probe);
+  send_request(probe, request);
 }
 
 /// Requests the run_id. This request is not part of a round, so a missing reply is no failure.
 void Prober::request_run_id(Probe& probe) {
   if (probe.unanswered >= kAsksForIdentity) return;
   probe.awaits_run_id = true;
-  queue_requests(probe.link(), chunks_, "*2\r\n$4\r\niNFO\r\n$6\r\nserver\r\n");
-  send(probe);
+  send_request(probe, "*2\r\n$4\r\niNFO\r\n$6\r\nserver\r\n");
 }
 
 void Prober::on_identity(Probe& probe, std::string run_id) {

@@ -92,6 +92,7 @@ class Prober : public io::Stream::Listener {
   void tcp_check_during_dial(Probe& probe);
   static void schedule_expiry(Probe& probe, base::Duration wait);
   void ping(Probe& probe);
+  void send_request(Probe& probe, std::string_view request);
   void send(Probe& probe);
   void judge(Probe& probe, std::string_view reply);
   void ask_if_killable(Probe& probe, std::string busy_reply);

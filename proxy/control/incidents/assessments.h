@@ -1,0 +1,29 @@
+// The parts of assess() that each find the incidents of one subject. Pure.
+#pragma once
+
+#include <vector>
+#include "proxy/control/incidents/situation.h"
+#include <optional>
+
+namespace quorate::control {
+
+// policy_assessment.cpp
+/// Appends the pool's findings.
+void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
+                     std::vector<Finding>& findings);
+
+// delete_assessment.cpp
+std::optional<Finding> assess_kept_deletes(const Situation& situation, const relay::PoolPlan& pool);
+
+// ring_assessment.cpp
+std::optional<Finding> assess_migration(const Situation& situation, const cluster::Pool& pool);
+std::optional<Finding> assess_orphans(const Situation& situation, const cluster::Pool& pool);
+
+// slow_assessment.cpp
+/// Appends a finding for each slow pool of this proxy. REQUIRES: `findings` has those of the pools.
+void assess_slow_pools(const Situation& situation, std::vector<Finding>& findings);
+/// Appends a finding for a slow proxy that no link state tells of: its stats may be older, and a
+/// cluster below version 3 has no link states. REQUIRES: `findings` has all others.
+void assess_slow_proxy(const Situation& situation, std::vector<Finding>& findings);
+
+}  // namespace quorate::control
