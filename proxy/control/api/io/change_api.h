@@ -25,23 +25,24 @@
 
 namespace quorate::control {
 
-class ChangeApi final : public Component {
+/// The references must outlive the ChangeApi.
+struct ChangeApiDependencies {
+  uv_loop_t* loop_;
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const relay::ProcessFacts& facts_;
+  const Topology& topology_;
+  const Resolver& resolver_;
+  const ReplicaAdmission& admission_;
+  BusyScriptTracker& busy_scripts_;
+  /// Returns why the process takes no command now, or nullopt.
+  const std::function<std::optional<std::string>()> refusal_;
+};
+
+class ChangeApi final : public Component, ChangeApiDependencies {
  public:
-  /// `refusal` returns why the process takes no command now, or "". The references must outlive
-  /// this object.
-  ChangeApi(uv_loop_t* loop, const Phase& phase, const config::Settings& settings,
-            const relay::ProcessFacts& facts, const Topology& topology, const Resolver& resolver,
-            const ReplicaAdmission& admission, BusyScriptTracker& busy_scripts,
-            std::function<std::optional<std::string>()> refusal)
-      : loop_(loop),
-        phase_(phase),
-        settings_(settings),
-        facts_(facts),
-        topology_(topology),
-        resolver_(resolver),
-        admission_(admission),
-        busy_scripts_(busy_scripts),
-        refusal_(std::move(refusal)) {}
+  explicit ChangeApi(const ChangeApiDependencies& dependencies)
+      : ChangeApiDependencies(dependencies) {}
 
   void set_membership(member::Membership& membership) override;
   /// REQUIRES: no worker has the plan yet.
@@ -61,15 +62,6 @@ class ChangeApi final : public Component {
   void found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer);
   std::optional<std::string> refusal_for_removal(const OperatorCommand& command) const;
 
-  uv_loop_t* loop_;
-  const Phase& phase_;
-  const config::Settings& settings_;
-  const relay::ProcessFacts& facts_;
-  const Topology& topology_;
-  const Resolver& resolver_;
-  const ReplicaAdmission& admission_;
-  BusyScriptTracker& busy_scripts_;
-  const std::function<std::optional<std::string>()> refusal_;
   member::Membership* membership_ = nullptr;
   std::optional<OperatorSteps> steps_;  ///< set with the membership
   std::optional<PoolRelease> release_;  ///< likewise

@@ -35,20 +35,12 @@ std::string_view why(const relay::LinkEvent& event) {
 
 }  // namespace
 
-HealthChecker::HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                             const config::Settings& settings, const Topology& topology,
-                             const Workers& workers, Discoverer& discoverer,
-                             const group::LocalHealth& local_health, Upcalls upcalls)
-    : loop_(loop),
-      phase_(phase),
-      settings_(settings),
-      topology_(topology),
-      workers_(workers),
-      discoverer_(discoverer),
-      local_health_(local_health),
+HealthChecker::HealthChecker(const HealthCheckerDependencies& dependencies, io::ReadBuffer& buffer,
+                             Upcalls upcalls)
+    : HealthCheckerDependencies(dependencies),
       upcalls_(std::move(upcalls)),
       prober_(
-          loop, buffer, member::random_number(),
+          loop_, buffer, member::random_number(),
           [this](const ProbeResult& result) { on_probe(result); },
           [this](cluster::BackendId id, relay::BackendNews news) { notify_workers(id, news); }) {}
 

@@ -28,7 +28,18 @@
 
 namespace quorate::control {
 
-class HealthChecker final : public Component {
+/// The references must outlive the HealthChecker.
+struct HealthCheckerDependencies {
+  uv_loop_t* loop_;
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const Workers& workers_;
+  Discoverer& discoverer_;
+  const group::LocalHealth& local_health_;
+};
+
+class HealthChecker final : public Component, HealthCheckerDependencies {
  public:
   /// Tell the incident list what the checks and the workers see.
   struct Upcalls {
@@ -37,10 +48,8 @@ class HealthChecker final : public Component {
     std::function<void(cluster::BackendId, std::string_view refusal)> on_no_connection;
   };
 
-  /// All arguments must outlive this object.
-  HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                const config::Settings& settings, const Topology& topology, const Workers& workers,
-                Discoverer& discoverer, const group::LocalHealth& local_health, Upcalls upcalls);
+  HealthChecker(const HealthCheckerDependencies& dependencies, io::ReadBuffer& buffer,
+                Upcalls upcalls);
 
   void set_membership(member::Membership& membership) override;
   /// Probes the backends of the current plan from now on.
@@ -72,13 +81,6 @@ class HealthChecker final : public Component {
   void eject(cluster::BackendId id);
   void readmit(cluster::BackendId id);
 
-  const uv_loop_t* loop_;
-  const Phase& phase_;
-  const config::Settings& settings_;
-  const Topology& topology_;
-  const Workers& workers_;
-  Discoverer& discoverer_;
-  const group::LocalHealth& local_health_;
   const Upcalls upcalls_;
   member::Membership* membership_ = nullptr;
   bool is_alone_ = false;  ///< true if the membership has no cluster

@@ -25,18 +25,6 @@ void log_loss(const CopyAlarms::Loss& loss) {
 
 }  // namespace
 
-QuorumController::QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                                   const config::Settings& settings, const Topology& topology,
-                                   const Health& health, WorkerQueries& queries)
-    : phase_(phase),
-      settings_(settings),
-      topology_(topology),
-      health_(health),
-      queries_(queries),
-      admission_(loop, buffer, topology) {}
-
-void QuorumController::set_membership(member::Membership& membership) { membership_ = &membership; }
-
 void QuorumController::on_tick(const Tick& tick) {
   slot_requests_.propose_due(tick.membership, tick.now);
   if (!tick.is_serving) return;

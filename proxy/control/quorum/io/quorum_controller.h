@@ -23,14 +23,22 @@
 
 namespace quorate::control {
 
-class QuorumController final : public Component {
- public:
-  /// All arguments must outlive this object.
-  QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                   const config::Settings& settings, const Topology& topology, const Health& health,
-                   WorkerQueries& queries);
+/// The references must outlive the QuorumController.
+struct QuorumControllerDependencies {
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const Health& health_;
+  WorkerQueries& queries_;
+};
 
-  void set_membership(member::Membership& membership) override;
+class QuorumController final : public Component, QuorumControllerDependencies {
+ public:
+  QuorumController(const QuorumControllerDependencies& dependencies, uv_loop_t* loop,
+                   io::ReadBuffer& buffer)
+      : QuorumControllerDependencies(dependencies), admission_(loop, buffer, topology_) {}
+
+  void set_membership(member::Membership& membership) override { membership_ = &membership; }
   void on_tick(const Tick& tick) override;
   void close() override { admission_.close(); }
 
@@ -44,11 +52,6 @@ class QuorumController final : public Component {
   void note_evidence(const std::vector<relay::WorkerReport>& reports,
                      const cluster::ClusterMap& map);
 
-  const Phase& phase_;
-  const config::Settings& settings_;
-  const Topology& topology_;
-  const Health& health_;
-  WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
   AdmissionDriver admission_;
   SlotMover mover_;

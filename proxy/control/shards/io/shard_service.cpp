@@ -4,20 +4,11 @@
 
 namespace quorate::control {
 
-ShardService::ShardService(uv_loop_t* loop, io::ReadBuffer& buffer,
-                           const config::Settings& settings, const Topology& topology,
-                           relay::ProcessFacts& facts, const ReplicaAdmission& admission,
-                           const BackendTracker& backends, std::function<bool()> has_caught_up)
-    : loop_(loop),
-      buffer_(buffer),
-      settings_(settings),
-      topology_(topology),
-      admission_(admission),
-      backends_(backends),
-      has_caught_up_(std::move(has_caught_up)),
-      watch_(loop, buffer, settings, topology, facts,
+ShardService::ShardService(const ShardServiceDependencies& dependencies, relay::ProcessFacts& facts)
+    : ShardServiceDependencies(dependencies),
+      watch_(loop_, buffer_, settings_, topology_, facts,
              [this](cluster::BackendSerial server) { return report_of(server); }),
-      memcached_(loop, buffer, topology) {}
+      memcached_(loop_, buffer_, topology_) {}
 
 void ShardService::set_membership(member::Membership& membership) {
   redis_.emplace(loop_, buffer_, settings_, membership);

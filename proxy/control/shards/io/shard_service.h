@@ -17,13 +17,20 @@
 
 namespace quorate::control {
 
-class ShardService final : public Component {
+/// The references must outlive the ShardService.
+struct ShardServiceDependencies {
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const ReplicaAdmission& admission_;
+  const BackendTracker& backends_;
+  const std::function<bool()> has_caught_up_;  ///< see ShardWatch::on_tick()
+};
+
+class ShardService final : public Component, ShardServiceDependencies {
  public:
-  /// All arguments must outlive this object. For `has_caught_up`, see ShardWatch::on_tick().
-  ShardService(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
-               const Topology& topology, relay::ProcessFacts& facts,
-               const ReplicaAdmission& admission, const BackendTracker& backends,
-               std::function<bool()> has_caught_up);
+  ShardService(const ShardServiceDependencies& dependencies, relay::ProcessFacts& facts);
 
   void set_membership(member::Membership& membership) override;
   /// Makes the failover take a step soon. Called for each map of the membership.
@@ -37,13 +44,6 @@ class ShardService final : public Component {
  private:
   failover::ServerReport report_of(cluster::BackendSerial server) const;
 
-  uv_loop_t* loop_;
-  io::ReadBuffer& buffer_;
-  const config::Settings& settings_;
-  const Topology& topology_;
-  const ReplicaAdmission& admission_;
-  const BackendTracker& backends_;
-  const std::function<bool()> has_caught_up_;
   ShardWatch watch_;
   std::optional<FailoverDriver> redis_;    ///< set with the membership
   std::optional<ForgeryWatch> forgeries_;  ///< likewise
