@@ -53,6 +53,11 @@ bool Settings::has_keys() const {
          std::ranges::any_of(tls, [](const TlsSettings& one) { return !one.certificate.empty(); });
 }
 
+const PoolSettings* Settings::find_pool(std::string_view name) const {
+  const auto found = std::ranges::find(pools, name, &PoolSettings::name);
+  return found != pools.end() ? &*found : nullptr;
+}
+
 std::vector<codec::Key> PoolSettings::available_keys() const {
   std::vector<codec::Key> keys;
   for (const auto* list : {&encrypt_keys, &leaving_keys}) {

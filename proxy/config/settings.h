@@ -319,6 +319,8 @@ struct Settings {
 
   /// Returns true if there is an encryption key, a MAC key or the private key of a certificate.
   bool has_keys() const;
+  /// Returns nullptr if the file has no such pool.
+  const PoolSettings* find_pool(std::string_view name) const;
 };
 
 /// What a file must have.

@@ -85,8 +85,8 @@ void check_encryption_under_rules(const Settings& settings, const PoolSettings& 
                                   const TableFindings& table) {
   for (size_t i = 0; i < pool.rules.size(); ++i) {
     const RuleSettings& rule = pool.rules[i];
-    const auto target = std::ranges::find(settings.pools, rule.pool, &PoolSettings::name);
-    if (target == settings.pools.end() ||
+    const PoolSettings* target = settings.find_pool(rule.pool);
+    if (target == nullptr ||
         !newly_plain_keys(pool.policies(), target->policies(), pool.prefix_rules(), rule.prefix)) {
       continue;
     }
@@ -136,7 +136,7 @@ void check_list_under_rules(const cluster::PrefixList& list, const Settings& set
   const std::vector<cluster::PrefixRule> rules = pool.prefix_rules();
   for (size_t i = 0; i < pool.rules.size(); ++i) {
     const RuleSettings& rule = pool.rules[i];
-    const auto target = std::ranges::find(settings.pools, rule.pool, &PoolSettings::name);
+    const PoolSettings* target = settings.find_pool(rule.pool);
     const bool is_held = rule.pool.empty() && rule.consistency == Consistency::kAll;
     const auto loses_list = [&](const std::string& entry) {
       const std::string& key = entry.starts_with(rule.prefix) ? entry : rule.prefix;
@@ -144,8 +144,8 @@ void check_list_under_rules(const cluster::PrefixList& list, const Settings& set
           cluster::rule_for(rules, key)->prefix != rule.prefix) {
         return false;
       }
-      return target != settings.pools.end() ? !list.covers(target->policies(), key)
-                                            : is_held && !list.allows_all;
+      return target != nullptr ? !list.covers(target->policies(), key)
+                               : is_held && !list.allows_all;
     };
     if (std::ranges::none_of(list.in(policies), loses_list)) continue;
     if (is_held) {

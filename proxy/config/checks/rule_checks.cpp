@@ -82,10 +82,10 @@ bool opens_closed_pool(const Settings& settings, const PoolSettings& pool,
 
 void check_target_of_rule(const Settings& settings, const PoolSettings& pool,
                           const RuleSettings& rule, const TableFindings& table) {
-  const auto target = std::ranges::find(settings.pools, rule.pool, &PoolSettings::name);
+  const PoolSettings* target = settings.find_pool(rule.pool);
   const bool is_secret = rule.secrets.contains("pool");
   const std::string name = is_secret ? "(secret)" : toml_string(rule.pool);
-  if (target == settings.pools.end()) {
+  if (target == nullptr) {
     std::vector<std::string_view> others;
     for (const PoolSettings& other : settings.pools) {
       if (&other != &pool) others.push_back(other.name);
@@ -148,8 +148,7 @@ void check_rules(const Settings& settings, Scope scope, const PoolSettings& pool
     } else if (rule.is_set("consistency")) {
       check_consistency_of_rule(pool, pool.rules[i], rule);
     } else if (rule.is_set("pool")) {
-      if (scope == Scope::kProxy ||
-          std::ranges::count(settings.pools, pool.rules[i].pool, &PoolSettings::name) != 0) {
+      if (scope == Scope::kProxy || settings.find_pool(pool.rules[i].pool) != nullptr) {
         check_target_of_rule(settings, pool, pool.rules[i], rule);
       }
     } else {

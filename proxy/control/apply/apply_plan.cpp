@@ -206,12 +206,12 @@ class PoolSteps {
     // A longer prefix comes later in the list, and must have its rule before a shorter one.
     for (auto rule = wanted.rbegin(); rule != wanted.rend(); ++rule) {
       if (std::ranges::count(current, *rule) != 0) continue;
-      const auto holder = std::ranges::find(file_.pools, rule->pool, &config::PoolSettings::name);
+      const config::PoolSettings* holder = file_.find_pool(rule->pool);
       add({.action = "pool rule add",
            .consistency = rule->pool.empty() ? to_string(rule->consistency) : "",
            .prefix = rule->prefix,
            .to_pool = rule->pool,
-           .force = holder != file_.pools.end() && holder->discovery != config::Discovery::kNone});
+           .force = holder != nullptr && holder->discovery != config::Discovery::kNone});
     }
     for (const cluster::PrefixRule& rule : current) {
       if (std::ranges::count(wanted, rule.prefix, &cluster::PrefixRule::prefix) == 0)
@@ -422,10 +422,6 @@ bool is_in_scope(const ApplyContext& context, const std::string& pool) {
   return context.only_pool.empty() || context.only_pool == pool;
 }
 
-bool has_pool(const config::Settings& file, const std::string& name) {
-  return std::ranges::count(file.pools, name, &config::PoolSettings::name) != 0;
-}
-
 std::vector<std::string> other_members_with(const cluster::ClusterMap& map,
                                             const ApplyContext& context, const std::string& pool) {
   std::vector<std::string> members = members_with_pool(map, pool);
@@ -440,7 +436,7 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
   std::set<std::string> names;
   for (const auto& [serial, pool] : map.pools) {
     const std::string& name = pool.spec.name;
-    if (is_in_scope(context, name) && !has_pool(file, name) &&
+    if (is_in_scope(context, name) && file.find_pool(name) == nullptr &&
         (context.served.contains(name) || other_members_with(map, context, name).empty())) {
       names.insert(name);
     }
@@ -478,7 +474,7 @@ ApplyStep reload_step(const config::Settings& file, const cluster::ClusterMap& m
     return base::tells_of(line, base::ErrorKind::kStoresPlaintext);
   });
   step.removes_pool = std::ranges::any_of(
-      context.served, [&](const std::string& name) { return !has_pool(file, name); });
+      context.served, [&](const std::string& name) { return file.find_pool(name) == nullptr; });
   for (const config::PoolSettings& pool : file.pools) {
     if (std::ranges::count(context.reload_lines, rewrite_line(pool.name)) != 0) {
       step.rewrites_first.push_back(pool.name);

@@ -317,8 +317,8 @@ std::vector<Difference> drift_of(const config::Settings& settings, const cluster
   for (const auto& [serial, agreed] : map.pools) {
     if (agreed.migration) continue;
     const std::string& name = agreed.spec.name;
-    const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
-    if (pool == settings.pools.end()) {
+    const config::PoolSettings* pool = settings.find_pool(name);
+    if (pool == nullptr) {
       std::vector<std::string> members = members_with_pool(map, name);
       std::erase(members, settings.cluster.member);
       if (settings.cluster.grouped() && members.empty() && knows_all_files(map))

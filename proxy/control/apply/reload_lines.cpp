@@ -132,8 +132,8 @@ bool has_left(const config::BackendSettings& old, const cluster::BackendSpec& ba
 /// Only a cluster rolls key policies out, and it keeps no pool with discovery.
 PolicyReplacement replacement_by_reload(const config::Settings& running,
                                         const config::PoolSettings& pool) {
-  const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
-  if (old == running.pools.end() || old->protocol != pool.protocol ||
+  const config::PoolSettings* old = running.find_pool(pool.name);
+  if (old == nullptr || old->protocol != pool.protocol ||
       (running.cluster.grouped() && old->discovery == config::Discovery::kNone &&
        pool.discovery == config::Discovery::kNone)) {
     return {};
@@ -143,9 +143,8 @@ PolicyReplacement replacement_by_reload(const config::Settings& running,
 
 /// Returns true if the reload itself gives more keys of a running pool leases.
 bool adds_lease_prefix(const config::Settings& running, const config::PoolSettings& pool) {
-  const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
-  if (old == running.pools.end() ||
-      (running.cluster.grouped() && pool.discovery == config::Discovery::kNone)) {
+  const config::PoolSettings* old = running.find_pool(pool.name);
+  if (old == nullptr || (running.cluster.grouped() && pool.discovery == config::Discovery::kNone)) {
     return false;
   }
   const cluster::KeyPolicies before = old->policies();
@@ -219,9 +218,9 @@ std::vector<std::string> reload_lines(const config::Settings& running,
   config::Settings next = wanted;
   keep_leaving_entries(running, map, next);
   for (const config::PoolSettings& pool : next.pools) {
-    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    const config::PoolSettings* old = running.find_pool(pool.name);
     const cluster::Pool* agreed = map.find_pool(pool.name);
-    if (old != running.pools.end() && agreed != nullptr)
+    if (old != nullptr && agreed != nullptr)
       add_database_lines(*old, pool, compare_pool(next, pool, map, *agreed), lines);
   }
   return lines;
@@ -231,9 +230,9 @@ void keep_leaving_entries(const config::Settings& running, const cluster::Cluste
                           config::Settings& next) {
   if (!running.cluster.grouped()) return;
   for (config::PoolSettings& pool : next.pools) {
-    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    const config::PoolSettings* old = running.find_pool(pool.name);
     const cluster::Pool* agreed = map.find_pool(pool.name);
-    if (old == running.pools.end() || agreed == nullptr) continue;
+    if (old == nullptr || agreed == nullptr) continue;
     std::multimap<std::string_view, const cluster::BackendSpec*> used;  // by address
     for (const auto& [serial, backend] : map.backends) {
       if (backend.pool == agreed->serial && backend.state != cluster::BackendState::kRemoved)

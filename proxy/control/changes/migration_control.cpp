@@ -81,10 +81,9 @@ OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
 
 std::optional<std::string> max_pause_refusal(const config::Settings& settings,
                                              const std::string& pool, uint32_t max_pause_ms) {
-  const auto own = std::ranges::find(settings.pools, pool, &config::PoolSettings::name);
-  const base::Duration busy_timeout = own != settings.pools.end()
-                                          ? own->limits.busy_timeout
-                                          : config::PoolSettings().limits.busy_timeout;
+  const config::PoolSettings* own = settings.find_pool(pool);
+  const base::Duration busy_timeout =
+      own != nullptr ? own->limits.busy_timeout : config::PoolSettings().limits.busy_timeout;
   if (2 * std::chrono::milliseconds(max_pause_ms) <= busy_timeout) return std::nullopt;
   return fmt::format(
       "--max-pause is {}, but must be at most {}: half of the busy_timeout of pool {}",

@@ -99,8 +99,8 @@ std::vector<cluster::Change> due_dns_changes(const config::PoolSettings& pool,
 
 const config::PoolSettings* pool_that_resolves(const config::Settings& settings,
                                                const std::string& name) {
-  const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
-  return pool != settings.pools.end() && pool->resolve == config::Resolve::kAll ? &*pool : nullptr;
+  const config::PoolSettings* pool = settings.find_pool(name);
+  return pool != nullptr && pool->resolve == config::Resolve::kAll ? pool : nullptr;
 }
 
 }  // namespace

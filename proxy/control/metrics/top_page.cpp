@@ -16,8 +16,6 @@ namespace quorate::control {
 
 namespace {
 
-using NearCacheAdvice = decltype(admin::TopPoolReply::near_cache_advice)::value_type;
-
 constexpr size_t kMaxAdvisedKeys = 3;
 
 /// Returns nullptr if a rule names a pool that this proxy does not serve.
@@ -54,9 +52,9 @@ std::optional<std::string> backend_of_hot_key(const relay::ServingPlan& plan,
 /// Returns a line for the table of each pool that has hot keys: its present entries, and the
 /// hottest new keys. A new entry is a whole key, because a shorter prefix could also cover keys
 /// such as locks.
-std::vector<NearCacheAdvice> advise_on_near_cache(const relay::ServingPlan& plan,
-                                                  const relay::PoolPlan& pool,
-                                                  const std::vector<Top::HotKey>& hot_keys) {
+std::vector<admin::TopPoolReply::Advice> advise_on_near_cache(
+    const relay::ServingPlan& plan, const relay::PoolPlan& pool,
+    const std::vector<Top::HotKey>& hot_keys) {
   std::map<cluster::PoolId, std::vector<std::string>> lists;
   size_t added = 0;
   for (const Top::HotKey& hot : hot_keys) {
@@ -70,7 +68,7 @@ std::vector<NearCacheAdvice> advise_on_near_cache(const relay::ServingPlan& plan
         .first->second.push_back(hot.start);
     if (++added == kMaxAdvisedKeys) break;
   }
-  std::vector<NearCacheAdvice> advice;
+  std::vector<admin::TopPoolReply::Advice> advice;
   advice.reserve(lists.size());
   for (const auto& [id, list] : lists) {
     const relay::PoolPlan& holder = *plan.pools[id];

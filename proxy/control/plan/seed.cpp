@@ -66,9 +66,9 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
 std::optional<std::string> withheld_password(const config::Settings& settings,
                                              const std::string& pool_name, const std::string& name,
                                              const std::string& address) {
-  const auto pool = std::ranges::find(settings.pools, pool_name, &config::PoolSettings::name);
+  const config::PoolSettings* pool = settings.find_pool(pool_name);
   const auto parsed = config::parse_address(address);
-  if (pool == settings.pools.end() || !parsed.ok()) return std::nullopt;
+  if (pool == nullptr || !parsed.ok()) return std::nullopt;
   if (!config::login_for(*pool, parsed.value(), name).withheld) return std::nullopt;
   const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
   return "pool " + pool->name + ": " + address + " is sent no password: " +
@@ -99,16 +99,16 @@ std::optional<std::string> refusal_for_reload(const config::Settings& running,
              " needs the [cluster], which needs quorate upgrade, or a restart";
     }
     const cluster::Pool* agreed = map.find_pool(pool.name);
-    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
-    if (agreed != nullptr && old != running.pools.end() && old->hash != pool.hash) {
+    const config::PoolSettings* old = running.find_pool(pool.name);
+    if (agreed != nullptr && old != nullptr && old->hash != pool.hash) {
       if (auto why = refusal_for_hash(pool, agreed->spec)) return why;
     }
     // A running coordinator keeps its key, so only a start can bring a wrong key.
-    if (agreed != nullptr && (old == running.pools.end() || old->mac_key != pool.mac_key)) {
+    if (agreed != nullptr && (old == nullptr || old->mac_key != pool.mac_key)) {
       const auto why = refusal_for_mac_key(agreed->spec, pool.mac_key_id());
       if (why) return "pool " + pool.name + ": " + *why;
     }
-    const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
+    const bool was_so = old != nullptr && old->protocol == pool.protocol;
     if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;
     return "the cluster has a pool " + pool.name +
            " with another protocol: delete the pool from each file, reload, and run quorate pool "
@@ -120,8 +120,8 @@ std::optional<std::string> refusal_for_reload(const config::Settings& running,
 
 std::optional<std::string> wait_for_version(const config::Settings& settings, std::string_view name,
                                             const cluster::ClusterMap& map) {
-  const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
-  if (pool == settings.pools.end() || !map.cluster) return std::nullopt;
+  const config::PoolSettings* pool = settings.find_pool(name);
+  if (pool == nullptr || !map.cluster) return std::nullopt;
   const cluster::ClusterVersion needed =
       cluster::version_needed_by(seed_of(*pool, settings.cluster));
   if (needed <= map.cluster_version) return std::nullopt;

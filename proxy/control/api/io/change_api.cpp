@@ -142,8 +142,7 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
 
 /// The first half of `pool adopt` after all members have lost their data.
 void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer) {
-  if (!request.pool.empty() &&
-      std::ranges::count(settings_.pools, request.pool, &config::PoolSettings::name) == 0) {
+  if (!request.pool.empty() && settings_.find_pool(request.pool) == nullptr) {
     return answer(409, invalid_json("there is no pool \"" + request.pool + "\""));
   }
   OperatorCommand command{
@@ -192,7 +191,7 @@ base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::stri
 std::optional<std::string> ChangeApi::refusal_for_removal(const OperatorCommand& command) const {
   const std::string& name = command.removed_pool;
   if (name.empty()) return std::nullopt;
-  if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
+  if (settings_.find_pool(name) != nullptr) {
     return "this proxy still serves pool " + name +
            ": delete the pool from the file of each proxy, and run quorate reload first";
   }

@@ -150,9 +150,8 @@ void ServerCheck::check(const config::Settings& settings, member::Membership& me
     const cluster::BackendSpec& spec = backend.spec;
     const auto known = before.backends.find(serial);
     if (known != before.backends.end() && known->second.spec.address == spec.address) continue;
-    const auto pool = std::ranges::find(settings.pools, map->pools.at(backend.pool).spec.name,
-                                        &config::PoolSettings::name);
-    if (pool == settings.pools.end()) continue;
+    const config::PoolSettings* pool = settings.find_pool(map->pools.at(backend.pool).spec.name);
+    if (pool == nullptr) continue;
     if (!settings_of_server(*pool, spec).password.empty()) {
       ask_members_for_login(membership, *map, {pool->name, spec.name, spec.address}, results);
     }

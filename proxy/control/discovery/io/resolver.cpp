@@ -112,8 +112,8 @@ void Resolver::abandon(Asking& asking) {
 std::optional<cluster::Change> Resolver::next_change_of_file() {
   const cluster::ClusterMap& map = topology_.map();
   for (auto it = applied_.begin(); it != applied_.end(); ++it) {
-    const auto pool = std::ranges::find(settings_.pools, it->first, &config::PoolSettings::name);
-    const bool stays = pool != settings_.pools.end() && pool->protocol == it->second.protocol;
+    const config::PoolSettings* pool = settings_.find_pool(it->first);
+    const bool stays = pool != nullptr && pool->protocol == it->second.protocol;
     if (stays && pool->resolve == config::Resolve::kAll) continue;
     const cluster::Pool* agreed = map.find_pool(it->first);
     const bool is_gone = agreed == nullptr || agreed->spec.protocol != it->second.protocol;

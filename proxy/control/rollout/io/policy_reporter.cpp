@@ -13,9 +13,8 @@ void PolicyReporter::on_plan() {
   keys_.clear();
   size_t asked_bytes = 0;
   for (const auto& [serial, pool] : topology_.map().pools) {
-    const auto own =
-        std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
-    if (own == settings_.pools.end() || own->protocol != pool.spec.protocol) continue;
+    const config::PoolSettings* own = settings_.find_pool(pool.spec.name);
+    if (own == nullptr || own->protocol != pool.spec.protocol) continue;
     keys_.push_back({serial, config::ids_of_entries(own->encrypt_keys)});
     // A prefix that the map does not learn still has its MinimumStages.
     for (const cluster::ListedPrefix& listed : own->policies().prefixes) {

@@ -95,7 +95,7 @@ void RolloutDriver::start(const FenceTask& task) {
   const cluster::PoolSpec& spec = topology_.map().pools.at(task.pool).spec;
   const relay::ServingPlan& plan = topology_.plan();
   const auto served = plan.pools[plan.pool_named(spec.name)->id];
-  const auto own = std::ranges::find(settings_.pools, spec.name, &config::PoolSettings::name);
+  const config::PoolSettings* own = settings_.find_pool(spec.name);
   std::vector<ServerToFence> servers;
   for (const FenceTask::Server& server : task.servers) {
     const auto id = topology_.backend_of(server.serial);

@@ -50,11 +50,9 @@ void ForgeryWatch::add_to(failover::ServerReport& report, cluster::BackendSerial
 }
 
 redis::CommandNames ForgeryWatch::names_for(const cluster::Backend& backend) const {
-  const auto own =
-      std::ranges::find(settings_.pools, topology_.map().pools.at(backend.pool).spec.name,
-                        &config::PoolSettings::name);
-  return own != settings_.pools.end() ? redis::CommandNames{own->rename_commands}
-                                      : redis::CommandNames();
+  const config::PoolSettings* own =
+      settings_.find_pool(topology_.map().pools.at(backend.pool).spec.name);
+  return own != nullptr ? redis::CommandNames{own->rename_commands} : redis::CommandNames();
 }
 
 void ForgeryWatch::step() {

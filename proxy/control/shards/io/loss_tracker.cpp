@@ -157,9 +157,9 @@ LossTracker::Findings LossTracker::count(const cluster::Pool& pool, const cluste
   if (seen == nullptr || !id || reading_.valid()) return std::nullopt;
   const auto file =
       std::filesystem::path(settings_.cluster.data_dir) / kLostFolder / lost_file_name(pool, loss);
-  const auto own = std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
+  const config::PoolSettings* own = settings_.find_pool(pool.spec.name);
   redis::CommandNames names;
-  if (own != settings_.pools.end()) names.lines = own->rename_commands;
+  if (own != nullptr) names.lines = own->rename_commands;
   std::packaged_task<ReadBack(std::stop_token)> task(
       [server = *topology_.find_backend(*id), names, loss, file](const std::stop_token& stop) {
         return read_back(server, names, loss, file, stop);

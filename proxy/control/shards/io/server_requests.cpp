@@ -162,13 +162,12 @@ bool ServerRequests::find_server(Server& server, const failover::ServerRequest& 
   const auto pool = map.pools.find(request.pool);
   if (pool != map.pools.end()) server.pool = pool->second.spec.name;
   server.address = request.address;
-  const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
-  relay::BackendPlan plan =
-      server_plan(own != settings_.pools.end() ? &*own : nullptr, request.address);
+  const config::PoolSettings* own = settings_.find_pool(server.pool);
+  relay::BackendPlan plan = server_plan(own, request.address);
   if (plan.tls != server.plan.tls) async_client_.end(server.connection);
   server.plan = std::move(plan);
-  if (own != settings_.pools.end()) server.names.lines = own->rename_commands;
-  return own != settings_.pools.end() || (pool != map.pools.end() && pool->second.is_plain_text);
+  if (own != nullptr) server.names.lines = own->rename_commands;
+  return own != nullptr || (pool != map.pools.end() && pool->second.is_plain_text);
 }
 
 void ServerRequests::poll(Server& server, const failover::Poll& poll) {
