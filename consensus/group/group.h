@@ -18,7 +18,6 @@
 // upgrading.cpp (releases).
 #pragma once
 
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>

@@ -7,7 +7,6 @@
 
 #include <map>
 #include <memory>
-#include <utility>
 
 #include "consensus/group/connectivity.h"
 #include "consensus/group/messages.h"

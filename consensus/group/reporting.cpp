@@ -3,10 +3,8 @@
 //
 //   leader: ReportRequest(stamp of its clock) ──► voter: HealthReport(that stamp, its age, results)
 //   voter, when a result changes or a session is new: HealthReport at once, with the last stamp
-#include <algorithm>
 
 #include "consensus/group/group.h"
-#include "consensus/group/mutation.h"
 
 namespace quorate::group {
 namespace {

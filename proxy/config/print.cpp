@@ -1,6 +1,5 @@
 #include "proxy/config/print.h"
 
-#include <type_traits>
 #include <variant>
 
 #include "proxy/config/policies.h"

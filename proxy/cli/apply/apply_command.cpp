@@ -18,7 +18,7 @@
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/apply/policy_steps.h"
-#include "proxy/control/changes/policy_commands.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

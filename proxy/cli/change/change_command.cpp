@@ -27,8 +27,7 @@
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/changes/policy_commands.h"
-#include "proxy/control/changes/ramp_command.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -363,7 +362,7 @@ int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
   return await_job({.poll = poll}, err);
 }
 
-/// Returns the exit code. Sends the steps of control/changes/ramp_command.h, evenly spread over
+/// Returns the exit code. Sends the steps of control/changes/ramp_command.cpp, evenly spread over
 /// `time`.
 int add_in_steps(const ChangeOptions& options, base::Duration time, OperatorRequest body,
                  std::ostream& out, std::ostream& err) {

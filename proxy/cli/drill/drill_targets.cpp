@@ -10,7 +10,7 @@
 
 #include "proxy/config/parser/nearest.h"
 #include "proxy/control/faults/active_faults.h"
-#include "proxy/control/faults/share_refusal.h"
+#include "proxy/control/faults/fault.h"
 
 namespace quorate::cli {
 

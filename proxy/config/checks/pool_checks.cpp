@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <map>
 #include <string>
-#include <vector>
 
 #include "backends/wire/acl.h"
 #include "proxy/config/address.h"

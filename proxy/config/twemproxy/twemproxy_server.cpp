@@ -1,6 +1,5 @@
 #include "proxy/config/twemproxy/twemproxy_server.h"
 
-#include <algorithm>
 #include <limits>
 #include <utility>
 

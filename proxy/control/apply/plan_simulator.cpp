@@ -6,7 +6,7 @@
 
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/control/apply/policy_steps.h"
-#include "proxy/control/changes/policy_commands.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

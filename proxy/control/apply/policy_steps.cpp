@@ -10,7 +10,7 @@
 #include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/config/policies.h"
-#include "proxy/control/changes/policy_commands.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

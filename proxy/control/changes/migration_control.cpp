@@ -1,11 +1,11 @@
-#include "proxy/control/changes/migration_control.h"
-
+// Plans the commands that change a running migration: "pool migration cancel", and "pool migration
+// set" with "max_pause_ms". Called by plan_operator_command(). Pure.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 
 #include "consensus/base/format.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/phrases.h"
 

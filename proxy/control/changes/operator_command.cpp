@@ -16,12 +16,9 @@
 #include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
-#include "proxy/control/changes/migration_control.h"
 #include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/planners.h"
-#include "proxy/control/changes/policy_commands.h"
-#include "proxy/control/changes/ramp_command.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/relay/shared/busy_script_list.h"
 

@@ -1,9 +1,12 @@
-// The planners of commands about shards, settings and rules. Called by plan_operator_command().
+// The planners of the commands that have a file of their own. Called by plan_operator_command().
 // Pure.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
+
+#include "proxy/config/settings.h"
 #include "proxy/control/changes/operator_plan.h"
 
 namespace quorate::control {
@@ -30,5 +33,32 @@ OrMessage<OperatorCommand> plan_rule_addition(const OperatorRequest& request,
                                               const cluster::ClusterMap& map);
 OrMessage<OperatorCommand> plan_rule_removal(const OperatorRequest& request,
                                              const cluster::ClusterMap& map);
+
+// migration_control.cpp
+OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
+                                                 const cluster::ClusterMap& map);
+OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
+                                          const cluster::ClusterMap& map);
+
+/// Returns why a migration of the pool must not pause that long, or nullopt. Commands that wait for
+/// busy_timeout fail. That setting is in the file, so only this proxy's value is checked.
+std::optional<std::string> max_pause_refusal(const config::Settings& settings,
+                                             const std::string& pool, uint32_t max_pause_ms);
+
+// policy_commands.cpp
+inline constexpr const char* kRolloutAction = "pool rollout";
+
+/// The request has the stage and the key ids in `texts`: "compress" or "encrypt", and "keys". A
+/// request that changes nothing has no step, unless it forces the running rollout to its end.
+OrMessage<OperatorCommand> plan_rollout(const OperatorRequest& request,
+                                        const cluster::ClusterMap& map);
+
+// ramp_command.cpp
+inline constexpr uint32_t kRampSteps = 10;
+
+/// The request is that of "backend add", with a "step" from 1 to kRampSteps. A step may be
+/// repeated. Step 0 is the plan of all steps, and changes nothing.
+OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
+                                          const cluster::ClusterMap& map);
 
 }  // namespace quorate::control

@@ -1,5 +1,5 @@
-#include "proxy/control/changes/policy_commands.h"
-
+// Plans `quorate pool rollout`, which changes the key policies of a pool by one stage. The map
+// decides which changes are safe. Pure. Called by plan_operator_command().
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,6 +13,7 @@
 #include "consensus/cluster/changes/prefix_lists.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

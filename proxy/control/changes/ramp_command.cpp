@@ -1,5 +1,8 @@
-#include "proxy/control/changes/ramp_command.h"
-
+// "backend ramp": one of the steps in which `quorate backend add --over` brings a backend in. Pure.
+//
+// A weight is a whole number, so the first step makes the pool's weights finer: ten times each
+// weight, at a tenth of the points for each unit, is the same ring. The new backend then grows by
+// tenths. The last step makes the weights coarse again. Keys move only to the new backend.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +12,7 @@
 #include "proxy/config/address.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
+#include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
 

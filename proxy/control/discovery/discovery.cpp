@@ -6,7 +6,7 @@
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
-#include "consensus/ring/placement.h"
+#include "consensus/ring/hash.h"
 
 namespace quorate::control {
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/cluster_map.h"
 
 namespace quorate::control {
 
@@ -60,5 +61,10 @@ const Fault* worse_of(const Fault* first, const Fault& second);
 std::string encode(const Fault& fault);
 /// Returns nullopt if `text` is not a valid fault. The text may come from any member.
 std::optional<Fault> decode_fault(std::string_view text);
+
+/// Returns why the fault's share of the clients has no meaning, or nullopt. `pool` is a
+/// pool that has one of the fault's backends.
+std::optional<std::string> refusal_for_share(const Fault& fault, const std::string& pool,
+                                             cluster::Consistency consistency);
 
 }  // namespace quorate::control

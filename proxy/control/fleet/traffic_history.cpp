@@ -1,7 +1,6 @@
 #include "proxy/control/fleet/traffic_history.h"
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"

@@ -6,7 +6,6 @@
 #include <functional>
 #include <set>
 #include <string_view>
-#include <utility>
 
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"

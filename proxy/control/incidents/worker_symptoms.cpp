@@ -8,7 +8,6 @@
 #include "consensus/base/format.h"
 #include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/phrases.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 

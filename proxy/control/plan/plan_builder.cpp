@@ -68,6 +68,16 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   return backend;
 }
 
+/// Returns a backend that no connection reaches, so its commands fail at once.
+relay::BackendPlan placeholder(cluster::PoolId pool, std::string label) {
+  relay::BackendPlan nobody;
+  nobody.pool = pool;
+  nobody.label = std::move(label);
+  nobody.host = "invalid.";
+  nobody.state = cluster::BackendState::kEjected;
+  return nobody;
+}
+
 /// Returns the run_id under which a shard knows the backend, or else the last one that was seen.
 const std::string& run_id_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   const cluster::Shard* shard = cluster::shard_of(map, backend);
@@ -269,12 +279,7 @@ void PlanBuilder::place_homes(relay::PoolPlan& pool, const cluster::PoolView& vi
 
 void PlanBuilder::add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan& pool,
                                        const config::PoolSettings& from) {
-  relay::BackendPlan nobody;
-  nobody.pool = pool.id;
-  nobody.label = "of pool " + from.name;
-  nobody.host = "invalid.";
-  nobody.state = cluster::BackendState::kEjected;
-  pool.nodes = {add(plan, std::move(nobody), "nobody")};
+  pool.nodes = {add(plan, placeholder(pool.id, "of pool " + from.name), "nobody")};
   pool.holders = {pool.nodes.front()};
   ring::RingNode node;
   node.name = "nobody";
@@ -334,12 +339,8 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
     }
   }
   if (std::ranges::find(owners, nobody) != owners.end()) {
-    relay::BackendPlan unserved;
-    unserved.pool = pool.id;
-    unserved.label = "of a slot that no node serves:";
-    unserved.host = "invalid.";
-    unserved.state = cluster::BackendState::kEjected;
-    pool.nodes.push_back(add(plan, std::move(unserved), "nobody"));
+    pool.nodes.push_back(
+        add(plan, placeholder(pool.id, "of a slot that no node serves:"), "nobody"));
     pool.replicas.emplace_back();
   }
   if (is_new) placed.placement = ring::Placement::of_redis_cluster(owners);
@@ -347,14 +348,10 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
 }
 
 void PlanBuilder::add_key_refuser(relay::ServingPlan& plan, relay::PoolPlan& pool) {
-  relay::BackendPlan refuser;
-  refuser.pool = pool.id;
-  refuser.label = pool.is_drilled
-                      ? "of this key (only a drill may use ~q:d:, and it may use no other key):"
-                      : "of this key (keys that begin with ~q: belong to quorate):";
-  refuser.host = "invalid.";
-  refuser.state = cluster::BackendState::kEjected;
-  pool.key_refuser = add(plan, std::move(refuser), "nobody");
+  const char* label = pool.is_drilled
+                          ? "of this key (only a drill may use ~q:d:, and it may use no other key):"
+                          : "of this key (keys that begin with ~q: belong to quorate):";
+  pool.key_refuser = add(plan, placeholder(pool.id, label), "nobody");
 }
 
 void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) {
@@ -368,12 +365,9 @@ void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) 
       rule.target_pool = (*holder)->id;
       continue;
     }
-    relay::BackendPlan refuser;
-    refuser.pool = pool.id;
-    refuser.label = "of pool " + rule.pool + ", which this proxy does not serve:";
-    refuser.host = "invalid.";
-    refuser.state = cluster::BackendState::kEjected;
-    rule.refuser = add(plan, std::move(refuser), "nobody");
+    rule.refuser = add(
+        plan, placeholder(pool.id, "of pool " + rule.pool + ", which this proxy does not serve:"),
+        "nobody");
   }
 }
 

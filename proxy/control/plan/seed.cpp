@@ -1,7 +1,5 @@
 #include "proxy/control/plan/seed.h"
 
-#include <algorithm>
-
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"

@@ -1,7 +1,5 @@
 #include "proxy/control/plan/shares.h"
 
-#include <utility>
-
 #include "consensus/base/random.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"

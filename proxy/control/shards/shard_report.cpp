@@ -6,7 +6,6 @@
 
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "proxy/control/faults/active_faults.h"
-#include "proxy/control/faults/share_refusal.h"
+#include "proxy/control/faults/fault.h"
 
 namespace quorate::drill {
 

@@ -7,8 +7,8 @@
 #include "consensus/base/error.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/io/outcome_page.h"
-#include "proxy/control/changes/migration_control.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/changes/planners.h"
 #include "proxy/control/migration/io/migration_survey.h"
 #include "proxy/control/plan/seed.h"
 

@@ -10,7 +10,6 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "proxy/control/api/io/orphan_job.h"
 #include "proxy/control/api/io/server_check.h"

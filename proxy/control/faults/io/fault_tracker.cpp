@@ -1,6 +1,5 @@
 #include "proxy/control/faults/io/fault_tracker.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/member/membership.h"

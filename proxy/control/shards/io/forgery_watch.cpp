@@ -1,6 +1,5 @@
 #include "proxy/control/shards/io/forgery_watch.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>

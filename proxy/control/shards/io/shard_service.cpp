@@ -1,7 +1,5 @@
 #include "proxy/control/shards/io/shard_service.h"
 
-#include <utility>
-
 namespace quorate::control {
 
 ShardService::ShardService(const ShardServiceDependencies& dependencies, relay::ProcessFacts& facts)

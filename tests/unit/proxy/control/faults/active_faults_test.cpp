@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "proxy/control/faults/fault.h"
 #include "proxy/control/faults/io/fault_distributor.h"
-#include "proxy/control/faults/share_refusal.h"
 
 namespace quorate::control {
 
