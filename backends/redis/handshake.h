@@ -11,6 +11,7 @@
 
 #include "backends/link/greeting.h"
 #include "backends/link/link.h"
+#include "backends/wire/own_spelling.h"
 
 namespace quorate::redis {
 
@@ -39,6 +40,7 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
 
 /// The PING of health checks. Its unusual spelling identifies it in the output of MONITOR.
 inline constexpr std::string_view kProbe = "*1\r\n$4\r\nPing\r\n";
+static_assert(kProbe.find(wire::own_spelling("PING")) != std::string_view::npos);
 /// A health check whose request and reply each exceed an Ethernet frame. So a link that drops only
 /// large packets (a path MTU black hole) fails the check.
 std::string large_probe();

@@ -145,6 +145,8 @@ RespTree tree_of(std::string_view reply) {
   return {.kind = RespTree::Kind::kError, .text = "the reply is not RESP2"};
 }
 
+bool is_bulk(std::string_view reply) { return reply.starts_with('$') && !reply.starts_with("$-"); }
+
 bool is_error(std::string_view reply, std::string_view start) {
   return reply.starts_with('-') && reply.substr(1).starts_with(start);
 }

@@ -44,5 +44,7 @@ base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes);
 RespTree tree_of(std::string_view reply);
 /// Works like RespTree::is_error(), for a reply of RESP2 or RESP3 that is not needed as a tree.
 bool is_error(std::string_view reply, std::string_view start = {});
+/// Returns true if a whole reply is a bulk string, and not nil. Copies nothing.
+bool is_bulk(std::string_view reply);
 
 }  // namespace quorate::wire

@@ -12,6 +12,7 @@
 
 namespace quorate::cli {
 
+inline constexpr const char* kDefaultAdmin = "127.0.0.1:9180";
 inline constexpr base::Duration kAnswerTimeout = std::chrono::seconds(30);
 
 /// A value, or an exit code whose reason has been printed.

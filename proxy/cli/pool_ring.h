@@ -47,7 +47,7 @@ struct PoolRing {
 /// The source of the rings: `config_file` if it is set, otherwise the proxy at `admin`.
 struct RingSource {
   std::string config_file;
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string pool;  ///< empty for all pools
 };
 

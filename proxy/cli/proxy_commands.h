@@ -13,7 +13,7 @@
 namespace quorate::cli {
 
 struct ReloadOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   bool dry_run = false;
   bool allows_hidden_keys = false;  ///< see control/inspection/hidden_keys.h
   bool force = false;               ///< see control::refusal_for_policies()
@@ -28,7 +28,7 @@ OrExitCode<admin::ReloadReply> ask_for_reload(const ReloadOptions& options, std:
 int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& err);
 
 struct UpgradeOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   base::Duration timeout = process::upgrade::kDefaultTimeout;
   OutputForm form = OutputForm::kTable;
 };
@@ -39,7 +39,7 @@ struct UpgradeOptions {
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err);
 
 struct UnpauseOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string pool;  ///< empty for all pools
 };
 
@@ -48,7 +48,7 @@ struct UnpauseOptions {
 int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& err);
 
 struct HealthOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   bool live = false;
 };
 

@@ -152,17 +152,11 @@ BlockingClient log_in(const config::BackendSettings& server, config::Protocol pr
   return {server.address, protocol, {.user = server.user, .password = server.password}, timeout};
 }
 
-std::string redis_command(std::initializer_list<std::string_view> words) {
-  std::string bytes;
-  wire::append_command(bytes, words);
-  return bytes;
-}
-
 std::string login_request(config::Protocol protocol, const std::string& user,
                           const std::string& password) {
   if (protocol == config::Protocol::kRedis) {
-    return user.empty() ? redis_command({"AUTH", password})
-                        : redis_command({"AUTH", user, password});
+    return user.empty() ? wire::encode_command({"AUTH", password})
+                        : wire::encode_command({"AUTH", user, password});
   }
   // A server without authentication stores this as an item, so the item expires soon.
   const std::string both = user + " " + password;

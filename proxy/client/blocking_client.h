@@ -99,8 +99,6 @@ class BlockingClient {
 /// Returns a connection with the handshake and the login of `server`, in database 0.
 BlockingClient log_in(const config::BackendSettings& server, config::Protocol protocol,
                       base::Duration timeout);
-/// Returns the bytes of a Redis command.
-std::string redis_command(std::initializer_list<std::string_view> words);
 /// Returns the request with which an application logs in: AUTH, or the "set" of memcached's text
 /// protocol. It gets one reply.
 std::string login_request(config::Protocol protocol, const std::string& user,

@@ -106,8 +106,8 @@ struct Admit {
   cluster::Nonce next;
   bool keeps = false;  ///< keeps the data, to recover slots that have lost their quorum
 };
-/// The reply of a server that is emptied in steps, because it lacks FLUSHDB: send Admit again.
-inline constexpr std::string_view kAdmitAgain = "*1\r\n$4\r\nMORE\r\n";
+/// A server that lacks FLUSHDB is emptied in steps. Its reply [MORE] then asks for another Admit.
+inline constexpr std::string_view kAdmitAgain = "MORE";
 /// Raises the slot's fence to `term`.
 struct Install {
   Term term;

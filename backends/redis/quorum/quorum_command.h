@@ -104,7 +104,8 @@ class QuorumCommand {
   size_t size() const { return arguments_.bulks().size(); }
 
   /// From now on no server runs the command: a read takes the whole string, and a write proposes a
-  /// whole state. The encoded form lacks this choice. REQUIRES: is_string_command(id()).
+  /// whole state. The encoded form lacks this choice. REQUIRES: is_string_command(id()), and
+  /// the command is single and not coordinated.
   void run_in_proxy() { runs_in_proxy_ = true; }
   bool runs_in_proxy() const { return runs_in_proxy_; }
 

@@ -12,6 +12,7 @@
 
 #include "backends/wire/glob.h"
 #include "consensus/base/time.h"
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/tls_flags.h"
 
 namespace quorate::backup {
@@ -32,7 +33,7 @@ struct KeyPattern {
 };
 
 struct Options {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string pool;  ///< may be empty if the proxy has one pool
   LoginOptions login;
   base::Duration retry_for = std::chrono::seconds(30);

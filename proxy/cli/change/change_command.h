@@ -7,6 +7,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/control/changes/operator_request.h"
 
@@ -14,7 +15,7 @@ namespace quorate::cli {
 
 /// A requested change: what the proxy gets, and how the command line goes about it.
 struct ChangeOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   control::OperatorRequest request;
   std::optional<base::Duration> over;  ///< a new backend gets its keys in steps, within this time
   OutputForm form = OutputForm::kLines;

@@ -9,11 +9,12 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "proxy/cli/admin_client.h"
 
 namespace quorate::cli {
 
 struct DebugZipOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string file;         ///< empty for a name with the time
   std::string config_file;  ///< is read only if the proxy does not give its configuration
   base::Duration timeout = std::chrono::seconds(10);

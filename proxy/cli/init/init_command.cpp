@@ -22,6 +22,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/raft/configuration.h"
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/init/init_files.h"
 #include "proxy/cli/init/survey.h"
@@ -370,7 +371,7 @@ class InitCall {
                           proxy.listen.text());
     }
     const std::string admin = deployment_.proxies.front().admin.text();
-    const std::string option = admin == "127.0.0.1:9180" ? "" : " --admin " + admin;
+    const std::string option = admin == kDefaultAdmin ? "" : " --admin " + admin;
     const std::vector<SurveyedServer>& node = proposal_.nodes.front();
     if (node.size() > 1 || cluster::is_quorum(proposal_.consistency)) {
       out_ << fmt::format("  quorate drill backend {}{}    # rehearses the loss of this server\n",

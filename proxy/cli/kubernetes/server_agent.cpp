@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "backends/redis/info.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/change_command.h"
@@ -104,7 +105,7 @@ class Agent {
     const std::string reply = ask_own_server(
         options_,
         options_.memcached.empty()
-            ? client::redis_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
+            ? wire::encode_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
             : "refresh_certs\r\n");
     if (wire::tree_of(reply).is_ok() || reply == "OK\r\n") {
       loaded_certificate_ = content.value();
@@ -125,7 +126,7 @@ class Agent {
     bool is_set = true;
     for (const char* name : {"maxmemory-policy", "maxmemory"}) {
       const std::string value = last_value_in(redis_config_, name);
-      const std::string request = client::redis_command({"CONFIG", "SET", name, value});
+      const std::string request = wire::encode_command({"CONFIG", "SET", name, value});
       is_set = is_set && wire::tree_of(ask_own_server(options_, request)).is_ok();
     }
     if (is_set) --repeats_left_;
@@ -173,7 +174,7 @@ class Agent {
 std::optional<std::string> why_probe_fails(const ServerOptions& options) {
   std::string run_id;
   if (!options.redis.empty()) {
-    const std::string reply = ask_own_server(options, client::redis_command({"INFO", "server"}));
+    const std::string reply = ask_own_server(options, wire::encode_command({"INFO", "server"}));
     run_id = redis::Info(reply)["run_id"];
     if (run_id.empty()) return options.redis + ": " + reply;
   }

@@ -5,17 +5,19 @@
 #include <iosfwd>
 #include <string>
 
+#include "proxy/cli/admin_client.h"
+
 namespace quorate::cli::kubernetes {
 
 struct ServerOptions {
-  std::string admin = "127.0.0.1:9180";  ///< the voters' admin ports, with commas
-  std::string address;                   ///< of the server in its pool
-  std::string redis;                     ///< the server's address inside the pod, without TLS
-  std::string memcached;                 ///< the same; at most one of the two is set
-  std::string observer_file;             ///< empty if the agent may change nothing
-  std::string certificate;               ///< the server's file, or empty
-  std::string redis_config;              ///< the same
-  unsigned timeout_seconds = 570;        ///< for the wait after SIGTERM
+  std::string admin = kDefaultAdmin;  ///< the voters' admin ports, with commas
+  std::string address;                ///< of the server in its pool
+  std::string redis;                  ///< the server's address inside the pod, without TLS
+  std::string memcached;              ///< the same; at most one of the two is set
+  std::string observer_file;          ///< empty if the agent may change nothing
+  std::string certificate;            ///< the server's file, or empty
+  std::string redis_config;           ///< the same
+  unsigned timeout_seconds = 570;     ///< for the wait after SIGTERM
 };
 
 /// Ends an earlier drain of the server, and makes it load renewed certificates and memory limits.

@@ -2,6 +2,7 @@
 #include <iostream>
 #include <memory>
 
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/drill/drill_command.h"
 #include "proxy/cli/options/commands.h"
 
@@ -33,7 +34,7 @@ CLI::App* add_drill_verb(CLI::App& drill, const char* verb, const char* what, Dr
       ->delimiter(',');
   command->callback([options, verb, run, &result] {
     options->verb = verb;
-    if (options->admins.empty()) options->admins = {"127.0.0.1:9180"};
+    if (options->admins.empty()) options->admins = {kDefaultAdmin};
     result = run(*options, std::cout, std::cerr);
   });
   return command;

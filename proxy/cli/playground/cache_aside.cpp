@@ -8,6 +8,7 @@
 #include <csignal>
 #include <utility>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/random.h"
 #include "consensus/base/text.h"
 #include "proxy/common/clock.h"
@@ -116,7 +117,7 @@ void CacheAside::write(Row& row, size_t turn) {
 
 wire::RespTree CacheAside::ask(size_t turn, std::initializer_list<std::string_view> command) {
   for (const config::Address& proxy : connections_.by_health(proxies_, turn)) {
-    auto replies = connections_.ask(proxy, {client::redis_command(command)});
+    auto replies = connections_.ask(proxy, {wire::encode_command(command)});
     if (!replies.ok()) continue;  // nothing was sent
     if (!replies.value().problem.empty() || wire::is_error(replies.value().all[0])) break;
     return wire::tree_of(replies.value().all[0]);

@@ -5,12 +5,13 @@
 #include <iosfwd>
 #include <string>
 
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/output_form.h"
 
 namespace quorate::cli {
 
 struct ClusterOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string pool;  ///< `pool export` prints only this pool
   OutputForm form = OutputForm::kLines;
   bool is_strict = false;  ///< `status` also fails if something is only degraded

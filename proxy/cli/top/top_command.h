@@ -6,12 +6,13 @@
 #include <optional>
 #include <string>
 
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/output_form.h"
 
 namespace quorate::cli {
 
 struct TopOptions {
-  std::string admin = "127.0.0.1:9180";
+  std::string admin = kDefaultAdmin;
   std::string pool;  ///< empty for all pools
   OutputForm form = OutputForm::kTable;
   /// The number of frames, one each second; 0 for no end. Without it, a terminal is drawn again

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 
@@ -30,8 +31,8 @@ void ask_for_page(client::BlockingClient& server, const std::string& cursor, boo
   const std::string count = std::to_string(kKeysPerScanPage * (with_types ? 2 : 1));
   server.send(
       with_types
-          ? client::redis_command({wire::own_spelling("SCAN"), cursor, "COUNT", count, "WITHTYPES"})
-          : client::redis_command({wire::own_spelling("SCAN"), cursor, "COUNT", count}));
+          ? wire::encode_command({wire::own_spelling("SCAN"), cursor, "COUNT", count, "WITHTYPES"})
+          : wire::encode_command({wire::own_spelling("SCAN"), cursor, "COUNT", count}));
 }
 
 base::Result<std::vector<std::string>, wire::RespTree> receive_page(

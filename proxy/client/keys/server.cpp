@@ -5,6 +5,7 @@
 
 #include "backends/link/error_replies.h"
 #include "backends/redis/info.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
@@ -38,8 +39,7 @@ bool may_pass(std::string_view error) {
 client::BlockingClient& Server::connection() {
   if (!is_ready_ || unread_ != 0) connect();
   if (database_ != wanted_database_) {
-    require(exchange(client::redis_command({"SELECT", std::to_string(wanted_database_)})),
-            "SELECT");
+    require(exchange(wire::encode_command({"SELECT", std::to_string(wanted_database_)})), "SELECT");
     database_ = wanted_database_;
   }
   if (!client_) lose();
@@ -136,12 +136,12 @@ void Server::connect() {
   database_ = 0;
   if (!endpoint_.password.empty() || !endpoint_.user.empty()) log_in();
   if (!endpoint_.connection_name.empty()) {
-    require(exchange(client::redis_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
+    require(exchange(wire::encode_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
             "HELLO");
   }
   if (endpoint_.is_raw) ask_for_stored_values();
   if (!endpoint_.run_id.empty()) {
-    const RespTree info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
+    const RespTree info = require(exchange(wire::encode_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {
       throw Error(name() + " has restarted, and may have lost keys");
     }
@@ -195,7 +195,7 @@ RespTree Server::exchange(std::string_view command) {
 }
 
 std::string raw_command(const Endpoint& endpoint) {
-  return endpoint.is_memcached ? "QUORATE RAW\r\n" : client::redis_command({"QUORATE", "RAW"});
+  return endpoint.is_memcached ? "QUORATE RAW\r\n" : wire::encode_command({"QUORATE", "RAW"});
 }
 
 std::string info_field(std::string_view info, std::string_view name) {

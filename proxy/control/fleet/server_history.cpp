@@ -75,7 +75,7 @@ void keep_server_point(std::deque<Point>& points, const Point& point) {
 }  // namespace
 
 ServerReading read_redis_info(std::string_view reply) {
-  if (!wire::tree_of(reply).is_bulk) return base::Failure{"INFO: " + server_text(reply)};
+  if (!wire::is_bulk(reply)) return base::Failure{"INFO: " + server_text(reply)};
   const redis::Info fields(reply);
   ServerInfo info;
   for (const ServerNumber& one : kServerNumbers) {

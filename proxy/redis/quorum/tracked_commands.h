@@ -15,7 +15,6 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/quorum_command.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidation_queue.h"

@@ -85,7 +85,7 @@ ReplyGuard::Outcome ReplyGuard::on_sync_reply(Link& link, const link::ReplyPiece
       report(link, "a reply that nobody waits for", close_client(client));
     return Outcome::kGoOn;
   }
-  close_out_of_step(link, "a wrong reply to a fence");
+  close_out_of_step(link, "a wrong reply to a sync marker");
   return Outcome::kClosed;
 }
 

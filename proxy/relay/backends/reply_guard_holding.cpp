@@ -120,7 +120,7 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
   }
   const bool may_be_one_reply = link.speaks_resp() && !held.probe;
   if (turn_.now() - held.since > (may_be_one_reply ? kLongestReply : kLongestDoubt)) {
-    close_out_of_step(link, "a fence was not answered");
+    close_out_of_step(link, "a sync marker was not answered");
     return Outcome::kClosed;
   }
   if (held.is_cut || held.bytes.size() > limits::kReadBytes) link.times.progress = turn_.now();
@@ -143,7 +143,7 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
   if (!is_cut) {
     if (are_replies(link.flavor(), link.framer.unread().substr(0, size), count))
       return Outcome::kGoOn;
-    report(link, "not one reply for each command between two fences", 0);
+    report(link, "not one reply for each command between two sync markers", 0);
   }
   if (link.kind() != link::LinkKind::kMain) {  // the dropped bytes may hold invalidations
     closer_.give_up(link);
@@ -175,7 +175,7 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
   const std::string_view bytes = std::string_view(held.bytes).substr(0, size);
   if (held.is_cut || !are_replies(link.flavor(), bytes, count)) {
     backends_.of(link).refuses_echo = true;  // the next connection then needs no probe
-    close_out_of_step(link, "a fence was not answered");
+    close_out_of_step(link, "a sync marker was not answered");
     return Outcome::kClosed;
   }
   read_held_again(link, held);

@@ -9,6 +9,7 @@
 
 #include "backends/redis/redirection.h"
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/ring/placement.h"
 #include "proxy/cli/drill/canary/route.h"
 #include "proxy/common/clock.h"
@@ -34,7 +35,7 @@ config::Address node_at(const config::Address& sender, std::string_view host, in
 std::vector<std::string> with_asking(const std::vector<std::string>& commands) {
   std::vector<std::string> all;
   for (const std::string& command : commands) {
-    all.push_back(redis_command({"ASKING"}));
+    all.push_back(wire::encode_command({"ASKING"}));
     all.push_back(command);
   }
   return all;
@@ -122,7 +123,7 @@ class ClusterRoute final : public Route {
     nodes.resize(std::min(nodes.size(), kMaxTries));
     std::optional<std::string> why;
     for (const config::Address& node : nodes) {
-      const Answer answer = connections_.ask(node, {redis_command({"CLUSTER", "SLOTS"})});
+      const Answer answer = connections_.ask(node, {wire::encode_command({"CLUSTER", "SLOTS"})});
       if (answer && answer.value().problem.empty() && take_slots(node, answer.value().all[0])) {
         return std::nullopt;
       }

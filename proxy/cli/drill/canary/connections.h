@@ -18,8 +18,6 @@
 
 namespace quorate::canaries {
 
-using client::redis_command;
-
 /// The replies that have arrived. If some are missing, `problem` says why.
 struct Replies {
   std::vector<std::string> all;

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/cli/drill/canary/route.h"
 
 namespace quorate::canaries {
@@ -19,7 +20,7 @@ std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
                      is_redis ? "+OK" : "STORED", kWrongPassword});
   }
   if (is_redis && url.database != 0) {
-    login.push_back({redis_command({"SELECT", std::to_string(url.database)}), "+OK",
+    login.push_back({wire::encode_command({"SELECT", std::to_string(url.database)}), "+OK",
                      "the server refuses to select the database"});
   }
   return login;
@@ -28,7 +29,8 @@ std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
 /// Returns the login, and a command that every server or proxy answers.
 std::vector<HandshakeStep> greetings_of(const EndpointUrl& url) {
   std::vector<HandshakeStep> handshake = login_of(url);
-  if (url.protocol == cluster::Protocol::kRedis) handshake.push_back({redis_command({"PING"})});
+  if (url.protocol == cluster::Protocol::kRedis)
+    handshake.push_back({wire::encode_command({"PING"})});
   return handshake;
 }
 
@@ -37,7 +39,7 @@ std::string server_info(const EndpointUrl& url, base::Duration timeout) {
   std::vector<HandshakeStep> handshake = greetings_of(url);
   for (HandshakeStep& greeting : handshake) greeting.reply_begins.clear();  // it may be a Sentinel
   const Answer answer = route_to_any(url.addresses, url.protocol, std::move(handshake), timeout)
-                            ->ask({}, {redis_command({"INFO", "server"})});
+                            ->ask({}, {wire::encode_command({"INFO", "server"})});
   return answer && !answer.value().all.empty() ? answer.value().all[0] : std::string();
 }
 
@@ -46,7 +48,7 @@ std::optional<std::string> try_a_read(Route& route, cluster::Protocol protocol) 
   const std::string key = "quorate-drill-probe";
   const bool is_redis = protocol == cluster::Protocol::kRedis;
   const Answer answer =
-      route.ask(key, {is_redis ? redis_command({"GET", key}) : "get " + key + "\r\n"});
+      route.ask(key, {is_redis ? wire::encode_command({"GET", key}) : "get " + key + "\r\n"});
   if (!answer) return answer.error();
   if (!answer.value().problem.empty()) return "a first read has failed: " + answer.value().problem;
   const std::string& reply = answer.value().all[0];

@@ -8,6 +8,7 @@
 
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "backends/wire/resp_tree.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/cli/drill/canary/route.h"
 
@@ -19,12 +20,13 @@ constexpr size_t kMaxSentinels = 16;
 
 std::vector<HandshakeStep> for_sentinels(std::vector<HandshakeStep> login) {
   for (HandshakeStep& greeting : login) greeting.reply_begins.clear();
-  login.push_back({redis_command({"PING"}), "+PONG", "the Sentinel wants another password"});
+  login.push_back({wire::encode_command({"PING"}), "+PONG", "the Sentinel wants another password"});
   return login;
 }
 
 std::vector<HandshakeStep> for_primary(std::vector<HandshakeStep> login) {
-  login.push_back({redis_command({"ROLE"}), "*3\r\n$6\r\nmaster", "the server is not the primary"});
+  login.push_back(
+      {wire::encode_command({"ROLE"}), "*3\r\n$6\r\nmaster", "the server is not the primary"});
   return login;
 }
 
@@ -51,7 +53,7 @@ class SentinelRoute final : public Route {
   /// Returns why that failed, or nullopt. Must be called first.
   std::optional<std::string> discover(std::string name) {
     if (name.empty()) {
-      const auto reply = ask_sentinels(redis_command({"SENTINEL", "MASTERS"}));
+      const auto reply = ask_sentinels(wire::encode_command({"SENTINEL", "MASTERS"}));
       if (!reply) return reply.error();
       const auto& primaries = reply.value();
       if (primaries.size() != 1) {
@@ -61,7 +63,7 @@ class SentinelRoute final : public Route {
       name = primaries[0].text_of("name");
     }
     name_ = std::move(name);
-    const auto others = ask_sentinels(redis_command({"SENTINEL", "SENTINELS", name_}));
+    const auto others = ask_sentinels(wire::encode_command({"SENTINEL", "SENTINELS", name_}));
     if (!others) return others.error();
     for (const wire::RespTree& other : others.value()) {
       const auto address =
@@ -123,7 +125,8 @@ class SentinelRoute final : public Route {
     std::unique_lock lock(mutex_);
     if (primary_) return *primary_;
     lock.unlock();
-    const auto reply = ask_sentinels(redis_command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_}));
+    const auto reply =
+        ask_sentinels(wire::encode_command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_}));
     if (!reply) return base::Failure{reply.error()};
     const auto& words = reply.value();
     const auto address = words.size() == 2

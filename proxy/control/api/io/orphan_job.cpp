@@ -45,8 +45,9 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
     command = std::move(parsed).value();
     name = command.pool;
   }
-  const auto found = pool_to_sweep(name, *context.plan, context.map,
-                                   {request.deletes, context.has_leader, job_.is_running()});
+  const auto found = pool_to_sweep(
+      name, *context.plan, context.map,
+      {.deletes = request.deletes, .has_leader = context.has_leader, .is_busy = job_.is_running()});
   if (!found) return orphan_refusal(found.error());
   const relay::PoolPlan* pool = found.value();
   deletes_ = request.deletes;

@@ -8,6 +8,7 @@
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/client/endpoints.h"
@@ -369,7 +370,8 @@ void Prober::judge(Probe& probe, std::string_view reply) {
   }
   const wire::RespTree pong = wire::tree_of(reply);
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
-  if (redis && pong.text != "PONG" && !pong.is_bulk && !pong.is_error("NOPERM ")) {
+  const bool is_pong = pong.is_bulk || (pong.is_text() && pong.text == "PONG");
+  if (redis && !is_pong && !pong.is_error("NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
     if (!pong.is_error("BUSY ")) return refuse(probe, {.text = std::move(error)});
     return ask_if_killable(probe, std::move(error));
@@ -396,7 +398,7 @@ void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
 void Prober::request_run_id(Probe& probe) {
   if (probe.unanswered >= kAsksForIdentity) return;
   probe.awaits_run_id = true;
-  send_request(probe, "*2\r\n$4\r\niNFO\r\n$6\r\nserver\r\n");
+  send_request(probe, wire::encode_command({wire::own_spelling("INFO"), "server"}));
 }
 
 void Prober::on_identity(Probe& probe, std::string run_id) {

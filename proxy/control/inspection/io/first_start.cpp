@@ -10,6 +10,7 @@
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/info.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/keys/listing.h"
 #include "proxy/control/inspection/server_facts.h"
@@ -103,7 +104,7 @@ void compare_with_first(KeySample& sample, const config::BackendSettings& first)
   auto own = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
   if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;
   std::string request;
-  for (const std::string& key : sample.keys) request += client::redis_command({"EXISTS", key});
+  for (const std::string& key : sample.keys) request += wire::encode_command({"EXISTS", key});
   primary.send(request);
   for (const std::string& key : sample.keys) {
     if (primary.receive_tree().text == "0") sample.only_here.insert(key);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/config/login.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
@@ -33,23 +34,23 @@ std::optional<std::string> log_in_and_ask_info(client::BlockingClient& server,
   };
   const std::string login =
       client::login_request(config::Protocol::kRedis, backend.user, backend.password);
-  const std::string select = client::redis_command({"SELECT", std::to_string(backend.db)});
+  const std::string select = wire::encode_command({"SELECT", std::to_string(backend.db)});
   if (!backend.password.empty() && !passes("AUTH", login)) return std::nullopt;
   if (backend.db != 0 && !passes("SELECT", select)) return std::nullopt;
-  if (!passes("PING", client::redis_command({"PING"}))) return std::nullopt;
-  return ask_text(server, "INFO", client::redis_command({"INFO"}), inspection);
+  if (!passes("PING", wire::encode_command({"PING"}))) return std::nullopt;
+  return ask_text(server, "INFO", wire::encode_command({"INFO"}), inspection);
 }
 
 DiscoveryAnswer ask_node(client::BlockingClient& node, const config::Address& address) {
-  const std::string info = node.exchange(client::redis_command({"CLUSTER", "INFO"}));
-  const std::string slots = node.exchange(client::redis_command({"CLUSTER", "SLOTS"}));
-  const std::string nodes = node.exchange(client::redis_command({"CLUSTER", "NODES"}));
+  const std::string info = node.exchange(wire::encode_command({"CLUSTER", "INFO"}));
+  const std::string slots = node.exchange(wire::encode_command({"CLUSTER", "SLOTS"}));
+  const std::string nodes = node.exchange(wire::encode_command({"CLUSTER", "NODES"}));
   return read_cluster({address.host, address.port}, info, slots, nodes);
 }
 
 DiscoveryAnswer ask_sentinel(client::BlockingClient& sentinel, const std::string& name) {
   const auto ask = [&](std::string_view subcommand) {
-    return sentinel.exchange(client::redis_command({"SENTINEL", subcommand, name}));
+    return sentinel.exchange(wire::encode_command({"SENTINEL", subcommand, name}));
   };
   const std::string where = ask("GET-MASTER-ADDR-BY-NAME");
   const std::string primary = ask("MASTER");

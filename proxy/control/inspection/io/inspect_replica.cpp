@@ -77,7 +77,7 @@ bool has_fence(client::BlockingClient& connection) {
     words.push_back(redis::acceptor::fence_key(cluster::PoolSerial{serial}));
   }
   const wire::RespTree count = connection.ask({words.begin(), words.end()});
-  return count.is_error() || count.integer != 0;
+  return count.kind != wire::RespTree::Kind::kInteger || count.integer != 0;
 }
 
 std::string inspect_quorum_server(client::BlockingClient& connection,

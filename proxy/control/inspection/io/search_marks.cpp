@@ -18,7 +18,7 @@ std::optional<cluster::DataMark> read_mark(client::BlockingClient& server,
     std::string question;
     redis::ask_for_mark(question);
     const std::string reply = server.exchange(question);
-    if (!wire::tree_of(reply).is_bulk) return std::nullopt;
+    if (!wire::is_bulk(reply)) return std::nullopt;
     return redis::mark_in(reply).value_or(cluster::DataMark());
   }
   const std::string reply = server.exchange("get " + std::string(memcached::kOriginMark) + "\r\n");

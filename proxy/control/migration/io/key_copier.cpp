@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "backends/redis/lease_script.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
@@ -77,7 +78,7 @@ KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
 ServerActivity::Changes KeyCopier::look_at(size_t node) {
   NodeConnection& server = nodes_.at(node);
   const std::vector<wire::RespTree> sections = server.keyspace().ask_all(
-      0, client::redis_command({"INFO", "stats"}) + client::redis_command({"INFO", "commandstats"}),
+      0, wire::encode_command({"INFO", "stats"}) + wire::encode_command({"INFO", "commandstats"}),
       2);
   redis::Info info;
   for (const wire::RespTree& section : sections) info.add(section.text);
@@ -402,11 +403,11 @@ std::map<std::string, std::string> KeyCopier::libraries_at(size_t node) {
 std::string KeyCopier::exchange_library(size_t node, const std::string& name,
                                         const std::string& code) {
   const std::string requests =
-      client::redis_command({"MULTI"}) +
-      client::redis_command({"FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE"}) +
-      (code.empty() ? client::redis_command({"FUNCTION", "DELETE", name})
-                    : client::redis_command({"FUNCTION", "LOAD", "REPLACE", code})) +
-      client::redis_command({"EXEC"});
+      wire::encode_command({"MULTI"}) +
+      wire::encode_command({"FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE"}) +
+      (code.empty() ? wire::encode_command({"FUNCTION", "DELETE", name})
+                    : wire::encode_command({"FUNCTION", "LOAD", "REPLACE", code})) +
+      wire::encode_command({"EXEC"});
   wire::RespTree replies = nodes_.at(node).keyspace().ask_all(0, requests, 4).back();
   // The change fails only if a client has deleted the library, or moved its functions to another.
   return keys::element(replies, 1).is_error() ? code
@@ -446,7 +447,7 @@ void KeyCopier::copy_uncounted_misses(size_t source) {
   const std::vector<std::string>& prefixes = site_.pool->policies.lease_prefixes;
   std::string requests;
   for (const std::string& prefix : prefixes)
-    requests += client::redis_command({"HGET", redis::lease_sum_key(prefix), "full"});
+    requests += wire::encode_command({"HGET", redis::lease_sum_key(prefix), "full"});
   for (const auto& size : server.sizes()) {
     const auto ends = server.keyspace().ask_all(size.first, requests, prefixes.size());
     for (size_t i = 0; i < prefixes.size(); ++i) {

@@ -72,7 +72,7 @@ void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::
   AdmitResult& result = exchange.result;
   if (const wire::RespTree marker = wire::tree_of(reply); marker.is_bulk)
     result.marker = marker.text;
-  result.is_being_emptied = wire::tree_of(replies[1]).is_bulk;
+  result.is_being_emptied = wire::is_bulk(replies[1]);
   result.has_migration_fence = redis::has_migration_fence(replies[2]);
   result.mark = redis::mark_in(replies[3]).value_or(cluster::DataMark());
   const AdmitTask& task = exchange.task;
@@ -140,7 +140,8 @@ void AdmissionClient::admit(Exchange& exchange) {
 }
 
 void AdmissionClient::take_admission(Exchange& exchange, std::string_view reply) {
-  if (reply == acceptor::kAdmitAgain) return admit(exchange);
+  const std::vector<wire::RespTree> words = wire::tree_of(reply).elements;
+  if (words.size() == 1 && words[0].text == acceptor::kAdmitAgain) return admit(exchange);
   acceptor::Request request;
   request.what = acceptor::Admit{};
   const auto answer = acceptor::decode(acceptor::expected_of(request), reply);

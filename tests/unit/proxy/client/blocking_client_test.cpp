@@ -5,6 +5,7 @@
 #include <chrono>
 #include <string>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
 #include "tests/unit/proxy/cli/real_server.h"
 
@@ -15,7 +16,8 @@ TEST_CASE("a blocking client keeps its first failure") {
   const cli::testing::TemporaryFolder folder;
   const cli::testing::RealServer redis = cli::testing::start_redis(folder, "redis", {});
   BlockingClient server({"", 0, redis.socket()}, config::Protocol::kRedis, kTimeout);
-  server.send(redis_command({"PING"}) + redis_command({"SETRANGE", "k", "99999", "x"}));
+  server.send(wire::encode_command({"PING"}) +
+              wire::encode_command({"SETRANGE", "k", "99999", "x"}));
   CHECK(server.receive() == "+PONG\r\n");
   CHECK(server.receive_tree().integer == 100000);
   CHECK(server.ask({"INCR", "k"}).is_error("ERR value is not an integer"));
