@@ -9,7 +9,7 @@
 #include "consensus/group/group.h"
 #include "consensus/storage/replace_file.h"
 #include "proxy/common/log.h"
-#include "proxy/member/peers/named_members.h"
+#include "proxy/member/peers/member_names.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {

@@ -106,13 +106,14 @@ std::string encode_admitted() { return common::write_json(AdmittedAnswer{}); }
 std::string encode_founder(const FounderState& state) { return common::write_json(state); }
 std::string encode_table(const MemberTable& table) { return common::write_json(table); }
 
-std::string encode_refusal(const std::string& refusal) {
-  return common::write_json(LoginAnswer{refusal});
+std::string encode_refusal(const std::optional<std::string>& refusal) {
+  return common::write_json(LoginAnswer{refusal.value_or("")});
 }
 
-std::string decode_refusal(const std::string& text) {
+std::optional<std::string> decode_refusal(const std::string& text) {
   const auto answer = decode<LoginAnswer>(text);
-  return answer ? answer.value().objection : "";
+  if (!answer || answer.value().objection.empty()) return std::nullopt;
+  return answer.value().objection;
 }
 
 base::Result<FounderState, std::string> decode_founder(const std::string& text) {

@@ -44,15 +44,15 @@ base::Result<Question, std::string> decode_question(const std::string& text);
 std::string encode_error(const std::string& why);
 std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
-std::string encode_refusal(const std::string& refusal);
+std::string encode_refusal(const std::optional<std::string>& refusal);
 std::string encode_founder(const FounderState& state);
 std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
 /// Returns the reason for a refusal, or nullopt if the member was admitted.
 std::optional<std::string> decode_admitted(const std::string& text);
-/// Returns an empty text also for an error.
-std::string decode_refusal(const std::string& text);
+/// Returns nullopt if the member has no objection, or if the answer is an error.
+std::optional<std::string> decode_refusal(const std::string& text);
 base::Result<FounderState, std::string> decode_founder(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 

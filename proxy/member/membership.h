@@ -4,6 +4,7 @@
 //   Standalone   a proxy without [cluster]: a group of one, in memory, that decides at once
 //   Voter        a member with a log (voter or learner): group::Group, a disk thread, a peer port
 //   Observer     subscribes to a voter: group::ObserverCore and a peer port without a listener
+//   LocalMember  a Voter, and an Observer while the log is not at hand
 //
 // All calls happen on the control loop.
 #pragma once
@@ -22,6 +23,7 @@
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
+#include "proxy/member/forwarder.h"
 #include "proxy/member/peers/drill_message.h"
 #include "proxy/member/peers/stats_peer.h"
 #include "proxy/member/role.h"
@@ -29,9 +31,7 @@
 namespace quorate::member {
 
 class ClockSync;
-
-/// The remaining bytes of a long forward or of a long reply.
-using Pieces = std::vector<std::string>;
+class PeerPort;
 
 /// A server that an operator's command would add to a pool.
 struct NewServer {
@@ -47,35 +47,41 @@ struct MarkSearch {
   bool is_early = false;    ///< a server is loading or busy, and will tell its mark later
 };
 
-/// Callbacks from the membership to the process.
-struct Upcalls {
-  std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
-  /// Called before on_map() with the map that the events have changed.
-  std::function<void(const std::vector<group::Event>&)> on_events;
-  std::function<void(const group::ProbeOrder&)> on_probe_order;
+/// Callbacks that go from the peer port straight to the process. A callback returns false for an
+/// invalid message.
+struct PeerUpcalls {
   /// Receives a command of a quorum pool from another member (relay/shared/forward.h).
   std::function<bool(uint64_t reply_to, std::string_view bytes, Pieces more)> on_forward;
   std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
   /// Called after each batch of forwards and replies.
   std::function<void()> after_forwards;
   std::function<void(raft::MemberId member)> on_member_lost;
-  /// Called when the member has stopped. The proxy keeps serving with the last map.
-  std::function<void(const base::Error& why)> on_stopped;
   std::function<void(const DrillMessage&)> on_drill_message{};
   /// Called when a line for drill messages to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_link{};
   std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats{};
-  /// Returns why this proxy would send the server no password, or nullopt.
-  std::function<std::optional<std::string>(const NewServer&)> refusal_for_login =
-      [](const NewServer&) { return std::nullopt; };
-  /// Asks the servers for their marks, and calls back once.
-  std::function<void(std::function<void(MarkSearch)>)> search_marks{};
   /// Outlives the membership; nullptr for a proxy that is alone.
   ClockSync* clock_sync = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
   std::function<size_t()> max_memory = [] { return SIZE_MAX; };
   /// Gets the size of each read from a peer. These bytes may stay in memory.
   std::function<void(size_t bytes)> on_received = [](size_t) {};
+};
+
+/// Callbacks from the membership to the process.
+struct Upcalls {
+  std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
+  /// Called before on_map() with the map that the events have changed.
+  std::function<void(const std::vector<group::Event>&)> on_events;
+  std::function<void(const group::ProbeOrder&)> on_probe_order;
+  /// Called when the member has stopped. The proxy keeps serving with the last map.
+  std::function<void(const base::Error& why)> on_stopped;
+  /// Returns why this proxy would send the server no password, or nullopt.
+  std::function<std::optional<std::string>(const NewServer&)> refusal_for_login =
+      [](const NewServer&) { return std::nullopt; };
+  /// Asks the servers for their marks, and calls back once.
+  std::function<void(std::function<void(MarkSearch)>)> search_marks{};
+  PeerUpcalls peers{};
 };
 
 /// The current state of this proxy in its group.
@@ -126,18 +132,10 @@ struct MemberTable {
   std::vector<std::string> version_waits_for{};
 };
 
-/// The result of sending a forward.
-enum class Delivery : uint8_t {
-  kOnItsWay,
-  kNobody,  ///< there is no connection
-  kNotYet,  ///< the member is alive, and its connection is about to open
-  kNoRoom,  ///< the connection's queue is full, or the forward is too long
-};
-
 class Membership {
  public:
   using Answer = std::function<void(const group::Outcome&)>;
-  using OnRefusal = std::function<void(const std::string&)>;
+  using OnRefusal = std::function<void(const std::optional<std::string>&)>;
 
   virtual ~Membership() = default;
 
@@ -167,25 +165,19 @@ class Membership {
 
   /// Returns this process's session, or 0 if the map has none.
   virtual cluster::SessionId session() const { return {}; }
-  /// See PeerOutbox for the forwarding methods. flush_forwards() writes the queued messages.
-  virtual Delivery forward_to_member(raft::MemberId, std::string_view, Pieces) {
-    return Delivery::kNobody;
-  }
-  virtual bool reply_forward(uint64_t, std::string_view, Pieces) { return false; }
-  virtual bool takes_replies(uint64_t) const { return true; }
-  virtual bool is_restricted(uint64_t) const { return false; }
-  virtual void flush_forwards() {}
+  virtual Forwarder& forwarder();
+
+  /// Returns the port that speaks for this process, or nullptr. The next five methods use it.
+  virtual PeerPort* peer_port() { return nullptr; }
   /// Returns how often peers were refused, by reason.
-  virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
-
+  std::map<std::string_view, uint64_t> refusals();
   /// Returns a member's observers and the members that it has dialed, or an observer's voter.
-  virtual std::vector<StatsPeer> stats_peers() const { return {}; }
-  /// Drops the message if the link is gone, is congested, or has a StatsPeer::problem.
-  virtual void send_stats(uint64_t /*link*/, std::string_view) {}
-
+  std::vector<StatsPeer> stats_peers();
+  /// Drops the message if the link is gone or congested.
+  void send_stats(uint64_t link, std::string_view bytes);
   /// Dials the members at these addresses for drill messages. Must be called again and again.
-  virtual void keep_drill_links(std::set<std::string>) {}
-  virtual void send_drill_message(DrillMessage) {}
+  void keep_drill_links(std::set<std::string> addresses);
+  void send_drill_message(DrillMessage message);
   /// Applies the faults to the open and to all later peer connections; nullptr ends them. REQUIRES:
   /// the call does not come from an upcall.
   virtual void inject(PeerFaults) {}
@@ -197,10 +189,10 @@ class Membership {
   virtual std::map<std::string, std::string> unreached_members() const { return {}; }
   /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;
-  /// Calls `answer` with Upcalls::refusal_for_login of the member at `address`, or with an empty
-  /// text if that member does not tell.
+  /// Calls `answer` with Upcalls::refusal_for_login of the member at `address`, or with nullopt
+  /// if that member does not tell.
   virtual void check_login(const std::string& /*address*/, const NewServer&, OnRefusal answer) {
-    answer({});
+    answer(std::nullopt);
   }
   /// The loop must keep running until the handles are closed.
   virtual void close() = 0;

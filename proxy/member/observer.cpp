@@ -5,8 +5,6 @@
 
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
-#include "proxy/member/group_log.h"
-#include "proxy/member/joining.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
 #include "proxy/peer/silence.h"
@@ -28,22 +26,15 @@ std::vector<std::string> texts_of(const std::vector<config::Address>& addresses)
 
 Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::ClusterSettings& settings,
                    Upcalls upcalls)
-    : settings_(settings),
-      upcalls_(std::move(upcalls)),
-      map_(std::make_shared<const cluster::ClusterMap>()),
-      timer_(loop) {
-  peer::Local local;
-  local.hello.cluster = settings.name;
-  local.hello.name = settings.member;
-  local.hello.program = own_program(settings);
-  local.secret = settings.secret;
+    : ClusterMember(loop, settings, std::move(upcalls)) {
+  peer::Local local = local_of(settings);
   local.observer_secret = settings.observer_secret;
   local.voter_key = settings.voter_key;
   local.agreed_name = [this](raft::MemberId id) {
     const auto member = map_->members.find(id);
     return member != map_->members.end() ? member->second.name : std::string();
   };
-  PeerPort::Upcalls port;
+  PeerPort::Upcalls port(upcalls_.peers);
   port.on_voter_connected = [this](raft::MemberId member, const cluster::Program& program) {
     problem_.clear();
     voter_problems_.erase(core_->status(monotonic_now()).voter);
@@ -56,27 +47,12 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.on_voter_lost = [this](const std::string& why) {
     problem_ = why;
     voter_problems_[core_->status(monotonic_now()).voter] = why;
-    if (auto refusal = refused_as_too_old(why)) refused_ = *refusal;
+    note_refusal(why);
     core_->on_lost(monotonic_now());
     again_ = true;
   };
-  port.on_forward_reply = [this](raft::MemberId from, std::string_view bytes, Pieces more) {
-    return !upcalls_.on_forward_reply || upcalls_.on_forward_reply(from, bytes, std::move(more));
-  };
-  port.after_forwards = [this] {
-    if (upcalls_.after_forwards) upcalls_.after_forwards();
-  };
-  port.on_member_lost = [this](raft::MemberId member) {
-    if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
-  };
   port.name_of = [this](raft::MemberId member) { return name_of(*map_, member); };
   port.after = [this] { pump(); };
-  port.on_drill_message = upcalls_.on_drill_message;
-  port.on_drill_link = upcalls_.on_drill_link;
-  port.on_stats = upcalls_.on_stats;
-  port.clock_sync = upcalls_.clock_sync;
-  port.max_memory = upcalls_.max_memory;
-  port.on_received = upcalls_.on_received;
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), std::move(port));
 
   const group::ProcessInfo self{.name = settings.member,
@@ -95,12 +71,8 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   pump();
 }
 
-Observer::~Observer() { ASSERT(timer_.is_closed()); }
-
 void Observer::request(group::Request request, Answer answer) {
-  const group::RequestId id{++last_request_};
-  requests_[id] = std::move(answer);
-  core_->request(id, std::move(request), monotonic_now());
+  core_->request(add_request(std::move(answer)), std::move(request), monotonic_now());
   pump();
 }
 
@@ -120,7 +92,7 @@ std::shared_ptr<const group::Connectivity> Observer::connectivity() const {
 
 void Observer::pump() {
   again_ = true;
-  if (pumping_ || timer_.is_closed()) return;
+  if (pumping_ || is_closed()) return;
   pumping_ = true;
   while (std::exchange(again_, false)) {
     group::ObserverOutput output = core_->take_output();
@@ -138,10 +110,7 @@ void Observer::pump() {
       port_->expect_new_sessions(*before, *map_);
       if (upcalls_.on_map) upcalls_.on_map(map_);
     }
-    for (const group::RequestEnd& end : output.ended) {
-      auto node = requests_.extract(end.id);
-      if (!node.empty()) node.mapped()(end.outcome);
-    }
+    end_requests(output.ended);
   }
   pumping_ = false;
   port_->flush();
@@ -162,23 +131,9 @@ void Observer::connect_to_owners() {
   port_->set_members(voters);
 }
 
-Delivery Observer::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
-  return port_->outbox().forward_to_member(to, bytes, std::move(more));
-}
-
-void Observer::close() {
-  upcalls_ = {};
-  requests_.clear();
-  port_->close();
-  timer_.close();
-}
-
 MemberStatus Observer::member_status() const {
   const group::ObserverCoreStatus status = core_->status(monotonic_now());
-  MemberStatus member_status;
-  member_status.role = Role::kObserver;
-  member_status.member = settings_.member;
-  member_status.cluster = settings_.name;
+  MemberStatus member_status = status_as(Role::kObserver);
   member_status.id = cluster::number(status.session);
   member_status.applied = status.index;
   member_status.behind = status.connected ? std::optional(status.behind_by()) : std::nullopt;
@@ -190,7 +145,6 @@ MemberStatus Observer::member_status() const {
                               ? status.voter + ": " + base::text_of(base::ErrorKind::kSetBack)
                               : problem_;
   member_status.voter_problems = voter_problems_;
-  member_status.known_cluster_version = own_program(settings_).cluster_version;
   if (!member_status.has_leader)
     member_status.outdated = status.outdated.empty() ? refused_ : status.outdated;
   return member_status;
@@ -205,32 +159,12 @@ std::map<std::string, std::string> Observer::unreached_members() const {
   return members;
 }
 
-/// Tries the addresses in turn, because only the leader returns the table.
-void Observer::ask_members(std::vector<std::string> addresses,
-                           std::function<void(MemberTable)> answer) {
-  if (addresses.empty()) return answer({});
-  const std::string address = addresses.back();
-  addresses.pop_back();
-  port_->ask(address, encode(Question(ListMembers{})),
-             [this, addresses, answer](const std::string& text, const std::string& problem) {
-               const auto table = decode_table(problem.empty() ? text : encode_error(problem));
-               if (table) return answer(table.value());
-               ask_members(addresses, answer);
-             });
-}
-
-void Observer::check_login(const std::string& address, const NewServer& server, OnRefusal answer) {
-  port_->ask(
-      address, encode(Question(server)),
-      [answer](const std::string& text, const std::string&) { answer(decode_refusal(text)); });
-}
-
 void Observer::list_members(std::function<void(MemberTable)> answer) {
   std::vector<std::string> addresses;
   for (const auto& [id, member] : map_->members) {
     if (member.role == cluster::MemberRole::kVoter) addresses.push_back(member.address);
   }
-  ask_members(std::move(addresses), std::move(answer));
+  ask_for_table(std::move(addresses), std::move(answer));
 }
 
 }  // namespace quorate::member

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "consensus/base/error.h"
-#include "proxy/peer/connection.h"
 #include "proxy/version.h"
 
 namespace quorate::member {
@@ -14,12 +12,6 @@ cluster::Program own_program(const config::ClusterSettings& settings) {
       std::clamp<uint32_t>(settings.max_cluster_version, cluster::kOldestSupportedVersion,
                            cluster::kNewestClusterVersion);
   return {static_cast<cluster::ClusterVersion>(limit), kVersion};
-}
-
-std::optional<std::string> refused_as_too_old(std::string_view problem) {
-  const auto why = base::detail_of(problem, base::ErrorKind::kRefusedByPeer);
-  if (why && base::tells_of(*why, base::ErrorKind::kTooOld)) return std::string(*why);
-  return std::nullopt;
 }
 
 }  // namespace quorate::member

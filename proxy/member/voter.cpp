@@ -4,11 +4,13 @@
 #include <utility>
 
 #include "consensus/cluster/stop_reasons.h"
+#include "consensus/group/observer_rights.h"
 #include "consensus/raft/jumps.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/member/join_answers.h"
+#include "proxy/member/member_table.h"
 #include "proxy/member/own_program.h"
-#include "proxy/member/peers/named_members.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {
@@ -27,76 +29,86 @@ group::Options options_of(const config::ClusterSettings& settings) {
   return options;
 }
 
+/// Returns false if a newcomer's question is about another member than its sender.
+bool is_about_sender(const Question& question, const peer::Hello& sender) {
+  if (const auto* one = std::get_if<Register>(&question)) return one->name == sender.name;
+  if (const auto* two = std::get_if<Admit>(&question)) return two->id == sender.member;
+  return true;
+}
+
 }  // namespace
 
 // ---- Start.
 
 Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
              const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-             Upcalls upcalls)
-    : mailbox_(mailbox),
-      settings_(settings),
+             DataDir found, Upcalls upcalls)
+    : ClusterMember(loop, settings, std::move(upcalls)),
+      mailbox_(mailbox),
       seeds_(std::move(seeds)),
-      upcalls_(std::move(upcalls)),
       own_address_(settings.own_address()->text()),
-      map_(std::make_shared<const cluster::ClusterMap>()),
-      timer_(loop),
+      waiting_(std::move(found)),
+      directory_(*waiting_->directory),
+      joiner_(settings_, *waiting_, joiner_upcalls()),
+      names_(founders_by_name(settings)),
+      addresses_(settings),
       setup_timer_(loop) {
-  peer::Local local;
-  local.hello.cluster = settings.name;
-  local.hello.name = settings.member;
+  peer::Local local = local_of(settings);
   local.hello.address = own_address_;
-  local.hello.program = own_program(settings);
-  local.secret = settings.secret;
   local.observer_secret = settings.observer_secret;
   if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
   local.refusal = [this](const peer::Hello& remote) { return refusal_for(remote); };
-  local.agreed_name = [this](raft::MemberId id) { return agreed_name(id); };
+  local.agreed_name = [this](raft::MemberId id) {
+    return names_.agreed(id, *map_, configuration()).value_or("");
+  };
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), port_upcalls());
 }
-
-Voter::~Voter() { ASSERT(timer_.is_closed()); }
 
 base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
     uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
     const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds, DataDir found,
     int descriptor, Upcalls upcalls) {
-  std::unique_ptr<Voter> voter(
-      new Voter(loop, buffer, mailbox, settings, std::move(seeds), std::move(upcalls)));
+  std::unique_ptr<Voter> voter(new Voter(loop, buffer, mailbox, settings, std::move(seeds),
+                                         std::move(found), std::move(upcalls)));
   if (const int status = voter->port_->listen(descriptor); status != 0) {
     voter->close();
     return base::Failure{std::string("cannot listen for members: ") + uv_strerror(status)};
   }
-  voter->begin(std::move(found));
+  voter->setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval,
+                             [self = voter.get()] { self->tick(); });
+  if (const auto identity = voter->waiting_->identity) voter->start_group(*identity);
   return voter;
 }
 
-void Voter::begin(DataDir found) {
-  directory_ = found.directory.get();
-  founder_ = {.name = settings_.member, .founded_with = found.founded_with, .disk = found.disk};
-  for (const config::Address& one : settings_.join) join_through_.push_back(one.text());
-  setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval, [this] {
-    measure_delay();
-    watch_disk();
-    tick();
-  });
-  if (found.identity) {
-    identity_ = *found.identity;
-    const raft::Durable durable = std::move(found.durable);
-    waiting_ = std::move(found);
-    return start_group(durable);
-  }
-  waiting_ = std::move(found);
-  if (settings_.bootstrap.empty()) return;
-  std::map<std::string, std::string> others;
-  for (const config::BootstrapMember& one : settings_.bootstrap) {
-    if (one.name != settings_.member) others[one.address.text()] = one.name;
-  }
-  founding_.emplace(std::move(others));
-  search_marks();
+Joiner::Upcalls Voter::joiner_upcalls() {
+  Joiner::Upcalls upcalls;
+  upcalls.ask = [this](const std::string& address, const Question& question,
+                       Joiner::OnAnswer done) {
+    port_->ask(address, encode(question),
+               [this, done = std::move(done)](const std::string& text, const std::string& problem) {
+                 note_refusal(problem);
+                 done(text, problem);
+               });
+  };
+  upcalls.search_marks = upcalls_.search_marks;
+  upcalls.found = [this](const FounderDisks& disks) {
+    const storage::Status done = write_founder(*waiting_, settings_, disks);
+    if (!done) return stop_member(disk_failure(done.error()));
+    start_group(*waiting_->identity);
+  };
+  upcalls.on_registered = [this](const Identity& identity) {
+    identity_ = identity;
+    const storage::Status done = take_identity(directory_, identity);
+    if (!done) return stop_member(disk_failure(done.error()));
+    start_group(identity);
+  };
+  upcalls.warn = [this](const std::string& why) { warn_once(why); };
+  return upcalls;
 }
 
-void Voter::start_group(const raft::Durable& durable) {
+void Voter::start_group(const Identity& identity) {
+  identity_ = identity;
+  const raft::Durable durable = std::move(waiting_->durable);
   disk_.emplace(
       std::move(waiting_->directory), std::move(waiting_->storage), mailbox_,
       DiskThread::Upcalls{.on_persisted =
@@ -110,9 +122,8 @@ void Voter::start_group(const raft::Durable& durable) {
   if (waiting_->starts <= cluster::kMaxStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
   stored_indexes_ = std::move(waiting_->stored_indexes);
   waiting_.reset();
-  founding_.reset();
-  founder_.has_log = true;
-  named_ = named_in(durable);
+  joiner_.on_started(identity_.id);
+  names_.read(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {
     common::log_error(
         "the term on this disk is absurd",
@@ -142,21 +153,20 @@ void Voter::start_group(const raft::Durable& durable) {
 
 PeerPort::Upcalls Voter::port_upcalls() {
   using common::monotonic_now;
-  PeerPort::Upcalls upcalls;
+  PeerPort::Upcalls upcalls(upcalls_.peers);
   upcalls.on_member_message = [this](const peer::Hello& from, std::string_view bytes) {
     return !group_ || group_->on_message(from.member, from.program, bytes, monotonic_now());
   };
   upcalls.on_accepted = [this](const peer::Hello& from) {
-    if (dialed_.contains(from.member) && !from.address.empty()) heard_[from.member] = from.address;
+    if (from.address.empty()) return;
+    addresses_.on_hello(from.member, from.address);
     // The cluster may have grown beyond the founders.
-    if (founding_ && raft::number(from.member) != 0 && from.cluster_id != peer::ClusterId{} &&
-        !from.address.empty()) {
-      founding_->on_caller(from.address);
-    }
+    if (raft::number(from.member) != 0 && from.cluster_id != peer::ClusterId{})
+      joiner_.on_caller(from.address);
   };
   upcalls.on_member_lost = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
-    if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
+    if (upcalls_.peers.on_member_lost) upcalls_.peers.on_member_lost(member);
     again_ = true;
   };
   upcalls.on_undelivered = [this](raft::MemberId member) {
@@ -164,15 +174,6 @@ PeerPort::Upcalls Voter::port_upcalls() {
   };
   upcalls.on_member_failed = [this](raft::MemberId member, const std::string& why) {
     on_refused(member, why);
-  };
-  upcalls.on_forward = [this](uint64_t reply_to, std::string_view bytes, Pieces more) {
-    return !upcalls_.on_forward || upcalls_.on_forward(reply_to, bytes, std::move(more));
-  };
-  upcalls.on_forward_reply = [this](raft::MemberId from, std::string_view bytes, Pieces more) {
-    return !upcalls_.on_forward_reply || upcalls_.on_forward_reply(from, bytes, std::move(more));
-  };
-  upcalls.after_forwards = [this] {
-    if (upcalls_.after_forwards) upcalls_.after_forwards();
   };
   upcalls.on_observer_connected = [this](group::ConnectionId connection,
                                          const cluster::Program& program) {
@@ -195,31 +196,23 @@ PeerPort::Upcalls Voter::port_upcalls() {
   };
   upcalls.name_of = [this](raft::MemberId member) { return member_name(member); };
   upcalls.after = [this] { pump(); };
-  upcalls.on_drill_message = upcalls_.on_drill_message;
-  upcalls.on_drill_link = upcalls_.on_drill_link;
-  upcalls.on_stats = upcalls_.on_stats;
-  upcalls.clock_sync = upcalls_.clock_sync;
-  upcalls.max_memory = upcalls_.max_memory;
-  upcalls.on_received = upcalls_.on_received;
   return upcalls;
 }
 
 // ---- Events and outputs.
 
 void Voter::request(group::Request request, Answer answer) {
-  if (!group_ || !stopped_.empty()) {
+  if (!runs()) {
     return answer(group::Refused{group::Refused::Reason::kNoLeader,
                                  stopped_.empty() ? "this member has not joined its cluster yet"
                                                   : "this member has stopped: " + stopped_});
   }
-  const group::RequestId id{++last_request_};
-  requests_[id] = std::move(answer);
-  group_->request(id, std::move(request), common::monotonic_now());
+  group_->request(add_request(std::move(answer)), std::move(request), common::monotonic_now());
   pump();
 }
 
 void Voter::on_probe(const group::ProbeResult& result) {
-  if (!group_ || !stopped_.empty()) return;
+  if (!runs()) return;
   group_->on_probe(result, common::monotonic_now());
   pump();
 }
@@ -231,7 +224,7 @@ bool Voter::orders_probes() const {
 }
 
 void Voter::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) {
-  if (!group_ || !stopped_.empty()) return;
+  if (!runs()) return;
   group_->on_traffic(backend, failures_in_a_row, common::monotonic_now());
   pump();
 }
@@ -243,13 +236,13 @@ void Voter::set_health(const group::HealthSummary& health) {
 }
 
 std::shared_ptr<const group::Connectivity> Voter::connectivity() const {
-  const bool is_current = group_ && stopped_.empty() && !group_->outdated() &&
-                          group_->configuration().contains(identity_.id);
+  const bool is_current =
+      runs() && !group_->outdated() && group_->configuration().contains(identity_.id);
   return is_current ? group_->connectivity() : Membership::connectivity();
 }
 
 cluster::SessionId Voter::session() const {
-  return group_ && stopped_.empty() ? group_->session() : cluster::SessionId{};
+  return runs() ? group_->session() : cluster::SessionId{};
 }
 
 Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
@@ -257,24 +250,12 @@ Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pie
   return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
-bool Voter::reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) {
-  return stopped_.empty() && port_->outbox().reply_forward(reply_to, bytes, std::move(more));
-}
-
-bool Voter::takes_replies(uint64_t reply_to) const {
-  return !stopped_.empty() || port_->outbox().takes_replies(reply_to);
-}
-
-void Voter::flush_forwards() {
-  if (stopped_.empty()) port_->flush();
-}
-
 // Callbacks may call pump() again. A nested call only causes another turn of the loop below.
 void Voter::pump() {
   again_ = true;
-  if (pumping_ || !group_ || !stopped_.empty()) return;
+  if (pumping_ || !runs()) return;
   if (group_->was_set_back()) {
-    if (const storage::Status done = mark_as_set_back(*directory_); !done) {
+    if (const storage::Status done = mark_as_set_back(directory_); !done) {
       common::log_error("cannot mark data_dir as set back; do not start this member with it again",
                         {{"why", storage::to_string(done.error())}});
     }
@@ -313,13 +294,8 @@ bool Voter::carry_out(group::Output& output) {
     port_->review_peers([this](const peer::Hello& remote) { return refusal_for_release(remote); });
   }
   if (output.peers) {
-    // The Raft configuration keeps a member's first address for good.
-    for (auto& [id, address] : *output.peers) {
-      if (dialed_.contains(id)) address = dialed_.at(id);
-    }
-    dialed_ = std::move(*output.peers);
-    std::erase_if(heard_, [this](const auto& one) { return !dialed_.contains(one.first); });
-    port_->set_members(dialed_);
+    addresses_.on_peers(std::move(*output.peers));
+    port_->set_members(addresses_.dialed());
   }
   for (const group::MemberEnvelope& one : output.to_members) {
     port_->outbox().send_to_member(one.to, *one.bytes);
@@ -333,50 +309,42 @@ bool Voter::carry_out(group::Output& output) {
   for (const group::ConnectionId connection : output.close) port_->close_observer(connection);
   if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
   if (output.map != nullptr) {
-    for (const auto& [id, member] : output.map->members) {
-      const auto before = map_->members.find(id);
-      if (before != map_->members.end() && before->second.address != member.address)
-        heard_.erase(id);
-    }
+    addresses_.on_map(*map_, *output.map);
     port_->expect_new_sessions(*map_, *output.map);
     if (std::exchange(map_, output.map)->members != output.map->members) port_->review_names();
     refused_.clear();
     if (!adopt_cluster()) return false;
     if (upcalls_.on_map) upcalls_.on_map(map_);
   }
-  for (const group::RequestEnd& end : output.ended) {
-    auto node = requests_.extract(end.id);
-    if (!node.empty()) node.mapped()(end.outcome);
-  }
+  end_requests(output.ended);
   for (const group::ProbeOrder& order : output.probes) {
     if (upcalls_.on_probe_order) upcalls_.on_probe_order(order);
   }
   return stopped_.empty();
 }
 
-/// Uses the setup timer, because each event starts the group's timer anew.
-void Voter::measure_delay() {
-  const base::Instant now = common::monotonic_now();
-  if (group_) group_->on_local_delay(now - tick_due_.value_or(now), now);
-  tick_due_ = now + kSetupInterval;
-}
-
-void Voter::watch_disk() {
-  if (!group_) return;
-  if (std::string bytes = group_->stored_indexes();
-      bytes != stored_indexes_ && common::monotonic_now() >= next_save_) {
-    stored_indexes_ = bytes;
-    disk_->write_stored_indexes(std::move(bytes));
-    next_save_ = common::monotonic_now() + std::chrono::milliseconds(500);
+/// Returns false if the member had to stop. Stores the cluster's id before a handshake shows it.
+bool Voter::adopt_cluster() {
+  if (!map_->cluster || map_->cluster == identity_.cluster) return true;
+  if (identity_.cluster) {
+    stop_member({.text = "the data directory belongs to cluster " + hex(identity_.cluster) +
+                         ", the group is " + hex(map_->cluster)});
+    return false;
   }
-  disk_stall_.on_tick(group_->status().raft);
-  if (disk_stall_.has_failed()) stop_member(base::error_of(base::ErrorKind::kDiskIsStalled));
+  identity_.cluster = map_->cluster;
+  if (const storage::Status done = write_identity(directory_, identity_); !done) {
+    stop_member(disk_failure(done.error()));
+    return false;
+  }
+  port_->local().hello.cluster_id = wire(identity_.cluster);
+  return true;
 }
 
 void Voter::stop_member(const base::Error& why) {
   if (!stopped_.empty()) return;
   stopped_ = why.text;
   common::log_error("member stopped; the pools are still served", {{"why", why.text}});
+  joiner_.stop();
   port_->close();
   timer_.stop();
   setup_timer_.stop();
@@ -387,14 +355,229 @@ void Voter::stop_member(const base::Error& why) {
 void Voter::close() {
   // Late calls, such as a worker's last report, must find a stopped member: the timers are gone.
   if (stopped_.empty()) stopped_ = "this proxy is shutting down";
-  *is_closed_ = true;
-  requests_.clear();
-  upcalls_ = {};
-  port_->close();
+  joiner_.stop();
+  ClusterMember::close();
   if (disk_) disk_->stop();
   waiting_.reset();
-  timer_.close();
   setup_timer_.close();
+}
+
+// ---- The setup timer.
+
+void Voter::tick() {
+  // This timer measures the delay, because each event starts the group's timer anew.
+  const base::Instant now = common::monotonic_now();
+  if (group_) group_->on_local_delay(now - tick_due_.value_or(now), now);
+  tick_due_ = now + kSetupInterval;
+  if (group_) watch_disk();
+  if (stopped_.empty()) joiner_.on_tick(group_ && group_->configuration().contains(identity_.id));
+  if (runs()) propose_setup();
+  if (runs()) find_moved_members();
+}
+
+void Voter::watch_disk() {
+  if (std::string bytes = group_->stored_indexes();
+      bytes != stored_indexes_ && common::monotonic_now() >= next_save_) {
+    stored_indexes_ = bytes;
+    disk_->write_stored_indexes(std::move(bytes));
+    next_save_ = common::monotonic_now() + std::chrono::milliseconds(500);
+  }
+  disk_stall_.on_tick(group_->status().raft);
+  if (disk_stall_.has_failed()) stop_member(base::error_of(base::ErrorKind::kDiskIsStalled));
+}
+
+void Voter::propose_setup() {
+  if (!group_->leader() || group_->outdated()) return;
+  const bool leads = group_->leader() == identity_.id;
+  if (!map_->cluster) {
+    // The leader first tries all founders, because a founder may know an existing cluster.
+    if (leads && port_->has_tried_all()) propose("cluster", cluster::FoundCluster{random_nonce()});
+    return;
+  }
+  const auto own = map_->members.find(identity_.id);
+  if (own != map_->members.end() &&
+      (own->second.name != settings_.member || own->second.address != own_address_)) {
+    propose("name", cluster::DescribeMember{identity_.id, settings_.member, own_address_});
+  }
+  // A member that has moved may not know where the leader is. The leader dials the stored address.
+  std::vector<cluster::DescribeMember> moved;
+  for (const auto& [id, member] : map_->members) {
+    const peer::Hello* hello = port_->hello_of(id);
+    if (hello != nullptr && hello->name == member.name && !hello->address.empty() &&
+        hello->address != member.address) {
+      moved.push_back({id, member.name, hello->address});
+    }
+  }
+  for (const cluster::DescribeMember& one : moved) propose("address of " + one.name, one);
+  for (const cluster::DefinePool& seed : seeds_) {
+    if (map_->find_pool(seed.spec.name) == nullptr) propose("pool " + seed.spec.name, seed);
+  }
+}
+
+void Voter::propose(const std::string& what, const cluster::Change& change) {
+  if (!proposing_.insert(what).second) return;
+  request(change, [this, what](const group::Outcome& outcome) {
+    proposing_.erase(what);
+    const auto* refused = std::get_if<group::Refused>(&outcome);
+    if (refused != nullptr && refused->reason == group::Refused::Reason::kInvalid) {
+      warn_once(what + ": " + refused->text);
+    }
+  });
+}
+
+void Voter::warn_once(const std::string& why) {
+  if (std::exchange(last_warning_, why) != why)
+    common::log_warn("cluster request failed", {{"why", why}});
+}
+
+void Voter::find_moved_members() {
+  const auto unreached = port_->problems();
+  if (unreached.empty()) return;
+  addresses_.on_unreached(unreached, *map_);
+  port_->set_members(addresses_.dialed());
+  if (group_->leader() || !identity_.cluster) return;
+  for (const std::string& address : addresses_.take_search(unreached, common::monotonic_now())) {
+    port_->ask(address, encode(Question(ListMembers{})), [](const auto&, const auto&) {});
+  }
+}
+
+// ---- Peers.
+
+std::optional<std::string> Voter::refusal_for_release(const peer::Hello& remote) const {
+  const auto why = group_ ? group_->refusal_for(remote.member, remote.program) : std::nullopt;
+  if (why) return remote.name + ": " + *why;
+  return std::nullopt;
+}
+
+std::optional<std::string> Voter::refusal_for(const peer::Hello& remote) const {
+  if (auto why = refusal_for_release(remote)) return why;
+  if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{})
+    return std::nullopt;
+  const auto name = names_.announced(remote.member, *map_);
+  if (!name) return std::nullopt;
+  return base::text_of(
+      base::ErrorKind::kLostItsDisk,
+      {*name, "remove it from the cluster (quorate member remove), then let it join"});
+}
+
+/// Notes why a member has refused this proxy. Stops a founder that has taken an old id after
+/// the loss of its disk.
+void Voter::on_refused(raft::MemberId by, const std::string& why) {
+  note_refusal(why);
+  if (!stopped_.empty() || identity_.cluster || !base::tells_of(why, base::ErrorKind::kLostItsDisk))
+    return;
+  stop_member(
+      {.text = "member " + member_name(by) + ": " + why +
+               ". This proxy will not create a new cluster: empty its data_dir, and restart it"});
+}
+
+void Voter::answer_question(uint64_t link, const std::string& text,
+                            std::function<void(std::string)> answer) {
+  const auto question = decode_question(text);
+  if (!question) return answer(encode_error(question.error()));
+  if (port_->is_restricted(link) && !std::holds_alternative<ListMembers>(question.value())) {
+    port_->note_refused_order(link);
+    return answer(encode_error(group::kObserverRefusal));
+  }
+  const peer::Hello* sender = port_->certified_hello(link);
+  if (sender != nullptr && !is_about_sender(question.value(), *sender)) {
+    return answer(encode_error(sender->name + " may not join in the name of another member"));
+  }
+  if (std::holds_alternative<AskFounder>(question.value()))
+    return answer(encode_founder(joiner_.founder()));
+  if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
+  if (const auto* server = std::get_if<NewServer>(&question.value())) {
+    return answer(encode_refusal(upcalls_.refusal_for_login(*server)));
+  }
+  JoinAnswer next;
+  if (const auto* one = std::get_if<Register>(&question.value())) {
+    if (!map_->cluster || !group_->leader())
+      return answer(encode_error("the cluster has no leader"));
+    const auto is_connected = [this](raft::MemberId id) {
+      return id == identity_.id || port_->hello_of(id) != nullptr;
+    };
+    next = answer_register(*one, *map_, is_connected, own_program(settings_).release);
+  } else if (const auto* two = std::get_if<Admit>(&question.value())) {
+    next = answer_admit(*two, *map_, group_->configuration());
+  } else if (group_->status().leads) {
+    next = encode_table(table_of(*group_, identity_.id, *map_, common::monotonic_now()));
+  } else {
+    next = encode_error("this member is not the leader");
+  }
+  const auto* first = std::get_if<JoinRequest>(&next);
+  if (first == nullptr) return answer(std::get<std::string>(next));
+  request(first->request, [answer, text_for = first->answer](const group::Outcome& outcome) {
+    answer(text_for(outcome));
+  });
+}
+
+// ---- Status.
+
+std::string Voter::member_name(raft::MemberId id) const {
+  const peer::Hello* hello = id == identity_.id ? &port_->local().hello : port_->hello_of(id);
+  return names_.shown(id, *map_, configuration(), hello != nullptr ? &hello->name : nullptr);
+}
+
+std::map<std::string, std::string> Voter::unreached_members() const {
+  std::map<std::string, std::string> members;
+  for (const auto& [id, why] : port_->problems()) members[member_name(id)] = why;
+  return members;
+}
+
+MemberStatus Voter::member_status() const {
+  MemberStatus member_status = status_as(Role::kVoter);
+  member_status.id = raft::number(identity_.id);
+  member_status.stopped = stopped_;
+  member_status.is_disk_stalled = stopped_.empty() && disk_stall_.is_stalled();
+  member_status.applied = map_->index;
+  member_status.outdated = refused_;
+  if (!group_) {
+    member_status.role = Role::kJoining;
+    member_status.problem = joiner_.problem();
+    return member_status;
+  }
+  const group::GroupStatus status = group_->status();
+  if (!group_->configuration().is_voter(identity_.id)) {
+    const bool learner = group_->configuration().contains(identity_.id);
+    member_status.role =
+        learner ? Role::kLearner : (status.removed ? Role::kRemoved : Role::kJoining);
+  }
+  member_status.term = status.raft.term;
+  member_status.applied = group_->map().index;
+  member_status.behind = status.raft.commit - std::min(status.raft.commit, member_status.applied);
+  member_status.leads = status.leads;
+  member_status.has_leader = stopped_.empty() && status.raft.leader && !group_->outdated();
+  member_status.outdated = member_status.has_leader ? "" : group_->outdated().value_or(refused_);
+  member_status.version_waits_for = group_->version_waits_for();
+  if (status.raft.leader) member_status.leader = member_name(*status.raft.leader);
+  return member_status;
+}
+
+void Voter::list_members(std::function<void(MemberTable)> answer) {
+  if (!runs() || !group_->leader()) return answer({});
+  if (group_->status().leads)
+    return answer(table_of(*group_, identity_.id, *map_, common::monotonic_now()));
+  const auto leader = addresses_.dialed().find(*group_->leader());
+  if (leader == addresses_.dialed().end()) return answer({});
+  ask_for_table({leader->second}, std::move(answer));
+}
+
+std::optional<raft::MemberId> Voter::transfer_target() const {
+  if (!runs()) return std::nullopt;
+  const base::Instant now = common::monotonic_now();
+  std::optional<raft::PeerStatus> best;
+  for (const raft::PeerStatus& peer : group_->status().raft.peers) {
+    const bool is_fit = group_->configuration().is_voter(peer.id) &&
+                        now - peer.last_contact < settings_.election_timeout;
+    if (is_fit && (!best || peer.match > best->match)) best = peer;
+  }
+  return best ? std::optional(best->id) : std::nullopt;
+}
+
+bool Voter::has_told_observers(raft::Index index) const {
+  return !group_ || std::ranges::all_of(group_->status().observers, [index](const auto& one) {
+    return one.confirmed >= index;
+  });
 }
 
 }  // namespace quorate::member

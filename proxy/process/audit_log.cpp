@@ -109,11 +109,12 @@ void AuditLog::on_tick(const control::Tick& tick) {
   for (Unsent& unsent : unsent_) {
     std::erase_if(unsent.members, [&](raft::MemberId id) {
       return !topology_.map().members.contains(id) ||
-             tick.membership.forward_to_member(id, unsent.note, {}) == member::Delivery::kOnItsWay;
+             tick.membership.forwarder().forward_to_member(id, unsent.note, {}) ==
+                 member::Delivery::kOnItsWay;
     });
   }
   std::erase_if(unsent_, [](const Unsent& unsent) { return unsent.members.empty(); });
-  tick.membership.flush_forwards();
+  tick.membership.forwarder().flush_forwards();
 }
 
 void AuditLog::write(std::string_view json, bool enters_timeline) {

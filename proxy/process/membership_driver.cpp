@@ -40,7 +40,7 @@ std::optional<std::string> MembershipDriver::start(member::Upcalls upcalls, bool
   const config::ClusterSettings& cluster = settings_.cluster;
   const bool is_observer = cluster.role == config::MemberRole::kObserver;
   if (cluster.grouped())
-    upcalls.clock_sync = &clock_sync_.emplace(!is_observer, facts_.cluster_offset_us);
+    upcalls.peers.clock_sync = &clock_sync_.emplace(!is_observer, facts_.cluster_offset_us);
   upcalls.on_stopped = [this](const base::Error&) {
     publish_facts();
     if (handover_) handover_->on_map();

@@ -231,49 +231,48 @@ void Process::list_components() {
 }
 
 member::Upcalls Process::membership_upcalls() {
-  return {
-      .on_map =
-          [this](std::shared_ptr<const cluster::ClusterMap> map) {
-            shards_.wake();
-            membership_.on_agreed(std::move(map));
-          },
-      .on_events =
-          [this](const auto& events) {
-            incident_tracker_.on_group_events(events);
-            forwarding_.on_group_events(events);
-          },
-      .on_probe_order =
-          [this](const group::ProbeOrder& order) { health_checker_.on_probe_order(order); },
-      .on_forward =
-          [this](uint64_t reply_to, std::string_view bytes, member::Pieces more) {
-            const bool is_trusted = !membership_.get().is_restricted(reply_to);
-            if (is_trusted && audit_log_.take_note(bytes)) return true;
-            if (is_trusted && quorum_controller_.copy_alarms().take_note(bytes, topology_.map()))
-              return true;
-            return forwarding_.on_request(reply_to, bytes, std::move(more));
-          },
-      .on_forward_reply =
-          [this](raft::MemberId from, std::string_view bytes, member::Pieces more) {
-            return forwarding_.on_reply(from, bytes, std::move(more));
-          },
-      .after_forwards = [this] { forwarding_.deliver_incoming(); },
-      .on_member_lost =
-          [this](raft::MemberId member) {
-            forwarding_.on_member_lost(member);
-            membership_.handover().on_member_lost(member);
-            readiness_.proxies().on_member_lost(member);
-            mailbox_.post([this] { readiness_.update(); });
-          },
-      .on_drill_message = [this](const member::DrillMessage& note) { drills_.on_message(note); },
-      .on_drill_link = [this](const std::string& proxy) { drills_.agent().on_link(proxy); },
-      .on_stats = [this](const member::StatsPeer& from,
-                         std::string_view bytes) { fleet_.on_message(from, bytes); },
-      .refusal_for_login =
-          [this](const member::NewServer& server) {
-            return control::withheld_password(settings_, server.pool, server.name, server.address);
-          },
-      .max_memory = [this] { return facts_.memory.limit.load(); },
-      .on_received = [this](size_t bytes) { memory_monitor_.on_received(bytes); }};
+  member::Upcalls upcalls;
+  upcalls.on_map = [this](std::shared_ptr<const cluster::ClusterMap> map) {
+    shards_.wake();
+    membership_.on_agreed(std::move(map));
+  };
+  upcalls.on_events = [this](const auto& events) {
+    incident_tracker_.on_group_events(events);
+    forwarding_.on_group_events(events);
+  };
+  upcalls.on_probe_order = [this](const group::ProbeOrder& order) {
+    health_checker_.on_probe_order(order);
+  };
+  upcalls.refusal_for_login = [this](const member::NewServer& server) {
+    return control::withheld_password(settings_, server.pool, server.name, server.address);
+  };
+  member::PeerUpcalls& peers = upcalls.peers;
+  peers.on_forward = [this](uint64_t reply_to, std::string_view bytes, member::Pieces more) {
+    const bool is_trusted = !membership_.get().forwarder().is_restricted(reply_to);
+    if (is_trusted && audit_log_.take_note(bytes)) return true;
+    if (is_trusted && quorum_controller_.copy_alarms().take_note(bytes, topology_.map()))
+      return true;
+    return forwarding_.on_request(reply_to, bytes, std::move(more));
+  };
+  peers.on_forward_reply = [this](raft::MemberId from, std::string_view bytes,
+                                  member::Pieces more) {
+    return forwarding_.on_reply(from, bytes, std::move(more));
+  };
+  peers.after_forwards = [this] { forwarding_.deliver_incoming(); };
+  peers.on_member_lost = [this](raft::MemberId member) {
+    forwarding_.on_member_lost(member);
+    membership_.handover().on_member_lost(member);
+    readiness_.proxies().on_member_lost(member);
+    mailbox_.post([this] { readiness_.update(); });
+  };
+  peers.on_drill_message = [this](const member::DrillMessage& note) { drills_.on_message(note); };
+  peers.on_drill_link = [this](const std::string& proxy) { drills_.agent().on_link(proxy); };
+  peers.on_stats = [this](const member::StatsPeer& from, std::string_view bytes) {
+    fleet_.on_message(from, bytes);
+  };
+  peers.max_memory = [this] { return facts_.memory.limit.load(); };
+  peers.on_received = [this](size_t bytes) { memory_monitor_.on_received(bytes); };
+  return upcalls;
 }
 
 worker::Worker::Upcalls Process::worker_upcalls() {

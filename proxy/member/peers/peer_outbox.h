@@ -8,7 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "proxy/member/membership.h"
+#include "consensus/group/output.h"
+#include "proxy/member/forwarder.h"
 #include "proxy/member/peers/dialed_members.h"
 #include "proxy/member/peers/peer_links.h"
 

@@ -59,7 +59,7 @@ int PeerPort::listen(int descriptor) {
 
 void PeerPort::close() {
   if (timer_.is_closed()) return;
-  upcalls_ = {};
+  upcalls_ = Upcalls();
   dialer_.close();
   handshakes_.close();
   links_.close_all();

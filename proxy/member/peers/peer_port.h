@@ -19,6 +19,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
@@ -46,9 +47,10 @@ class PeerPort final : private io::Stream::Listener {
  public:
   /// Events on the connections. A callback returns false for an invalid message; the port then
   /// closes the connection.
-  struct Upcalls {
+  struct Upcalls : PeerUpcalls {
+    explicit Upcalls(PeerUpcalls of_process = {}) : PeerUpcalls(std::move(of_process)) {}
+
     std::function<bool(const peer::Hello& from, std::string_view bytes)> on_member_message;
-    std::function<void(raft::MemberId member)> on_member_lost;
     /// Called when a peer that has dialed this port has proved the secret.
     std::function<void(const peer::Hello& from)> on_accepted;
     /// Called when messages to a member found no connection. Forwards are not affected, and the
@@ -62,23 +64,12 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void(uint64_t link, const std::string& question,
                        std::function<void(std::string)> answer)>
         on_request;
-    /// Receives a forward from a member or an observer. reply_forward() needs `reply_to`.
-    std::function<bool(uint64_t reply_to, std::string_view bytes, Pieces more)> on_forward;
-    std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
     // Events on the connection that connect_to_voter() opened.
     std::function<void(raft::MemberId, const cluster::Program&)> on_voter_connected;
     std::function<bool(std::string_view bytes)> on_voter_message;
     std::function<void(const std::string& why)> on_voter_lost;  ///< "address: why"
-    /// Called once after all forwards and forward replies of one read.
-    std::function<void()> after_forwards;
-    std::function<void()> after;  ///< called after the other events
-    std::function<void(const DrillMessage&)> on_drill_message;
-    std::function<void(const std::string& proxy)> on_drill_link;
-    std::function<void(const StatsPeer& from, std::string_view bytes)> on_stats;
+    std::function<void()> after;  ///< called after the events that are no forwards
     std::function<std::string(raft::MemberId member)> name_of;  ///< for the log
-    ClockSync* clock_sync = nullptr;
-    std::function<size_t()> max_memory = [] { return SIZE_MAX; };
-    std::function<void(size_t bytes)> on_received = [](size_t) {};
   };
 
   PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, tls::Choice choice,

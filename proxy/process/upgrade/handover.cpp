@@ -184,7 +184,7 @@ void Handover::step_log(base::Instant now) {
         enter(Stage::kLastReplies, member_->parts.timeout);
       return;
     case Stage::kLastReplies:
-      if (!local_member.is_voter_idle() && now < deadline_) return;
+      if (!local_member.forwarder().is_voter_idle() && now < deadline_) return;
       local_member.close_log();
       common::log_info("log closed: this process goes on as an observer");
       stage_ = Stage::kSubscribed;
@@ -205,7 +205,7 @@ void Handover::step_log(base::Instant now) {
       if (session() == cluster::SessionId{} || member_->graceful_start.is_under_way()) return;
       return enter(Stage::kLastForwards, kLastForwardsTime);
     case Stage::kLastForwards:
-      if (!local_member.is_observer_idle() && now < deadline_) return;
+      if (!local_member.forwarder().is_observer_idle() && now < deadline_) return;
       local_member.unsubscribe();
       stage_ = Stage::kVoting;
       return;
@@ -227,7 +227,7 @@ void Handover::demote(base::Instant now) {
 void Handover::open_log(base::Instant now) {
   member::LocalMember& local_member = member_->parts.local_member;
   const bool has_stopped = local_member.stopped().has_value();
-  if (has_stopped && (on_voting_ || local_member.is_set_back()))
+  if (has_stopped && (on_voting_ || local_member.stopped()->kind == base::ErrorKind::kSetBack))
     return end_log_takeover(local_member.stopped()->text);
   // The new process of an upgrade has no clients yet, so it may wait for the disk.
   const auto opened = on_voting_ ? local_member.open_log() : local_member.reopen_log(now);

@@ -48,15 +48,16 @@ void QuiesceCalls::step(base::Instant now) {
   for (auto it = questions_.begin(); it != questions_.end();) {
     auto& [reply_to, question] = *it;
     const bool is_answered = can_answer(question);
-    if (is_answered) membership_.reply_forward(reply_to, empty_forward(question.header), {});
+    if (is_answered)
+      membership_.forwarder().reply_forward(reply_to, empty_forward(question.header), {});
     it = is_answered || now >= question.deadline ? questions_.erase(it) : std::next(it);
   }
-  membership_.flush_forwards();
+  membership_.forwarder().flush_forwards();
 }
 
 void QuiesceCalls::send_questions() {
   for (const raft::MemberId member : std::exchange(unasked_, {})) {
-    switch (membership_.forward_to_member(member, empty_forward(asked_), {})) {
+    switch (membership_.forwarder().forward_to_member(member, empty_forward(asked_), {})) {
       case member::Delivery::kOnItsWay: break;
       case member::Delivery::kNobody: awaited_.erase(member); break;
       case member::Delivery::kNotYet:

@@ -132,9 +132,9 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
     }
     ++results->parts_left;
     membership.check_login(member.address, server,
-                           [results, name = member.name](const std::string& refusal) {
-                             if (refusal.empty()) return results->end_part();
-                             results->end_part({fmt::format("at proxy {}, {}", name, refusal)});
+                           [results, name = member.name](const auto& refusal) {
+                             if (!refusal) return results->end_part();
+                             results->end_part({fmt::format("at proxy {}, {}", name, *refusal)});
                            });
   }
 }

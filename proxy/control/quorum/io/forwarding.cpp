@@ -59,7 +59,8 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     relay::encode(forward, encoded_);
     if (forward.is_reply) {
       const bool is_long = !forward.more.empty();
-      if (!membership_->reply_forward(forward.reply_to, encoded_, std::move(forward.more)) &&
+      if (!membership_->forwarder().reply_forward(forward.reply_to, encoded_,
+                                                  std::move(forward.more)) &&
           is_long) {
         reply(forward.header, forward.reply_to, redis::Forwards::too_long());
       }
@@ -68,8 +69,8 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     const auto session = map->sessions.find(forward.header.to);
     auto sent = member::Delivery::kNobody;
     if (session != map->sessions.end() && raft::number(session->second.member) != 0) {
-      sent =
-          membership_->forward_to_member(session->second.member, encoded_, std::move(forward.more));
+      sent = membership_->forwarder().forward_to_member(session->second.member, encoded_,
+                                                        std::move(forward.more));
     }
     if (sent == member::Delivery::kNobody) {
       absent.insert(forward.header.to);
@@ -81,7 +82,7 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     }
   }
   if (encoded_.capacity() > kKeptBytes) base::release(encoded_);
-  membership_->flush_forwards();
+  membership_->forwarder().flush_forwards();
   for (const cluster::SessionId session : absent) {
     for (const auto& worker : workers_) worker->avoid_peer(session);
   }
@@ -94,7 +95,7 @@ void Forwarding::reply(const relay::ForwardHeader& to, uint64_t reply_to, std::s
   reply.bytes = std::move(how);
   encoded_.clear();
   relay::encode(reply, encoded_);
-  membership_->reply_forward(reply_to, encoded_, {});
+  membership_->forwarder().reply_forward(reply_to, encoded_, {});
 }
 
 void Forwarding::give_back(const relay::Forward& forward, std::string why) {
@@ -110,7 +111,8 @@ bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::P
   if (!forward) return false;
   forward->more = std::move(more);
   forward->reply_to = reply_to;
-  forward->is_restricted = membership_ == nullptr || membership_->is_restricted(reply_to);
+  forward->is_restricted =
+      membership_ == nullptr || membership_->forwarder().is_restricted(reply_to);
   // A forged term would take the slot from its owner. The owner learns a real term from the
   // servers.
   if (forward->is_restricted) forward->header.seen = {};
@@ -123,7 +125,7 @@ bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::P
     reply(forward->header, reply_to, redis::Forwards::not_delivered());
     return true;
   }
-  if (membership_ != nullptr && !membership_->takes_replies(reply_to)) {
+  if (membership_ != nullptr && !membership_->forwarder().takes_replies(reply_to)) {
     reply(forward->header, reply_to, redis::Forwards::no_room());
     return true;
   }

@@ -75,10 +75,10 @@ void QuorumController::watch_copies(base::Instant now) {
     for (const auto& [id, session] : topology_.map().sessions) {
       if (id == topology_.plan().session || raft::number(session.member) == 0) continue;
       for (const std::string& note : news.notes) {
-        membership_->forward_to_member(session.member, note, {});
+        membership_->forwarder().forward_to_member(session.member, note, {});
       }
     }
-    membership_->flush_forwards();
+    membership_->forwarder().flush_forwards();
   });
 }
 

@@ -8,7 +8,7 @@
 namespace quorate::control {
 namespace {
 
-class OtherMembers final : public member::Membership {
+class OtherMembers final : public member::Membership, member::Forwarder {
  public:
   void request(group::Request, Answer) override {}
   std::shared_ptr<const cluster::ClusterMap> map() const override {
@@ -17,6 +17,7 @@ class OtherMembers final : public member::Membership {
   member::MemberStatus member_status() const override { return {}; }
   void list_members(std::function<void(member::MemberTable)>) override {}
   void close() override {}
+  member::Forwarder& forwarder() override { return *this; }
   bool reply_forward(uint64_t reply_to, std::string_view bytes, member::Pieces) override {
     replies.emplace_back(reply_to, bytes);
     return true;

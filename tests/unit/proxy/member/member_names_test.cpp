@@ -1,4 +1,4 @@
-#include "proxy/member/peers/named_members.h"
+#include "proxy/member/peers/member_names.h"
 
 #include <doctest/doctest.h>
 
