@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "consensus/base/result.h"
 
@@ -26,6 +27,10 @@ struct Error {
   uint64_t offset = 0;  ///< in the file; kCorrupt only
   std::string what;
 };
+
+inline base::Failure<Error> corrupt(const std::string& file, uint64_t offset, std::string what) {
+  return base::Failure{Error{ErrorKind::kCorrupt, file, offset, std::move(what)}};
+}
 
 /// Returns one line for the log.
 std::string to_string(const Error& error);

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <deque>
-#include <map>
 
-#include "consensus/base/assert.h"
 #include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "consensus/raft/mutation.h"
@@ -19,10 +17,6 @@ using base::mutated;
 using raft::EntryRef;
 using raft::Index;
 using raft::Mutation;
-
-Failure<Error> corrupt(const std::string& file, uint64_t offset, std::string what) {
-  return Failure{Error{ErrorKind::kCorrupt, file, offset, std::move(what)}};
-}
 
 /// Rebuilds the log by applying its records in order.
 class Replay {

@@ -62,11 +62,7 @@ Result<std::optional<SegmentHeader>> read_header(uint64_t number, std::string_vi
   if (in.take(kSegmentMagic.size()) != kSegmentMagic) return Header();
   const auto version = in.get<uint32_t>();
   if (version == 0) return Header();  // a torn write leaves zeros
-  if (version != kFormatVersion) {
-    return Failure{Error{ErrorKind::kVersion, segment_name(number), 0,
-                         "format version " + std::to_string(version) + "; this program reads " +
-                             std::to_string(kFormatVersion)}};
-  }
+  if (version != kFormatVersion) return other_version(segment_name(number), version);
   SegmentHeader header;
   header.number = in.get<uint64_t>();
   header.previous = in.get<uint64_t>();
@@ -104,21 +100,34 @@ void encode(const Record& record, uint64_t number, std::string& out) {
   std::memcpy(out.data() + begin, &crc, sizeof crc);
 }
 
-std::string segment_name(uint64_t number) {
+std::string numbered_name(std::string_view prefix, uint64_t number) {
   char digits[kNumberDigits];
   const auto end = std::to_chars(digits, digits + kNumberDigits, number, 16).ptr;
   const std::string_view text(digits, static_cast<size_t>(end - digits));
-  return std::string(kSegmentPrefix) + std::string(kNumberDigits - text.size(), '0').append(text);
+  return std::string(prefix) + std::string(kNumberDigits - text.size(), '0').append(text);
 }
 
-std::optional<uint64_t> segment_number(std::string_view name) {
-  if (!name.starts_with(kSegmentPrefix)) return std::nullopt;
-  const std::string_view digits = name.substr(kSegmentPrefix.size());
+std::optional<uint64_t> number_in_name(std::string_view prefix, std::string_view name) {
+  if (!name.starts_with(prefix)) return std::nullopt;
+  const std::string_view digits = name.substr(prefix.size());
   uint64_t number = 0;
   const char* end = digits.data() + digits.size();
   const auto [stop, error] = std::from_chars(digits.data(), end, number, 16);
-  if (error != std::errc{} || stop != end || segment_name(number) != name) return std::nullopt;
+  if (error != std::errc{} || stop != end || numbered_name(prefix, number) != name)
+    return std::nullopt;
   return number;
+}
+
+Failure<Error> other_version(const std::string& file, uint32_t version) {
+  return Failure{Error{ErrorKind::kVersion, file, 0,
+                       "format version " + std::to_string(version) + "; this program reads " +
+                           std::to_string(kFormatVersion)}};
+}
+
+std::string segment_name(uint64_t number) { return numbered_name(kSegmentPrefix, number); }
+
+std::optional<uint64_t> segment_number(std::string_view name) {
+  return number_in_name(kSegmentPrefix, name);
 }
 
 Result<Segment> read_segment(uint64_t number, std::string_view bytes, uint64_t limit) {

@@ -58,6 +58,11 @@ void encode(const SegmentHeader& header, std::string& out);
 /// Appends to `out`. `record.offset` must be the record's position in segment `number`.
 void encode(const Record& record, uint64_t number, std::string& out);
 
+/// The names and versions of snapshots follow the same rules as those of segments.
+std::string numbered_name(std::string_view prefix, uint64_t number);
+std::optional<uint64_t> number_in_name(std::string_view prefix, std::string_view name);
+base::Failure<Error> other_version(const std::string& file, uint32_t version);
+
 std::string segment_name(uint64_t number);
 /// Returns the number in a segment's file name, or nullopt for any other name.
 std::optional<uint64_t> segment_number(std::string_view name);

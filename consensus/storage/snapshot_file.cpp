@@ -1,7 +1,5 @@
 #include "consensus/storage/snapshot_file.h"
 
-#include <charconv>
-
 #include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "consensus/raft/crc32c.h"
@@ -11,34 +9,17 @@ namespace quorate::storage {
 namespace {
 
 using base::ByteReader;
-using base::Failure;
 using base::put;
 
 constexpr std::string_view kSnapshotMagic = "QUORATS\n";
 constexpr std::string_view kSnapshotPrefix = "snapshot-";
-constexpr size_t kDigits = 16;
-
-Failure<Error> corrupt(const std::string& name, uint64_t offset, const char* what) {
-  return Failure{Error{ErrorKind::kCorrupt, name, offset, what}};
-}
 
 }  // namespace
 
-std::string snapshot_name(raft::Index index) {
-  char digits[kDigits];
-  const auto end = std::to_chars(digits, digits + kDigits, index, 16).ptr;
-  const std::string_view text(digits, static_cast<size_t>(end - digits));
-  return std::string(kSnapshotPrefix) + std::string(kDigits - text.size(), '0').append(text);
-}
+std::string snapshot_name(raft::Index index) { return numbered_name(kSnapshotPrefix, index); }
 
 std::optional<raft::Index> snapshot_index(std::string_view name) {
-  if (!name.starts_with(kSnapshotPrefix)) return std::nullopt;
-  const std::string_view digits = name.substr(kSnapshotPrefix.size());
-  raft::Index index = 0;
-  const char* end = digits.data() + digits.size();
-  const auto [stop, error] = std::from_chars(digits.data(), end, index, 16);
-  if (error != std::errc{} || stop != end || snapshot_name(index) != name) return std::nullopt;
-  return index;
+  return number_in_name(kSnapshotPrefix, name);
 }
 
 std::string encode_snapshot(const raft::Snapshot& snapshot) {
@@ -59,11 +40,7 @@ Result<raft::SnapshotRef> decode_snapshot(const std::string& name, std::string_v
   ByteReader in(bytes);
   if (in.take(kSnapshotMagic.size()) != kSnapshotMagic) return corrupt(name, 0, "not a snapshot");
   const auto version = in.get<uint32_t>();
-  if (version != kFormatVersion) {
-    return Failure{Error{ErrorKind::kVersion, name, 0,
-                         "format version " + std::to_string(version) + "; this program reads " +
-                             std::to_string(kFormatVersion)}};
-  }
+  if (version != kFormatVersion) return other_version(name, version);
   const auto index = in.get<uint64_t>();
   const auto term = in.get<uint64_t>();
   auto configuration = raft::decode_configuration(in.get_bytes());

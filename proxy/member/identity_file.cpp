@@ -24,8 +24,7 @@ struct IdentityFile {
 };
 
 base::Failure<storage::Error> malformed() {
-  return base::Failure{storage::Error{storage::ErrorKind::kCorrupt, std::string(kIdentityFile), 0,
-                                      "is not a valid identity file"}};
+  return storage::corrupt(std::string(kIdentityFile), 0, "is not a valid identity file");
 }
 
 }  // namespace
