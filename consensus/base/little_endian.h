@@ -19,9 +19,4 @@ inline void store_u32(char* bytes, uint32_t word) {
   std::memcpy(bytes, &word, sizeof word);
 }
 
-inline void store_u64(char* bytes, uint64_t word) {
-  if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
-  std::memcpy(bytes, &word, sizeof word);
-}
-
 }  // namespace quorate::base

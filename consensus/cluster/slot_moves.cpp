@@ -10,7 +10,6 @@
 #include <unordered_map>
 #include <utility>
 
-#include "consensus/base/assert.h"
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/slot_targets.h"
 

@@ -1,6 +1,5 @@
 #include "consensus/failover/fencing.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "consensus/cluster/failover_mutation.h"

@@ -1,7 +1,6 @@
 // Elections: §3.4, the restriction of §3.6.1, pre-vote (§9.6), stickiness (§4.2.3), CheckQuorum
 // (§6.2). A member sends a vote only after persisting it. A request for votes also waits for the
 // disk, because the term and the log that it claims must survive a crash.
-#include <algorithm>
 
 #include "consensus/base/assert.h"
 #include "consensus/raft/majority.h"

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <set>
 
-#include "consensus/base/assert.h"
 #include "consensus/raft/mutation.h"
 #include "consensus/raft/raft.h"
 

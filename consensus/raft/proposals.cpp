@@ -2,7 +2,6 @@
 // committed when that entry commits, and lost when another entry commits at its index. An entry
 // that is overwritten in this member's log is not lost yet: a later leader may commit a copy from
 // another member (figure 3.7). A proposal that times out ends as unknown.
-#include "consensus/base/assert.h"
 #include "consensus/raft/raft.h"
 
 namespace quorate::raft {

@@ -1,7 +1,5 @@
 #include "consensus/cluster/changes/faulty_servers.h"
 
-#include <algorithm>
-
 #include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {

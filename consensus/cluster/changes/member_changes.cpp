@@ -1,7 +1,6 @@
 // Changes of members, sessions and leases, and forced recovery.
 #include <algorithm>
 
-#include "consensus/base/assert.h"
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/mutation.h"
 

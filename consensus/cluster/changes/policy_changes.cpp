@@ -92,11 +92,15 @@ std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& p
          ": " + names + "; change encrypt_prefixes or encrypt in their files, and reload them";
 }
 
-}  // namespace
-
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
   const uint64_t epoch = pool.rollout.awaited_epoch();
   return names_of_sessions(map, [epoch](const Session& one) { return one.policies_epoch < epoch; });
+}
+
+}  // namespace
+
+bool has_lagging_proxies(const ClusterMap& map, const Pool& pool) {
+  return !lagging_proxies(map, pool).empty();
 }
 
 const PoolKeys* keys_of(const Session& session, PoolSerial pool) {
@@ -104,8 +108,8 @@ const PoolKeys* keys_of(const Session& session, PoolSerial pool) {
   return found != session.keys.end() ? &*found : nullptr;
 }
 
-std::string rollout_waits_for(const ClusterMap& map, const Pool& pool) {
-  if (pool.rollout.is_complete()) return {};
+std::optional<std::string> rollout_waits_for(const ClusterMap& map, const Pool& pool) {
+  if (pool.rollout.is_complete()) return std::nullopt;
   const std::string waits = "the rollout of pool " + pool.spec.name + " waits for ";
   if (const std::string names = lagging_proxies(map, pool); !names.empty())
     return waits + "these proxies to adopt the change: " + names;
@@ -226,7 +230,7 @@ Verdict check(const ClusterMap& map, const SetPolicies& change) {
   // Some proxies may still have the former policies, so these fit the stored values.
   const bool goes_back = !pool.rollout.is_complete() && to == pool.rollout.former;
   if (!pool.rollout.is_complete() && !goes_back)
-    return refuse(RefusalKind::kConflict, rollout_waits_for(map, pool));
+    return refuse(RefusalKind::kConflict, *rollout_waits_for(map, pool));
   if (change.force) return std::nullopt;
   if (auto problem = lowering_problem(map, pool, to))
     return refuse(RefusalKind::kConflict, *problem);
@@ -301,10 +305,9 @@ Verdict check(const ClusterMap& map, const AdvanceRollout& change) {
     return refuse(RefusalKind::kConflict, "the rollout of pool " + pool.spec.name + " is complete");
   }
   const bool is_next = change.state == kFencing || rollout.state == kFencing;
-  if (change.state != kRewritten &&
-      (change.force || (is_next && lagging_proxies(map, pool).empty())))
+  if (change.state != kRewritten && (change.force || (is_next && !has_lagging_proxies(map, pool))))
     return std::nullopt;
-  return refuse(RefusalKind::kConflict, rollout_waits_for(map, pool));
+  return refuse(RefusalKind::kConflict, *rollout_waits_for(map, pool));
 }
 
 Applied carry_out(ClusterMap& map, const AdvanceRollout& change) {

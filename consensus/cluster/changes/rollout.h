@@ -1,6 +1,7 @@
 // What the map says about the rollout of a pool's key policies (docs/internals/rollout.md). Pure.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "consensus/cluster/cluster_map.h"
@@ -11,12 +12,12 @@ inline constexpr const char* kNoRewriteOfByzantine =
     "quorate pool reencrypt is not available in a pool whose consistency is \"byzantine\"; add a "
     "pool with the new settings, and copy the keys with quorate backup and quorate restore";
 
-/// Returns the names of the proxies that must still send NotePolicies for the rollout, or "".
-std::string lagging_proxies(const ClusterMap& map, const Pool& pool);
+/// Returns true if a proxy must still send NotePolicies for the rollout.
+bool has_lagging_proxies(const ClusterMap& map, const Pool& pool);
 /// Returns nullptr unless the session has named the pool among those that it serves.
 const PoolKeys* keys_of(const Session& session, PoolSerial pool);
-/// Returns a sentence that says what the rollout waits for, or "" if it is complete.
-std::string rollout_waits_for(const ClusterMap& map, const Pool& pool);
+/// Returns a sentence that says what the rollout waits for, or nullopt if it is complete.
+std::optional<std::string> rollout_waits_for(const ClusterMap& map, const Pool& pool);
 /// Makes the rollout complete.
 void end_rollout(Rollout& rollout);
 /// Returns true if the step is safe only after `pool reencrypt` has run under `from`.

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <functional>
 
-#include "consensus/base/assert.h"
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/mutation.h"
 #include "consensus/cluster/pool_access.h"

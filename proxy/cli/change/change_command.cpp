@@ -177,8 +177,9 @@ int await_shard(const std::string& admin, const ChangeReply& done, std::ostream&
   return await_job({.poll = poll}, err);
 }
 
-/// Returns what the rollout of the change at `index` waits for, or "" if it is complete.
-std::string pending_in_rollout(const std::string& admin, const std::string& name, uint64_t index) {
+/// Returns what the rollout of the change at `index` waits for, or nullopt if it is complete.
+std::optional<std::string> pending_in_rollout(const std::string& admin, const std::string& name,
+                                              uint64_t index) {
   std::ostringstream ignored;
   const auto map = fetch_map(admin, ignored);
   if (!map.ok()) return admin + " does not answer";
@@ -193,9 +194,9 @@ int await_rollout(const ChangeOptions& options, const ChangeReply& done, std::os
   using namespace std::chrono_literals;
   const std::string& pool = done.pool;
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const std::string pending =
-        config::printable(pending_in_rollout(options.admin, pool, done.index.value_or(0)));
-    if (pending.empty()) return {.exit_code = kExitOk};
+    const auto why = pending_in_rollout(options.admin, pool, done.index.value_or(0));
+    if (!why) return {.exit_code = kExitOk};
+    const std::string pending = config::printable(*why);
     if (waited < 1min) return {.progress = pending};
     return {.exit_code = kExitFailed,
             .message = "quorate: the wait is over, but " + pending +

@@ -136,7 +136,7 @@ void assess_rollout(const Situation& situation, const relay::PoolPlan& pool,
   Incident incident{.kind = IncidentKind::kRollout,
                     .pool = pool.name,
                     .what = "has not finished a change of its key policies",
-                    .why = config::printable(rollout_waits_for(situation.map, *agreed)),
+                    .why = config::printable(*rollout_waits_for(situation.map, *agreed)),
                     .advice = kRestoreLeader,
                     .since_ms = seen->second};
   if (situation.cluster.has_leader) {

@@ -57,7 +57,7 @@ std::string missing_replica(const cluster::ClusterMap& map, const cluster::Pool&
 bool restores_fence(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   if (pool.migration_fence == 0 || pool.is_released()) return false;
   // A rollout raises its fence only when each proxy knows it.
-  return cluster::lagging_proxies(map, pool).empty() ||
+  return !cluster::has_lagging_proxies(map, pool) ||
          mutated(ControlMutation::kRestoreBeforeAdoption);
 }
 

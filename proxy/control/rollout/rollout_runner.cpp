@@ -40,8 +40,7 @@ RolloutRunner::Output RolloutRunner::step(const Input& input) {
   for (const auto& [serial, pool] : map.pools) {
     const cluster::Rollout& rollout = pool.rollout;
     if (rollout.epoch == 0 || pool.is_released() || !fences_pool(input, pool)) continue;
-    if (!cluster::lagging_proxies(map, pool).empty() &&
-        !mutated(ControlMutation::kFenceBeforeAdoption))
+    if (cluster::has_lagging_proxies(map, pool) && !mutated(ControlMutation::kFenceBeforeAdoption))
       continue;
     Attempt& attempt = attempts_[serial];
     if (const std::pair state(rollout.epoch, rollout.fencing_epoch); attempt.state != state) {

@@ -143,7 +143,7 @@ TEST_CASE("a rollout waits twice for each session, and says for which") {
   for (const RolloutState state : {kFencing, kComplete}) {
     adopt(map);
     CHECK(refused(map, advance(map, state)) == RefusalKind::kConflict);
-    CHECK(rollout_waits_for(map, pool_in(map)).ends_with("to adopt the change: late"));
+    CHECK(rollout_waits_for(map, pool_in(map)).value().ends_with("to adopt the change: late"));
     CHECK(refused(map, step(map, encrypting(kWrite), true)) == RefusalKind::kConflict);
     CHECK(refused(map, advance(map, kRewritten, true)) == RefusalKind::kConflict);
     if (state == kFencing) {
@@ -152,12 +152,12 @@ TEST_CASE("a rollout waits twice for each session, and says for which") {
     } else {
       done(map, EndSession{late});
       done(map, AdvanceRollout{kPool, pool_in(map).rollout.epoch, kFencing, false, "x:1 is down"});
-      CHECK(rollout_waits_for(map, pool_in(map)).find("x:1 is down") != std::string::npos);
+      CHECK(rollout_waits_for(map, pool_in(map)).value().find("x:1 is down") != std::string::npos);
       CHECK(decode_map(encode(map)).value() == map);
     }
     done(map, advance(map, state));
   }
-  CHECK(rollout_waits_for(map, pool_in(map)).empty());
+  CHECK(!rollout_waits_for(map, pool_in(map)));
   CHECK(pool_in(map).migration_fence > pool_in(map).rollout.epoch);
 }
 
