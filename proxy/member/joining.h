@@ -12,7 +12,6 @@
 // number never belongs to two disks. A member that has lost its disk is removed first.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <variant>

@@ -13,6 +13,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/raft/crc32c.h"
 #include "proxy/common/atomic_file.h"
+#include "proxy/common/background.h"
 #include "proxy/common/log.h"
 
 namespace quorate::member {
@@ -58,15 +59,6 @@ base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view f
   return std::move(map).value();
 }
 
-/// One write of the file, which runs in the thread pool.
-struct LastMap::Write {
-  uv_work_t work{};
-  LastMap* owner;
-  std::string path;
-  std::string bytes;
-  std::string problem;
-};
-
 LastMap::LastMap(uv_loop_t* loop, const std::string& folder)
     : loop_(loop), file_(folder + "/" + std::string(kFileName)), timer_(loop) {
   ::mkdir(folder.c_str(), 0700);  // for an observer; the first write reports a failure
@@ -109,28 +101,19 @@ void LastMap::begin_write() {
   if (pending_ == nullptr) return;
   kept_ = std::exchange(pending_, nullptr);
   writing_ = true;
-  auto* write =
-      new Write{.owner = this, .path = file_, .bytes = last_map_file(*kept_), .problem = {}};
-  write->work.data = write;
-  uv_queue_work(
-      loop_, &write->work,
-      [](uv_work_t* work) {
-        auto& one = *static_cast<Write*>(work->data);
-        one.problem =
-            common::write_atomically(one.path, one.bytes, 0600, common::Durability::kContent)
-                .value_or("");
+  common::run_in_background<std::optional<std::string>>(
+      loop_,
+      [path = file_, bytes = last_map_file(*kept_)] {
+        return common::write_atomically(path, bytes, 0600, common::Durability::kContent);
       },
-      [](uv_work_t* work, int) {
-        const std::unique_ptr<Write> one(static_cast<Write*>(work->data));
-        one->owner->end_write(one->problem);
-      });
+      [this](const std::optional<std::string>& problem) { end_write(problem); });
 }
 
-void LastMap::end_write(const std::string& problem) {
+void LastMap::end_write(const std::optional<std::string>& problem) {
   writing_ = false;
-  if (!problem.empty()) kept_ = nullptr;
-  if (std::exchange(logged_problem_, problem) != problem && !problem.empty()) {
-    common::log_warn("cannot save the cluster map", {{"file", file_}, {"why", problem}});
+  if (problem) kept_ = nullptr;
+  if (std::exchange(logged_problem_, problem) != problem && problem) {
+    common::log_warn("cannot save the cluster map", {{"file", file_}, {"why", *problem}});
   }
   if (pending_ == nullptr) return;
   if (timer_.is_closed()) return begin_write();

@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -38,9 +39,8 @@ class LastMap {
   void close();
 
  private:
-  struct Write;
   void begin_write();
-  void end_write(const std::string& problem);
+  void end_write(const std::optional<std::string>& problem);
 
   uv_loop_t* loop_;
   const std::string file_;
@@ -48,7 +48,7 @@ class LastMap {
   std::shared_ptr<const cluster::ClusterMap> kept_;  ///< the map that is written or being written
   std::shared_ptr<const cluster::ClusterMap> pending_;
   bool writing_ = false;
-  std::string logged_problem_;  ///< the problem that was logged last
+  std::optional<std::string> logged_problem_;  ///< the problem that was logged last
   common::Timer timer_;
 };
 

@@ -1,5 +1,6 @@
 #include "proxy/member/random.h"
 
+#include <fmt/format.h>
 #include <openssl/rand.h>
 
 #include "consensus/base/assert.h"
@@ -13,5 +14,11 @@ uint64_t random_number() {
 }
 
 cluster::Nonce random_nonce() { return {random_number(), random_number() | 1}; }
+
+std::string random_hex(size_t digits) {
+  std::string text;
+  while (text.size() < digits) text += fmt::format("{:016x}", random_number());
+  return text.substr(0, digits);
+}
 
 }  // namespace quorate::member

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "consensus/cluster/cluster_map.h"
 
@@ -9,5 +10,6 @@ namespace quorate::member {
 
 uint64_t random_number();
 cluster::Nonce random_nonce();
+std::string random_hex(size_t digits);
 
 }  // namespace quorate::member

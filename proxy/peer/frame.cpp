@@ -11,15 +11,11 @@ void append_frame_header(FrameKind kind, size_t payload_bytes, std::string& out)
   base::put(out, static_cast<uint8_t>(kind));
 }
 
-void append_frame(FrameKind kind, std::string_view payload, std::string& out) {
-  append_frame_header(kind, payload.size(), out);
-  out.append(payload);
-}
-
 std::string encode_frame(FrameKind kind, std::string_view payload) {
   std::string frame;
   frame.reserve(kFrameHeaderBytes + payload.size());
-  append_frame(kind, payload, frame);
+  append_frame_header(kind, payload.size(), frame);
+  frame.append(payload);
   return frame;
 }
 

@@ -49,7 +49,6 @@ struct Frame {
 
 /// These functions encode frames. REQUIRES: a payload of at most kMaxPayloadBytes.
 void append_frame_header(FrameKind kind, size_t payload_bytes, std::string& out);
-void append_frame(FrameKind kind, std::string_view payload, std::string& out);
 std::string encode_frame(FrameKind kind, std::string_view payload);
 
 class FrameDecoder {

@@ -15,21 +15,22 @@
 
 namespace quorate::process {
 
-class AdminCommands final : public admin::Commands {
+struct AdminCommandsDependencies {
+  const control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  control::ChangeApi& changes_;
+  drill::DrillService& drills_;
+  Reloader& reloader_;
+  Upgrader& upgrader_;
+  AuditLog& audit_log_;
+};
+
+class AdminCommands final : public admin::Commands, AdminCommandsDependencies {
  public:
   using Answer = std::function<void(int status, std::string json)>;
 
-  /// The references must outlive this object.
-  AdminCommands(const control::Topology& topology, control::WorkerQueries& queries,
-                control::ChangeApi& changes, drill::DrillService& drills, Reloader& reloader,
-                Upgrader& upgrader, AuditLog& audit_log)
-      : topology_(topology),
-        queries_(queries),
-        changes_(changes),
-        drills_(drills),
-        reloader_(reloader),
-        upgrader_(upgrader),
-        audit_log_(audit_log) {}
+  explicit AdminCommands(const AdminCommandsDependencies& dependencies)
+      : AdminCommandsDependencies(dependencies) {}
 
   std::pair<int, std::string> orphans(const std::string& body) override {
     return changes_.orphans(body);
@@ -47,15 +48,6 @@ class AdminCommands final : public admin::Commands {
   }
   bool unpause(const std::string& name) override;
   void audit(const admin::AuditRecord& record) override { audit_log_.add(record); }
-
- private:
-  const control::Topology& topology_;
-  control::WorkerQueries& queries_;
-  control::ChangeApi& changes_;
-  drill::DrillService& drills_;
-  Reloader& reloader_;
-  Upgrader& upgrader_;
-  AuditLog& audit_log_;
 };
 
 }  // namespace quorate::process

@@ -8,8 +8,8 @@
 #include "proxy/admin/token.h"
 #include "proxy/common/log.h"
 #include "proxy/config/text_of.h"
+#include "proxy/member/random.h"
 #include "proxy/process/listeners.h"
-#include "proxy/process/random_hex.h"
 
 namespace quorate::process {
 
@@ -32,7 +32,7 @@ std::optional<std::string> AdminPort::serve() {
                            : admin::create_token(port());
   // Without a token file, the admin port still serves its pages but accepts no change.
   if (!created.ok()) common::log_warn("no token for the admin port", {{"why", created.error()}});
-  token_ = created.ok() ? created.value() : random_hex(64);
+  token_ = created.ok() ? created.value() : member::random_hex(64);
   if (!server_)
     server_.emplace(loop_, buffer_, admin::make_admin_api(pages_, commands_, access_, token_));
   apply_tls();

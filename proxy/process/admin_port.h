@@ -16,22 +16,22 @@
 
 namespace quorate::process {
 
-class AdminPort final : public control::Component {
+struct AdminPortDependencies {
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  const config::Settings& settings_;
+  const std::string& config_file_;
+  common::ListeningSockets& sockets_;
+  control::IncidentTracker& incident_tracker_;
+  admin::AccessControl& access_;
+  admin::Pages& pages_;
+  admin::Commands& commands_;
+};
+
+class AdminPort final : public control::Component, AdminPortDependencies {
  public:
-  /// The references must outlive this object.
-  AdminPort(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
-            const std::string& config_file, common::ListeningSockets& sockets,
-            control::IncidentTracker& incident_tracker, admin::AccessControl& access,
-            admin::Pages& pages, admin::Commands& commands)
-      : loop_(loop),
-        buffer_(buffer),
-        settings_(settings),
-        config_file_(config_file),
-        sockets_(sockets),
-        incident_tracker_(incident_tracker),
-        access_(access),
-        pages_(pages),
-        commands_(commands) {}
+  explicit AdminPort(const AdminPortDependencies& dependencies)
+      : AdminPortDependencies(dependencies) {}
 
   /// These two return an error text, or nullopt. They do nothing if the port is turned off.
   std::optional<std::string> bind();
@@ -69,15 +69,6 @@ class AdminPort final : public control::Component {
 
   void apply_tls();
 
-  uv_loop_t* loop_;
-  io::ReadBuffer& buffer_;
-  const config::Settings& settings_;
-  const std::string& config_file_;
-  common::ListeningSockets& sockets_;
-  control::IncidentTracker& incident_tracker_;
-  admin::AccessControl& access_;
-  admin::Pages& pages_;
-  admin::Commands& commands_;
   const common::ListeningSocket* socket_ = nullptr;
   std::string key_;  ///< of socket_
   std::string token_;

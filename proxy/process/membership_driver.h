@@ -21,7 +21,18 @@
 
 namespace quorate::process {
 
-class MembershipDriver final : public control::Component {
+struct MembershipDriverDependencies {
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  common::Mailbox& mailbox_;
+  const config::Settings& settings_;
+  relay::ProcessFacts& facts_;
+  const control::Topology& topology_;
+  const control::Workers& workers_;
+  const control::IncidentTracker& incident_tracker_;
+};
+
+class MembershipDriver final : public control::Component, MembershipDriverDependencies {
  public:
   struct Upcalls {
     /// Gets each map that the process must serve, from the membership or from the disk.
@@ -31,20 +42,8 @@ class MembershipDriver final : public control::Component {
     std::function<void()> check_new_pools;
   };
 
-  /// The references must outlive this object.
-  MembershipDriver(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-                   const config::Settings& settings, relay::ProcessFacts& facts,
-                   const control::Topology& topology, const control::Workers& workers,
-                   const control::IncidentTracker& incident_tracker, Upcalls upcalls)
-      : loop_(loop),
-        buffer_(buffer),
-        mailbox_(mailbox),
-        settings_(settings),
-        facts_(facts),
-        topology_(topology),
-        workers_(workers),
-        incident_tracker_(incident_tracker),
-        upcalls_(std::move(upcalls)) {}
+  MembershipDriver(const MembershipDriverDependencies& dependencies, Upcalls upcalls)
+      : MembershipDriverDependencies(dependencies), upcalls_(std::move(upcalls)) {}
 
   /// Returns an error text, or nullopt. Only a member with a log has a peer port.
   std::optional<std::string> bind(common::ListeningSockets& sockets);
@@ -75,14 +74,6 @@ class MembershipDriver final : public control::Component {
   bool has_given_up_session() const;
 
  private:
-  uv_loop_t* loop_;
-  io::ReadBuffer& buffer_;
-  common::Mailbox& mailbox_;
-  const config::Settings& settings_;
-  relay::ProcessFacts& facts_;
-  const control::Topology& topology_;
-  const control::Workers& workers_;
-  const control::IncidentTracker& incident_tracker_;
   const Upcalls upcalls_;
   const common::ListeningSocket* peer_socket_ = nullptr;
   std::optional<member::ClockSync> clock_sync_;  ///< only in a cluster

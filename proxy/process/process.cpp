@@ -24,8 +24,8 @@
 #include "proxy/control/rollout/io/policy_reporter.h"
 #include "proxy/control/rollout/io/rollout_driver.h"
 #include "proxy/exit_code.h"
+#include "proxy/member/random.h"
 #include "proxy/process/config_watcher.h"
-#include "proxy/process/random_hex.h"
 #include "proxy/process/ready_file.h"
 #include "proxy/process/renewal/file_watcher.h"
 #include "proxy/process/renewal/sources.h"
@@ -90,13 +90,14 @@ Process::Loop::Loop() : uv_loop_t{} { ASSERT(uv_loop_init(this) == 0); }
 Process::Process(RunOptions options)
     : options_(std::move(options)),
       membership_(
-          &loop_, buffer_, mailbox_, settings_, facts_, topology_, workers_, incident_tracker_,
+          {&loop_, buffer_, mailbox_, settings_, facts_, topology_, workers_, incident_tracker_},
           {.on_map =
                [this](std::shared_ptr<const cluster::ClusterMap> map) { on_map(std::move(map)); },
            .publish_plan = [this] { publish_plan(); },
            .check_new_pools = [this] { check_new_pools(); }}),
-      worker_driver_(&loop_, workers_, facts_, topology_, listeners_,
-                     [this](std::string_view why) { stop(why); }),
+      worker_driver_(
+          {workers_, facts_, topology_, listeners_, [this](std::string_view why) { stop(why); }},
+          &loop_),
       memory_monitor_(facts_, workers_),
       stats_(topology_, queries_),
       faults_(&loop_, settings_, facts_),
@@ -130,19 +131,20 @@ Process::Process(RunOptions options)
               incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
               fleet_, listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
-      commands_(topology_, queries_, changes_, drills_, reloader_, upgrader_, audit_log_),
-      admin_port_(&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
-                  admin_access_, pages_, commands_),
+      commands_({topology_, queries_, changes_, drills_, reloader_, upgrader_, audit_log_}),
+      admin_port_({&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
+                   admin_access_, pages_, commands_}),
       service_(workers_, incident_tracker_),
-      state_transfer_(settings_, facts_, topology_, queries_, resolver_, health_checker_.health(),
-                      membership_, pages_),
-      takeover_(&loop_, sockets_, listeners_, admin_port_, membership_, state_transfer_,
+      state_transfer_({settings_, facts_, topology_, queries_, resolver_, health_checker_.health(),
+                       membership_, pages_}),
+      takeover_({sockets_, listeners_, admin_port_, membership_, state_transfer_}, &loop_,
                 takeover_upcalls()),
-      upgrader_(&loop_, mailbox_, options_.command, phase_, settings_, workers_, sockets_,
-                listeners_, admin_port_, membership_, service_, state_transfer_,
-                takeover_.predecessor(), upgrader_upcalls()),
-      reloader_(mailbox_, options_.config_file, phase_, settings_, facts_, topology_, queries_,
-                sockets_, listeners_, admin_port_, service_, upgrader_,
+      upgrader_({mailbox_, options_.command, phase_, settings_, workers_, sockets_, listeners_,
+                 admin_port_, membership_, service_, state_transfer_, takeover_.predecessor()},
+                &loop_, upgrader_upcalls()),
+      reloader_({options_.config_file, phase_, settings_, facts_, topology_, queries_, sockets_,
+                 listeners_, admin_port_, service_, upgrader_},
+                mailbox_,
                 {.apply_settings =
                      [this](config::Settings next, std::map<std::string, std::string> refused) {
                        topology_.set_refused_pools(std::move(refused));
@@ -405,7 +407,7 @@ bool Process::load_configuration() {
   facts_.workers = settings_.workers != 0 ? settings_.workers
                                           : control::read_machine().default_workers(max_memory);
   facts_.version = kVersion;
-  facts_.run_id = random_hex(40);
+  facts_.run_id = member::random_hex(40);
   facts_.os = os_name();
   facts_.process_id = ::getpid();
   facts_.started = common::wall_now();

@@ -21,7 +21,21 @@
 
 namespace quorate::process {
 
-class Reloader final : public control::Component {
+struct ReloaderDependencies {
+  const std::string& config_file_;
+  const control::Phase& phase_;
+  const config::Settings& settings_;
+  const relay::ProcessFacts& facts_;
+  control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  common::ListeningSockets& sockets_;
+  Listeners& listeners_;
+  AdminPort& admin_port_;
+  ServiceManager& service_;
+  Upgrader& upgrader_;
+};
+
+class Reloader final : public control::Component, ReloaderDependencies {
  public:
   using Answer = std::function<void(admin::ReloadOutcome)>;
   struct Upcalls {
@@ -32,25 +46,8 @@ class Reloader final : public control::Component {
     std::function<void(const admin::ReloadOutcome&)> on_signal_outcome;
   };
 
-  /// The references must outlive this object.
-  Reloader(common::Mailbox& mailbox, const std::string& config_file, const control::Phase& phase,
-           const config::Settings& settings, const relay::ProcessFacts& facts,
-           control::Topology& topology, control::WorkerQueries& queries,
-           common::ListeningSockets& sockets, Listeners& listeners, AdminPort& admin_port,
-           ServiceManager& service, Upgrader& upgrader, Upcalls upcalls)
-      : config_file_(config_file),
-        phase_(phase),
-        settings_(settings),
-        facts_(facts),
-        topology_(topology),
-        queries_(queries),
-        sockets_(sockets),
-        listeners_(listeners),
-        admin_port_(admin_port),
-        service_(service),
-        upgrader_(upgrader),
-        upcalls_(std::move(upcalls)),
-        reader_(mailbox) {}
+  Reloader(const ReloaderDependencies& dependencies, common::Mailbox& mailbox, Upcalls upcalls)
+      : ReloaderDependencies(dependencies), upcalls_(std::move(upcalls)), reader_(mailbox) {}
 
   /// Answers when all workers use the new configuration.
   void reload(admin::ReloadRequest request, Answer answer);
@@ -80,17 +77,6 @@ class Reloader final : public control::Component {
   void answer_request(const ReloadFiles& files, const Request& request);
   admin::ReloadOutcome try_reload(const ReloadFiles& files, admin::ReloadRequest flags);
 
-  const std::string& config_file_;
-  const control::Phase& phase_;
-  const config::Settings& settings_;
-  const relay::ProcessFacts& facts_;
-  control::Topology& topology_;
-  control::WorkerQueries& queries_;
-  common::ListeningSockets& sockets_;
-  Listeners& listeners_;
-  AdminPort& admin_port_;
-  ServiceManager& service_;
-  Upgrader& upgrader_;
   const Upcalls upcalls_;
   ReloadReader reader_;
   std::shared_ptr<const ConfigSources> sources_;

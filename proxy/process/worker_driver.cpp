@@ -1,6 +1,5 @@
 #include "proxy/process/worker_driver.h"
 
-#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -8,16 +7,6 @@
 #include "proxy/member/random.h"
 
 namespace quorate::process {
-
-WorkerDriver::WorkerDriver(uv_loop_t* loop, control::Workers& workers, relay::ProcessFacts& facts,
-                           const control::Topology& topology, Listeners& listeners,
-                           std::function<void(std::string_view why)> stop)
-    : workers_(workers),
-      facts_(facts),
-      topology_(topology),
-      listeners_(listeners),
-      stop_(std::move(stop)),
-      drain_timer_(loop) {}
 
 void WorkerDriver::start(const worker::Worker::Upcalls& upcalls) {
   // A worker may post to any other, so all exist before the first one runs.

@@ -16,19 +16,25 @@
 
 namespace quorate::process {
 
-class WorkerDriver final : public control::Component {
+struct WorkerDriverDependencies {
+  control::Workers& workers_;
+  relay::ProcessFacts& facts_;
+  const control::Topology& topology_;
+  Listeners& listeners_;
+  std::function<void(std::string_view why)> stop_;  ///< ends the process
+};
+
+class WorkerDriver final : public control::Component, WorkerDriverDependencies {
  public:
-  /// `stop` ends the process, and gets the reason. The references must outlive this object.
-  WorkerDriver(uv_loop_t* loop, control::Workers& workers, relay::ProcessFacts& facts,
-               const control::Topology& topology, Listeners& listeners,
-               std::function<void(std::string_view why)> stop);
+  WorkerDriver(const WorkerDriverDependencies& dependencies, uv_loop_t* loop)
+      : WorkerDriverDependencies(dependencies), drain_timer_(loop) {}
 
   /// Starts facts.workers threads. REQUIRES: the listeners are prepared.
   void start(const worker::Worker::Upcalls& upcalls);
   void on_plan() override;
   /// Logs the failed logins that the workers have counted.
   void on_tick(const control::Tick& tick) override;
-  /// Stops accepting. Calls `stop` when the workers have finished their clients, or after
+  /// Stops accepting. Calls `stop_` when the workers have finished their clients, or after
   /// `timeout`.
   void drain(base::Duration timeout);
   void on_worker_drained();
@@ -38,11 +44,6 @@ class WorkerDriver final : public control::Component {
   uint64_t clients() const;
 
  private:
-  control::Workers& workers_;
-  relay::ProcessFacts& facts_;
-  const control::Topology& topology_;
-  Listeners& listeners_;
-  const std::function<void(std::string_view)> stop_;
   common::Timer drain_timer_;
   uint32_t drained_workers_ = 0;
   bool is_draining_ = false;

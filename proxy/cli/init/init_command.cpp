@@ -35,7 +35,7 @@
 #include "proxy/config/utf8.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/exit_code.h"
-#include "proxy/process/random_hex.h"
+#include "proxy/member/random.h"
 
 namespace quorate::cli {
 
@@ -265,7 +265,7 @@ class InitCall {
     for (std::string* path : {&tls.cacert, &tls.cert, &tls.key}) *path = absolute_path(*path);
     deployment_ = {.pool = options_.pool,
                    .folder = is_local_ ? absolute_path(options_.folder) : kPackageFolder,
-                   .secret = process::random_hex(64),
+                   .secret = member::random_hex(64),
                    .mac_key = random_key(),
                    .tls = tls};
     const uint16_t port = proposal_.protocol == config::Protocol::kRedis ? 6380 : 11311;

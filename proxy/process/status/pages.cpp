@@ -20,7 +20,6 @@
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/drill/api/io/drill_agent.h"
-#include "proxy/member/group_log.h"
 
 namespace quorate::process {
 

@@ -87,7 +87,8 @@ void StateTransfer::fill_in(upgrade::Offer& offer) {
 }
 
 void StateTransfer::send_commit(upgrade::Channel& channel) {
-  scripts_ = {};
+  script_puts_ = 0;
+  sent_scripts_.clear();
   send_new_scripts(channel);
   upgrade::Commit commit{.next_client_id = facts_.next_client_id + kClientIdsOfOldProcess,
                          .has_been_ready = pages_.has_been_ready()};
@@ -106,7 +107,17 @@ void StateTransfer::send_commit(upgrade::Channel& channel) {
 }
 
 void StateTransfer::send_new_scripts(upgrade::Channel& channel) {
-  scripts_.send_new(facts_.scripts, topology_.plan(), channel);
+  const uint64_t puts = facts_.scripts.puts();
+  if (std::exchange(script_puts_, puts) == puts) return;
+  for (const auto& pool : topology_.plan().pools) {
+    if (pool == nullptr) continue;
+    const std::set<std::string> before = std::exchange(sent_scripts_[pool->id], {});
+    for (std::string& name : facts_.scripts.names(pool->id)) {
+      const auto body = before.contains(name) ? nullptr : facts_.scripts.find(pool->id, name);
+      if (body != nullptr) channel.send(upgrade::Script{pool->name, *body});
+      sent_scripts_[pool->id].insert(std::move(name));
+    }
+  }
 }
 
 // ---- The new process.

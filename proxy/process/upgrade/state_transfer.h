@@ -3,7 +3,9 @@
 // Upgrader calls the half that writes this state, and Takeover the half that reads it.
 #pragma once
 
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,31 +14,30 @@
 #include "proxy/process/status/admin_pages.h"
 #include "proxy/process/upgrade/channel.h"
 #include "proxy/process/upgrade/protocol.h"
-#include "proxy/process/upgrade/script_transfer.h"
 
 namespace quorate::process {
 
-class StateTransfer {
+struct StateTransferDependencies {
+  const config::Settings& settings_;
+  relay::ProcessFacts& facts_;
+  control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  control::Resolver& resolver_;
+  const control::Health& health_;
+  const MembershipDriver& membership_;
+  AdminPages& pages_;
+};
+
+class StateTransfer : StateTransferDependencies {
  public:
-  /// The references must outlive this object.
-  StateTransfer(const config::Settings& settings, relay::ProcessFacts& facts,
-                control::Topology& topology, control::WorkerQueries& queries,
-                control::Resolver& resolver, const control::Health& health,
-                const MembershipDriver& membership, AdminPages& pages)
-      : settings_(settings),
-        facts_(facts),
-        topology_(topology),
-        queries_(queries),
-        resolver_(resolver),
-        health_(health),
-        membership_(membership),
-        pages_(pages) {}
+  explicit StateTransfer(const StateTransferDependencies& dependencies)
+      : StateTransferDependencies(dependencies) {}
 
   // The old process.
   void fill_in(upgrade::Offer& offer);
   /// Sends all scripts, and then the Commit.
   void send_commit(upgrade::Channel& channel);
-  /// Sends the scripts that clients have loaded since then.
+  /// Sends the scripts that clients have loaded since then, so that EVALSHA goes on there.
   void send_new_scripts(upgrade::Channel& channel);
 
   // The new process.
@@ -56,15 +57,8 @@ class StateTransfer {
   void on_commit(const upgrade::Commit& commit);
 
  private:
-  const config::Settings& settings_;
-  relay::ProcessFacts& facts_;
-  control::Topology& topology_;
-  control::WorkerQueries& queries_;
-  control::Resolver& resolver_;
-  const control::Health& health_;
-  const MembershipDriver& membership_;
-  AdminPages& pages_;
-  upgrade::ScriptTransfer scripts_;
+  uint64_t script_puts_ = 0;
+  std::map<cluster::PoolId, std::set<std::string>> sent_scripts_;  ///< only those in the cache
 };
 
 }  // namespace quorate::process

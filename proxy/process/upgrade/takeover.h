@@ -20,7 +20,15 @@
 
 namespace quorate::process {
 
-class Takeover final : public control::Component {
+struct TakeoverDependencies {
+  common::ListeningSockets& sockets_;
+  Listeners& listeners_;
+  AdminPort& admin_port_;
+  MembershipDriver& membership_;
+  StateTransfer& state_;
+};
+
+class Takeover final : public control::Component, TakeoverDependencies {
  public:
   struct Upcalls {
     /// Returns false if that has failed, and the process has stopped. Opens the admin port and
@@ -34,15 +42,8 @@ class Takeover final : public control::Component {
     std::function<void(std::string_view event, const std::string& why)> fail;
   };
 
-  /// The references must outlive this object.
-  Takeover(uv_loop_t* loop, common::ListeningSockets& sockets, Listeners& listeners,
-           AdminPort& admin_port, MembershipDriver& membership, StateTransfer& state,
-           Upcalls upcalls)
-      : sockets_(sockets),
-        listeners_(listeners),
-        admin_port_(admin_port),
-        membership_(membership),
-        state_(state),
+  Takeover(const TakeoverDependencies& dependencies, uv_loop_t* loop, Upcalls upcalls)
+      : TakeoverDependencies(dependencies),
         upcalls_(std::move(upcalls)),
         predecessor_(loop, predecessor_upcalls()) {}
 
@@ -60,11 +61,6 @@ class Takeover final : public control::Component {
   upgrade::Predecessor::Upcalls predecessor_upcalls();
   bool on_commit(const upgrade::Commit& commit);
 
-  common::ListeningSockets& sockets_;
-  Listeners& listeners_;
-  AdminPort& admin_port_;
-  MembershipDriver& membership_;
-  StateTransfer& state_;
   const Upcalls upcalls_;
   upgrade::Predecessor predecessor_;
 };

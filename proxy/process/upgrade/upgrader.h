@@ -24,7 +24,22 @@
 
 namespace quorate::process {
 
-class Upgrader final : public control::Component {
+struct UpgraderDependencies {
+  common::Mailbox& mailbox_;
+  const std::vector<std::string>& command_;  ///< starts the new program
+  const control::Phase& phase_;
+  const config::Settings& settings_;
+  const control::Workers& workers_;
+  common::ListeningSockets& sockets_;
+  Listeners& listeners_;
+  AdminPort& admin_port_;
+  MembershipDriver& membership_;
+  ServiceManager& service_;
+  StateTransfer& state_;
+  const upgrade::Predecessor& predecessor_;
+};
+
+class Upgrader final : public control::Component, UpgraderDependencies {
  public:
   using Answer = std::function<void(int status, std::string json)>;
   struct Upcalls {
@@ -37,26 +52,8 @@ class Upgrader final : public control::Component {
     std::function<void(base::Duration timeout)> drain;
   };
 
-  /// `command` starts the new program. The references must outlive this object.
-  Upgrader(uv_loop_t* loop, common::Mailbox& mailbox, const std::vector<std::string>& command,
-           const control::Phase& phase, const config::Settings& settings,
-           const control::Workers& workers, common::ListeningSockets& sockets, Listeners& listeners,
-           AdminPort& admin_port, MembershipDriver& membership, ServiceManager& service,
-           StateTransfer& state, const upgrade::Predecessor& predecessor, Upcalls upcalls)
-      : mailbox_(mailbox),
-        command_(command),
-        phase_(phase),
-        settings_(settings),
-        workers_(workers),
-        sockets_(sockets),
-        listeners_(listeners),
-        admin_port_(admin_port),
-        membership_(membership),
-        service_(service),
-        state_(state),
-        predecessor_(predecessor),
-        upcalls_(std::move(upcalls)),
-        channel_(loop) {}
+  Upgrader(const UpgraderDependencies& dependencies, uv_loop_t* loop, Upcalls upcalls)
+      : UpgraderDependencies(dependencies), upcalls_(std::move(upcalls)), channel_(loop) {}
 
   /// `body` is empty, or a timeout in milliseconds.
   void begin(const std::string& body, Answer answer);
@@ -87,18 +84,6 @@ class Upgrader final : public control::Component {
   void send_answer();
   void leave(base::Duration timeout);
 
-  common::Mailbox& mailbox_;
-  const std::vector<std::string>& command_;
-  const control::Phase& phase_;
-  const config::Settings& settings_;
-  const control::Workers& workers_;
-  common::ListeningSockets& sockets_;
-  Listeners& listeners_;
-  AdminPort& admin_port_;
-  MembershipDriver& membership_;
-  ServiceManager& service_;
-  StateTransfer& state_;
-  const upgrade::Predecessor& predecessor_;
   const Upcalls upcalls_;
   upgrade::Channel channel_;  ///< to the new process
   upgrade::Successor successor_{channel_, successor_upcalls()};
