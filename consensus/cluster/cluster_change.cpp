@@ -8,19 +8,6 @@
 
 namespace quorate::cluster {
 
-const char* to_string(RefusalKind kind) {
-  switch (kind) {
-    case RefusalKind::kNotFound: return "not found";
-    case RefusalKind::kConflict: return "conflict";
-    case RefusalKind::kInvalid: return "invalid";
-    case RefusalKind::kFloor: return "floor";
-    case RefusalKind::kZone: return "zone";
-    case RefusalKind::kLimit: return "limit";
-    case RefusalKind::kClusterVersion: return "cluster version";
-  }
-  return "?";
-}
-
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
   const ClusterVersion needed = version_needed_by(change);
   if (needed > map.cluster_version && !mutated(Mutation::kForgetVersion)) {

@@ -87,9 +87,7 @@ void note_plain_text(const ClusterMap& map, Pool& pool) {
 }
 
 Verdict check(const ClusterMap& map, const NotePools& change) {
-  if (!map.members.contains(change.member)) {
-    return refuse(RefusalKind::kNotFound, "there is no such member");
-  }
+  if (!map.members.contains(change.member)) return no_such("member");
   const auto is_too_long = [](const FilePool& pool) {
     return pool.name.size() > kMaxNameBytes || pool.client_address.size() > kMaxNameBytes;
   };

@@ -90,12 +90,7 @@ SlotReplicas members_of(const std::vector<BackendSerial>& backends, uint32_t rep
 template <class Slots>
 Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots,
                     SlotPhase expected) {
-  const auto pool = map.pools.find(serial);
-  if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.spec.is_quorum()) {
-    return refuse(RefusalKind::kInvalid,
-                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
-  }
+  if (Verdict refusal = check_has_slots(map, serial)) return refusal;
   if (slots.empty() || slots.size() > kMaxSlotsInMove) {
     return refuse(RefusalKind::kInvalid,
                   "a move must have 1 to " + std::to_string(kMaxSlotsInMove) + " slots");
@@ -106,14 +101,12 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
       return refuse(RefusalKind::kInvalid, "the slots are not sorted, or out of range");
     }
     before = slot.slot;
-    const SlotRun& run = run_of(pool->second, slot.slot);
+    const SlotRun& run = run_of(map.pools.at(serial), slot.slot);
     if (run.configuration != slot.configuration || run.phase != expected) {
       return refuse(RefusalKind::kConflict,
                     "slot " + std::to_string(slot.slot) + " was reconfigured in the meantime");
     }
-    if (run.configuration == UINT32_MAX) {
-      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
-    }
+    if (run.configuration == UINT32_MAX) return out_of_configurations();
   }
   return std::nullopt;
 }
@@ -242,7 +235,7 @@ Verdict check(const ClusterMap& map, const BeginMove& change) {
     for (const BackendSerial serial : slot.replica_set) {
       const auto backend = map.backends.find(serial);
       if (backend == map.backends.end() || backend->second.pool != change.pool) {
-        return refuse(RefusalKind::kNotFound, "there is no such backend");
+        return no_such("backend");
       }
       if (before.contains(serial)) continue;
       if (!backend->second.incarnation || backend->second.state == BackendState::kRemoved) {
@@ -350,9 +343,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
   for (const SlotRun& run : pool.slots) {
     if (!is_frozen(pool, run)) continue;
     frozen += run.count;
-    if (run.configuration == UINT32_MAX) {
-      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
-    }
+    if (run.configuration == UINT32_MAX) return out_of_configurations();
     bool is_left = false;
     for (const uint16_t set : {run.replica_set, run.next}) {
       if (set == SlotRun::kNowhere) continue;

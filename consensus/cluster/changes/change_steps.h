@@ -22,6 +22,9 @@ inline Verdict refuse(RefusalKind kind, std::string text) { return Refusal{kind,
 inline Verdict no_such(const char* what) {
   return refuse(RefusalKind::kNotFound, std::string("there is no such ") + what);
 }
+inline Verdict out_of_configurations() {
+  return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
+}
 
 /// Declares the two steps that each kind of change has.
 #define DECLARE_STEPS(Kind)                                 \
@@ -123,8 +126,10 @@ void renew_sessions(ClusterMap& map, uint32_t least);
 void spread_owners(ClusterMap& map);
 void spread_owners(const ClusterMap& map, Pool& pool);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
-/// Returns true if raising the configurations would overflow.
-bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
+/// Refuses unless the map has this pool, and the pool has slots.
+Verdict check_has_slots(const ClusterMap& map, PoolSerial serial);
+/// Refuses if raising the configurations would overflow.
+Verdict check_raise(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
 
 /// Sets Pool::is_plain_text from the members' files, if any has the pool (pool_access.cpp).
 void note_plain_text(const ClusterMap& map, Pool& pool);

@@ -19,6 +19,19 @@ bool is_address(const std::string& text) {
 
 std::string in_quotes(const std::string& text) { return "\"" + text + "\""; }
 
+/// A new member has the id 0.
+Verdict check_member(const ClusterMap& map, const DescribeMember& change) {
+  if (!is_name(change.name)) return refuse(RefusalKind::kInvalid, "a member needs a name");
+  if (!is_address(change.address)) {
+    return refuse(RefusalKind::kInvalid, "the address is empty or too long");
+  }
+  const Member* named = map.find_member(change.name);
+  if (named != nullptr && named->id != change.member) {
+    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
+  }
+  return std::nullopt;
+}
+
 Verdict too_many(const char* what, size_t max) {
   return refuse(RefusalKind::kLimit,
                 "there are " + std::to_string(max) + " " + what + " already, which is the most");
@@ -87,9 +100,8 @@ Verdict check(const ClusterMap& map, const Recover& change) {
                   "the recovery raises a session, epoch or configuration number too far");
   }
   for (const auto& [serial, pool] : map.pools) {
-    if (configurations_end(pool, 0, kSlots, change.raise_configurations_by)) {
-      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
-    }
+    if (Verdict refusal = check_raise(pool, 0, kSlots, change.raise_configurations_by))
+      return refusal;
   }
   return std::nullopt;
 }
@@ -118,9 +130,8 @@ Verdict check(const ClusterMap& map, const RaiseVersion& change) {
   // Only a proposer gets this refusal: read_committed() stops at a raise to an unknown version.
   if (change.cluster_version > kNewestClusterVersion) return no_such("cluster version");
   for (const auto& [serial, pool] : map.pools) {
-    if (needs_new_configurations(map, pool, change) && configurations_end(pool, 0, kSlots, 1)) {
-      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
-    }
+    if (!needs_new_configurations(map, pool, change)) continue;
+    if (Verdict refusal = check_raise(pool, 0, kSlots, 1)) return refusal;
   }
   return std::nullopt;
 }
@@ -136,13 +147,7 @@ Applied carry_out(ClusterMap& map, const RaiseVersion& change) {
 // ---- Members.
 
 Verdict check(const ClusterMap& map, const AddMember& change) {
-  if (!is_name(change.name)) return refuse(RefusalKind::kInvalid, "a member needs a name");
-  if (!is_address(change.address)) {
-    return refuse(RefusalKind::kInvalid, "the address is empty or too long");
-  }
-  if (map.find_member(change.name) != nullptr) {
-    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
-  }
+  if (Verdict refusal = check_member(map, {{}, change.name, change.address})) return refusal;
   if (map.members.size() >= kMaxMembersInMap) return too_many("members", kMaxMembersInMap);
   return std::nullopt;
 }
@@ -155,15 +160,7 @@ Applied carry_out(ClusterMap& map, const AddMember& change) {
 
 Verdict check(const ClusterMap& map, const DescribeMember& change) {
   if (!map.members.contains(change.member)) return no_such("member");
-  if (!is_name(change.name)) return refuse(RefusalKind::kInvalid, "a member needs a name");
-  if (!is_address(change.address)) {
-    return refuse(RefusalKind::kInvalid, "the address is empty or too long");
-  }
-  const Member* named = map.find_member(change.name);
-  if (named != nullptr && named->id != change.member) {
-    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
-  }
-  return std::nullopt;
+  return check_member(map, change);
 }
 
 Applied carry_out(ClusterMap& map, const DescribeMember& change) {

@@ -85,12 +85,7 @@ std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& p
 }
 
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
-  const auto pool = map.pools.find(serial);
-  if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.spec.is_quorum()) {
-    return refuse(RefusalKind::kInvalid,
-                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
-  }
+  if (Verdict refusal = check_has_slots(map, serial)) return refusal;
   if (!in_range(first, count)) {
     return refuse(RefusalKind::kInvalid, "slots must be in 0.." + std::to_string(kSlots - 1));
   }
@@ -139,19 +134,28 @@ void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t b
   edit(pool.slots, first, count, [by](SlotRun& run) { run.configuration += by; });
 }
 
-bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32_t by) {
-  return std::ranges::any_of(pool.slots, [&](const SlotRun& run) {
+Verdict check_has_slots(const ClusterMap& map, PoolSerial serial) {
+  const auto pool = map.pools.find(serial);
+  if (pool == map.pools.end()) return no_such("pool");
+  if (!pool->second.spec.is_quorum()) {
+    return refuse(RefusalKind::kInvalid,
+                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
+  }
+  return std::nullopt;
+}
+
+Verdict check_raise(const Pool& pool, uint16_t first, uint16_t count, uint32_t by) {
+  const bool overflows = std::ranges::any_of(pool.slots, [&](const SlotRun& run) {
     const bool touched = run.first < first + count && first < run.first + run.count;
     return touched && run.configuration > UINT32_MAX - by;
   });
+  return overflows ? out_of_configurations() : std::nullopt;
 }
 
 Verdict check(const ClusterMap& map, const SetSlotOwner& change) {
   if (Verdict refusal = check_range(map, change.pool, change.first, change.count)) return refusal;
   const auto owner = map.sessions.find(change.owner);
-  if (owner == map.sessions.end()) {
-    return refuse(RefusalKind::kNotFound, "there is no such session");
-  }
+  if (owner == map.sessions.end()) return no_such("session");
   if (!owner->second.coordinator) {
     return refuse(RefusalKind::kInvalid,
                   "session " + std::to_string(number(change.owner)) + " is not a coordinator's");
@@ -174,9 +178,7 @@ Applied carry_out(ClusterMap& map, const SetSlotOwner& change) {
 Verdict check(const ClusterMap& map, const ExcludeOwners& change) {
   if (Verdict refusal = check_range(map, change.pool, 0, kSlots)) return refusal;
   const auto is_open = [&](SessionId id) { return map.sessions.contains(id); };
-  if (!std::ranges::all_of(change.sessions, is_open)) {
-    return refuse(RefusalKind::kNotFound, "there is no such session");
-  }
+  if (!std::ranges::all_of(change.sessions, is_open)) return no_such("session");
   if (std::ranges::adjacent_find(change.sessions, std::greater_equal<>()) !=
       change.sessions.end()) {
     return refuse(RefusalKind::kInvalid, "the sessions are not in order");
@@ -193,10 +195,7 @@ Applied carry_out(ClusterMap& map, const ExcludeOwners& change) {
 
 Verdict check(const ClusterMap& map, const RaiseSlotConfiguration& change) {
   if (Verdict refusal = check_range(map, change.pool, change.first, change.count)) return refusal;
-  if (configurations_end(map.pools.at(change.pool), change.first, change.count, 1)) {
-    return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
-  }
-  return std::nullopt;
+  return check_raise(map.pools.at(change.pool), change.first, change.count, 1);
 }
 
 Applied carry_out(ClusterMap& map, const RaiseSlotConfiguration& change) {
