@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "proxy/config/settings.h"
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/peer_port.h"
 

@@ -13,8 +13,8 @@
 #include "consensus/storage/directory.h"
 #include "consensus/storage/storage.h"
 #include "proxy/config/settings.h"
-#include "proxy/member/founding.h"
 #include "proxy/member/identity_file.h"
+#include "proxy/member/join/founding.h"
 
 namespace quorate::member {
 

@@ -8,7 +8,7 @@
 #include "consensus/raft/jumps.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
-#include "proxy/member/join_answers.h"
+#include "proxy/member/join/join_answers.h"
 #include "proxy/member/member_table.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/random.h"

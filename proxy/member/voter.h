@@ -25,7 +25,7 @@
 #include "consensus/group/group.h"
 #include "proxy/member/cluster_member.h"
 #include "proxy/member/disk_thread.h"
-#include "proxy/member/joiner.h"
+#include "proxy/member/join/joiner.h"
 #include "proxy/member/peers/member_addresses.h"
 #include "proxy/member/peers/member_names.h"
 

@@ -23,7 +23,7 @@ enum class FrameKind : uint8_t {
   kRecord = 5,         ///< carries all frames after the handshake, unless TLS does (seal.h)
   kMember = 16,        ///< group messages of voters and learners; may be lost
   kFollow = 17,        ///< group messages between an observer and its voter; never dropped
-  kRequest = 18,       ///< JSON: a request to become a member (proxy/member/joining.h)
+  kRequest = 18,       ///< JSON: a request to become a member (proxy/member/join/joining.h)
   kResponse = 19,      ///< JSON: the reply to kRequest
   kForward = 20,       ///< commands of a quorum pool, for the owner of their slots
   kForwardReply = 21,  ///< the outcomes of kForward, on the same connection

@@ -70,8 +70,8 @@ ALLOWED = {
     "proxy/drill/api/io/drill_agent.cpp": "bulletin",
     "proxy/drill/record/io/collector.cpp": "testify",
     "proxy/drill/record/io/collector.h": "testify|testimony",
-    "proxy/member/joining.cpp": "objection",
-    "proxy/member/joining.h": "objection",
+    "proxy/member/join/joining.cpp": "objection",
+    "proxy/member/join/joining.h": "objection",
     "proxy/member/peers/drill_message.h": "testimony",
     "tests/integration/drill/drill_api_test.py": "bulletin|testimony",
     # Part of the hash of a simulation's trace.

@@ -14,7 +14,7 @@
 #include "consensus/raft/crc32c.h"
 #include "proxy/control/fleet/stats_messages.h"
 #include "proxy/member/clock_sync.h"
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 #include "proxy/peer/connection.h"
 #include "proxy/quorum/output.h"
 #include "proxy/relay/shared/forward.h"

@@ -1,4 +1,4 @@
-#include "proxy/member/join_answers.h"
+#include "proxy/member/join/join_answers.h"
 
 #include <algorithm>
 #include <utility>

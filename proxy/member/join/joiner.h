@@ -11,7 +11,7 @@
 
 #include "proxy/config/settings.h"
 #include "proxy/member/data_dir.h"
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 
 namespace quorate::member {
 

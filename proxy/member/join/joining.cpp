@@ -1,4 +1,4 @@
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 
 #include <type_traits>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "proxy/member/joiner.h"
+#include "proxy/member/join/joiner.h"
 
 #include <chrono>
 #include <utility>

@@ -17,8 +17,8 @@
 #include <variant>
 
 #include "consensus/base/result.h"
-#include "proxy/member/founding.h"
 #include "proxy/member/identity_file.h"
+#include "proxy/member/join/founding.h"
 #include "proxy/member/membership.h"
 
 namespace quorate::member {

@@ -1,4 +1,4 @@
-#include "proxy/member/founding.h"
+#include "proxy/member/join/founding.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "consensus/base/error.h"
 #include "consensus/base/random.h"
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 
 namespace quorate::member {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <variant>
 
-#include "proxy/member/joining.h"
+#include "proxy/member/join/joining.h"
 
 namespace quorate::member {
 

@@ -1,4 +1,4 @@
-#include "proxy/member/founding.h"
+#include "proxy/member/join/founding.h"
 
 #include <algorithm>
 #include <utility>
