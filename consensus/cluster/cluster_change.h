@@ -428,7 +428,6 @@ enum class RefusalKind : uint8_t {
   kLimit,           ///< a size limit of the map is reached
   kClusterVersion,  ///< the change needs a newer cluster version than the map has
 };
-const char* to_string(RefusalKind kind);
 
 /// The reason for refusing a change. A refused change has no effect.
 struct Refusal {
