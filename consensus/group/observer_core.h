@@ -46,6 +46,8 @@ class ObserverCore {
   /// `voters` are the initial addresses; the map supplies more. `seed` must differ at each start.
   ObserverCore(ProcessInfo process, const Options& options, std::vector<std::string> voters,
                uint64_t seed, Instant now);
+  ObserverCore(const ObserverCore&) = delete;
+  ObserverCore& operator=(const ObserverCore&) = delete;
 
   // ---- Events. `now` never goes back. on_message() returns false if the message is invalid; the
   // caller must then close the connection.

@@ -103,10 +103,7 @@ class SettingsReader : public ValueReader {
   std::vector<ShardList> shard_lists_;  // of the pool that is being read
   /// The probe settings of the voters: their defaults, or the keys in [cluster], where release
   /// 0.3.0 had them.
-  PoolSettings voters_probes_{
-      .probe_interval = std::chrono::milliseconds(cluster::DetectionSpec().interval_ms),
-      .probe_timeout = std::chrono::milliseconds(cluster::DetectionSpec().deadline_ms),
-      .probe_failures = cluster::DetectionSpec().count};
+  PoolSettings voters_probes_ = default_probes_of_voters();
 };
 
 // ---- tables and keys
@@ -467,6 +464,13 @@ BackendSettings SettingsReader::read_backend(const Value& value, const Field& fi
 }
 
 }  // namespace
+
+PoolSettings default_probes_of_voters() {
+  const cluster::DetectionSpec spec;
+  return {.probe_interval = std::chrono::milliseconds(spec.interval_ms),
+          .probe_timeout = std::chrono::milliseconds(spec.deadline_ms),
+          .probe_failures = spec.count};
+}
 
 Settings read_settings(const Table& document, Scope scope, const Environment& environment,
                        Findings& findings, Locations& locations) {

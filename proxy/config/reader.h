@@ -14,4 +14,7 @@ namespace quorate::config {
 Settings read_settings(const Table& document, Scope scope, const Environment& environment,
                        Findings& findings, Locations& locations);
 
+/// Returns a pool whose three probe settings have the defaults of a voter's file.
+PoolSettings default_probes_of_voters();
+
 }  // namespace quorate::config

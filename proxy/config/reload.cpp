@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "backends/tls/profile.h"
+#include "proxy/config/reader.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/tls_profiles.h"
 
@@ -37,8 +38,23 @@ void keep_profile_of_cluster(const Settings& running, Settings& result) {
 
 }  // namespace
 
+Settings with_probes_of_role(const Settings& running, Settings wanted) {
+  if (running.cluster.may_vote() == wanted.cluster.may_vote()) return wanted;
+  const PoolSettings defaults =
+      running.cluster.may_vote() ? default_probes_of_voters() : PoolSettings();
+  for (PoolSettings& pool : wanted.pools) {
+    if (pool.discovery != Discovery::kNone) continue;  // every role probes these for itself
+    const PoolSettings* before = running.find_pool(pool.name);
+    const PoolSettings& kept = before != nullptr ? *before : defaults;
+    pool.probe_interval = kept.probe_interval;
+    pool.probe_timeout = kept.probe_timeout;
+    pool.probe_failures = kept.probe_failures;
+  }
+  return wanted;
+}
+
 Settings live_settings(const Settings& running, const Settings& wanted) {
-  Settings result = wanted;
+  Settings result = with_probes_of_role(running, wanted);
   keep_restart_keys(running, result);
   keep_restart_keys(running.cluster, result.cluster);
   // load() has checked the new profile only for the place in the cluster that the file describes.

@@ -12,7 +12,7 @@ replicasPerShard: 1
 # With quorum and byzantine: the number of servers. 0 = 3 for quorum, and 4 for byzantine.
 quorumServers: 0
 # Further keys of [pool.main], as in conf/quorate.toml: {busy_timeout: 2s, compress_prefixes: ["page:"]}.
-# The probe_ keys reach only the sidecars.
+# probe_interval and probe_timeout reach only the sidecars. For the voters, use `quorate pool set`.
 pool: {}
 
 existingServers:

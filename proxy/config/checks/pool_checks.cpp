@@ -335,13 +335,17 @@ void check_probes(const PoolSettings& pool, const ClusterSettings& cluster,
                     ") is longer than probe_interval (" +
                     shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
   }
-  if (!cluster.may_vote() || pool.discovery != Discovery::kNone) return;
+  const bool reaches_voters =
+      cluster.may_vote() || pool.probe_keys_to_apply.contains("probe_failures");
+  if (!reaches_voters || pool.discovery != Discovery::kNone) return;
   if (pool.probe_failures == 1 || pool.probe_failures > 100) {
     table.error("probe_failures",
                 "probe_failures: in a cluster, it must be 0 (never eject) or 2 to 100; with 1, one "
                 "slow reply would eject a backend");
-  } else if (pool.probe_failures == 0 && pool.has_shards() && table.is_set("probe_failures")) {
-    table.warning("probe_failures", "probe_failures: with 0, no replica replaces a dead primary");
+  } else if (pool.probe_failures == 0 && table.is_set("probe_failures")) {
+    table.warning("probe_failures",
+                  "probe_failures: with 0, the cluster ejects no dead server, and no replica "
+                  "replaces a dead primary");
   }
 }
 

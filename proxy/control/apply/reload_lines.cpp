@@ -12,6 +12,7 @@
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
 #include "proxy/config/policies.h"
+#include "proxy/config/reload.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/plan/agreed_settings.h"
@@ -193,7 +194,8 @@ std::vector<std::string> reload_lines(const config::Settings& running,
   const bool is_grouped = running.cluster.grouped();
   const std::vector<Difference> drift = drift_of(wanted, map);
   std::vector<std::string> lines;
-  for (const config::Change& change : config::diff(running, wanted)) {
+  for (const config::Change& change :
+       config::diff(running, config::with_probes_of_role(running, wanted))) {
     if (adds_dns_name(change, wanted)) {
       lines.push_back(base::text_of(base::ErrorKind::kNewDnsName, {change.text()}));
     } else {

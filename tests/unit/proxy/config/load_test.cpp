@@ -9,6 +9,7 @@
 #include <fstream>
 #include <set>
 
+#include "proxy/config/reload.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/config/twemproxy/twemproxy_pool.h"
@@ -87,6 +88,25 @@ bootstrap = ["a=127.0.0.1:7400"]
   CHECK(
       probes("eject_after = 0", voter) ==
       "200ms 250ms 2: eject_after has no effect in a cluster; delete it, or write probe_failures");
+  CHECK(probes("probe_failures = 0", voter).starts_with("200ms 250ms 0: probe_failures: with 0"));
+}
+
+TEST_CASE("a reload of a file for another role keeps the probe settings") {
+  const std::string pool = std::string(kSmallPool) + "eject_after = 0\n";
+  const Settings alone = settings_of(pool);
+  const Settings voter = settings_of(pool + R"([cluster]
+member = "a"
+listen = "127.0.0.1:7400"
+data_dir = "/tmp/q"
+bootstrap = ["a=127.0.0.1:7400"]
+)");
+  REQUIRE(alone.pools != voter.pools);
+  CHECK(live_settings(alone, voter).pools == alone.pools);
+  CHECK(live_settings(voter, alone).pools == voter.pools);
+
+  Settings other_pool = alone;
+  other_pool.pools.front().name = "other";
+  CHECK(live_settings(voter, other_pool).pools.front().probe_failures == 2);
 }
 
 TEST_CASE("every key arrives in its own member") {
