@@ -89,7 +89,7 @@ class LocalMember final : public Membership {
   }
   cluster::SessionId session() const override;
   ForwardRouter& forwarder() override { return router_; }
-  PeerPort* peer_port() override { return front().peer_port(); }
+  PeerPort* peer_port() override { return parts_.front().runs() ? front().peer_port() : nullptr; }
   void inject(PeerFaults faults) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   MemberStatus member_status() const override;

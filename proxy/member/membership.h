@@ -47,8 +47,7 @@ struct MarkSearch {
   bool is_early = false;    ///< a server is loading or busy, and will tell its mark later
 };
 
-/// Callbacks that go from the peer port straight to the process. A callback returns false for an
-/// invalid message.
+/// Callbacks from the peer port to the process. A callback returns false for an invalid message.
 struct PeerUpcalls {
   /// Receives a command of a quorum pool from another member (relay/shared/forward.h).
   std::function<bool(uint64_t reply_to, std::string_view bytes, Pieces more)> on_forward;

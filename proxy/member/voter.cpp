@@ -106,7 +106,7 @@ Joiner::Upcalls Voter::joiner_upcalls() {
   return upcalls;
 }
 
-void Voter::start_group(const Identity& identity) {
+void Voter::start_group(Identity identity) {
   identity_ = identity;
   const raft::Durable durable = std::move(waiting_->durable);
   disk_.emplace(

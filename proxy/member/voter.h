@@ -69,7 +69,7 @@ class Voter final : public ClusterMember {
 
   PeerPort::Upcalls port_upcalls();
   Joiner::Upcalls joiner_upcalls();
-  void start_group(const Identity& identity);
+  void start_group(Identity identity);
   bool runs() const { return group_ && stopped_.empty(); }
   /// Returns nullptr until this member has a log.
   const raft::Configuration* configuration() const {

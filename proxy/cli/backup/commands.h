@@ -33,7 +33,7 @@ struct KeyPattern {
 };
 
 struct Options {
-  std::string admin = kDefaultAdmin;
+  std::string admin = cli::kDefaultAdmin;
   std::string pool;  ///< may be empty if the proxy has one pool
   LoginOptions login;
   base::Duration retry_for = std::chrono::seconds(30);

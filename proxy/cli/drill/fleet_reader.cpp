@@ -156,19 +156,6 @@ bool is_on_this_host(const std::string& admin) {
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
-/// Returns the address at which this machine reaches `listen`, a listener of the proxy whose admin
-/// port is at `admin`. Returns an empty string if there is none.
-std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
-  auto parsed = config::parse_address(listen);
-  const auto port = parse_admin(admin);
-  if (!parsed.ok() || !port.ok()) return {};
-  config::Address address = std::move(parsed).value();
-  if (address.host == "0.0.0.0" || address.host == "::") {
-    address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
-  }
-  return is_here || !config::is_loopback(address) ? address.text() : "";
-}
-
 void add_listeners(FleetInfo& fleet_info, const std::string& admin,
                    const admin::StatusReply& status) {
   const bool is_here = is_on_this_host(admin);
@@ -206,6 +193,17 @@ bool is_same_cluster(const admin::StatusReply& one, const admin::StatusReply& ot
 }
 
 }  // namespace
+
+std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
+  auto parsed = config::parse_address(listen);
+  const auto port = parse_admin(admin);
+  if (!parsed.ok() || !port.ok()) return {};
+  config::Address address = std::move(parsed).value();
+  if (address.host == "0.0.0.0" || address.host == "::") {
+    address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
+  }
+  return is_here || !config::is_loopback(address) ? address.text() : "";
+}
 
 DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
   std::string source;

@@ -27,4 +27,8 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports);
 /// Returns only the states of proxies and backends, without the keys. That is much cheaper.
 DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports);
 
+/// Returns the address at which this machine reaches `listen`, a listener of the proxy whose admin
+/// port is at `admin`. Returns an empty string if there is none.
+std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here);
+
 }  // namespace quorate::cli

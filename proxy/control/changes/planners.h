@@ -1,5 +1,5 @@
-// The planners of the commands that have a file of their own. Called by plan_operator_command().
-// Pure.
+// The planners of the commands that have a file of their own. plan_operator_command() and the plan
+// of `quorate apply` call them. Pure.
 #pragma once
 
 #include <cstdint>

@@ -22,6 +22,7 @@ Joiner::Joiner(const config::ClusterSettings& settings, const DataDir& found, Up
 }
 
 void Joiner::on_tick(bool is_in_group) {
+  if (*is_stopped_) return;
   if (founding_ && common::monotonic_now() >= next_mark_search_) search_marks();
   ask_founders();
   if (!is_in_group) return join();
@@ -51,7 +52,7 @@ void Joiner::search_marks() {
 }
 
 void Joiner::ask_founders() {
-  if (!founding_ || founding_->is_asking()) return;
+  if (!founding_ || founding_->is_asking() || *is_stopped_) return;
   const std::vector<std::string> addresses = founding_->begin_round();
   if (addresses.empty()) return end_round();
   for (const std::string& address : addresses) {

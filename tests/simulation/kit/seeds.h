@@ -7,8 +7,7 @@
 //       [--twice]                      runs each seed twice; the traces must be equal
 //       [--traces]                     a line for each seed, to be compared between compilers
 //       [--allow-zero]                 a count of zero is not a failure
-//   --reaches CASE                     fails unless a world reaches CASE; prints each seed that
-//   does
+//   --reaches CASE                     fails unless a world reaches CASE; prints those seeds
 #pragma once
 
 #include <malloc.h>
