@@ -2,9 +2,9 @@
 #pragma once
 
 #include "proxy/config/checks/table_findings.h"
-#include "proxy/config/settings.h"
 #include "proxy/config/parser/diagnostic.h"
 #include "proxy/config/parser/locations.h"
+#include "proxy/config/settings.h"
 
 namespace quorate::config {
 

@@ -1,9 +1,10 @@
 // The parts of assess() that each find the incidents of one subject. Pure.
 #pragma once
 
-#include <vector>
-#include "proxy/control/incidents/situation.h"
 #include <optional>
+#include <vector>
+
+#include "proxy/control/incidents/situation.h"
 
 namespace quorate::control {
 
