@@ -142,9 +142,8 @@ class Applier {
       if (code != kExitOk) return code;
     }
     auto plan = control::plan_apply(sides_.file, sides_.map, sides_.context);
-    if (!plan.ok() && std::ranges::any_of(sides_.file.pools, [](const config::PoolSettings& pool) {
-          return !pool.encrypt_keys.empty();
-        })) {
+    // A proxy that was just reloaded tells the map of its keys and prefixes only at its next tick.
+    if (!plan.ok() && involves_encryption()) {
       await_sessions(std::chrono::seconds(1), [&](const cluster::ClusterMap& map) {
         plan = control::plan_apply(sides_.file, map, sides_.context);
         return plan.ok();
@@ -153,6 +152,13 @@ class Applier {
     if (!plan.ok()) return refuse(plan.error());
     plan_ = std::move(plan).value();
     return kExitOk;
+  }
+
+  bool involves_encryption() const {
+    const auto in_file = [](const auto& pool) { return !pool.encrypt_keys.empty(); };
+    const auto in_map = [](const auto& pool) { return !pool.second.spec.policies.key_ids.empty(); };
+    return std::ranges::any_of(sides_.file.pools, in_file) ||
+           std::ranges::any_of(sides_.map.pools, in_map);
   }
 
   int refuse(const std::string& why) {
