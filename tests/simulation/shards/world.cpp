@@ -60,7 +60,11 @@ std::string World::setting() const {
 void World::set_up_servers() {
   const bool appends = scheduler_.one_in(3);
   for (Server* server : site_.servers) {
-    server->set_up(appends, scheduler_.one_in(4), !scheduler_.one_in(4), !scheduler_.one_in(4));
+    // Each draw is a statement, because compilers evaluate arguments in different orders.
+    const bool is_full = scheduler_.one_in(4);
+    const bool serves_stale = !scheduler_.one_in(4);
+    const bool is_read_only = !scheduler_.one_in(4);
+    server->set_up(appends, is_full, serves_stale, is_read_only);
   }
   // The file may list an empty server first.
   needs_calm_start_ = scheduler_.one_in(16);
