@@ -137,10 +137,10 @@ Process::Process(RunOptions options)
       service_(workers_, incident_tracker_),
       state_transfer_({settings_, facts_, topology_, queries_, resolver_, health_checker_.health(),
                        membership_, pages_}),
-      takeover_({sockets_, listeners_, admin_port_, membership_, state_transfer_}, &loop_,
+      takeover_({&loop_, sockets_, listeners_, admin_port_, membership_, state_transfer_},
                 takeover_upcalls()),
       upgrader_({mailbox_, options_.command, phase_, settings_, workers_, sockets_, listeners_,
-                 admin_port_, membership_, service_, state_transfer_, takeover_.predecessor()},
+                 admin_port_, membership_, service_, state_transfer_, takeover_},
                 &loop_, upgrader_upcalls()),
       reloader_({options_.config_file, phase_, settings_, facts_, topology_, queries_, sockets_,
                  listeners_, admin_port_, service_, upgrader_},
@@ -175,7 +175,7 @@ int Process::run() {
   const bool loaded = load_configuration() && inherit_sockets();
   // The handlers come first: a signal may arrive as soon as a port or the ready file exists.
   if (loaded) signals_.start(&loop_);
-  const bool is_takeover = takeover_.predecessor().is_taking_over();
+  const bool is_takeover = takeover_.is_taking_over();
   const bool started = loaded && bind_ports() && start_membership();
   if (started) start_workers();
   if (started && is_takeover) {
@@ -422,7 +422,7 @@ bool Process::inherit_sockets() {
     return true;
   }
   const auto why = takeover_.await_offer(common::Descriptor(options_.take_over));
-  readiness_.proxies().inherit(takeover_.predecessor().ready_since_ms());
+  readiness_.proxies().inherit(takeover_.ready_since_ms());
   return !why || cannot_start("cannot take over", {{"why", *why}});
 }
 
@@ -443,7 +443,7 @@ bool Process::bind_ports() {
   if (why) {
     return cannot_start(*why, {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
-  if (!takeover_.predecessor().is_taking_over() && !open_admin_port()) return false;
+  if (!takeover_.is_taking_over() && !open_admin_port()) return false;
   why = membership_.bind(sockets_);
   return !why || cannot_start(*why, {{"hint", "this is the peer port; see [cluster] listen"}});
 }
@@ -455,7 +455,7 @@ bool Process::open_admin_port() {
 
 void Process::check_new_pools() {
   std::set<std::string> started = topology_.started_pools();
-  for (const auto& backend : takeover_.predecessor().offer().backends)
+  for (const auto& backend : takeover_.offer().backends)
     started.insert(backend.name.substr(0, backend.name.find('\n')));
   std::map<std::string, std::string> refused;
   // A proxy without a cluster keeps no state, so it cannot know which pools it has served.
@@ -473,7 +473,7 @@ void Process::check_new_pools() {
 }
 
 bool Process::start_membership() {
-  const upgrade::Offer& offer = takeover_.predecessor().offer();
+  const upgrade::Offer& offer = takeover_.offer();
   discoverer_.set_pools(settings_);
   auto why = membership_.start(membership_upcalls(), offer.has_log);
   if (why) return cannot_start("cannot take part in the cluster", {{"why", *why}});
@@ -606,7 +606,7 @@ void Process::on_signal(int number) {
   }
   if (number == SIGHUP) return reloader_.on_signal();
   if (pages_.is_shutting_down()) return stop("second signal");
-  if (takeover_.predecessor().is_taking_over()) return stop("signal");
+  if (takeover_.is_taking_over()) return stop("signal");
   if (upgrader_.is_replaced()) return upgrader_.leave();
   const base::Duration delay = settings_.shutdown_delay;
   if (delay == base::Duration::zero()) phase_ = control::Phase::kDraining;

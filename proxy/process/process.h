@@ -164,10 +164,9 @@ class Process {
                               [this] { publish_plan(); }};
   Reloader reloader_;
   Signals signals_;
-  control::StagesFile stages_file_{&loop_, topology_.minimum_stages(), [this] {
-                                     return !takeover_.predecessor().is_taking_over() &&
-                                            membership_.handover().owns_data_dir();
-                                   }};
+  control::StagesFile stages_file_{
+      &loop_, topology_.minimum_stages(),
+      [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }};
 
   control::Components components_{phase_};
 };

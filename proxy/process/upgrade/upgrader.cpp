@@ -139,10 +139,10 @@ void Upgrader::on_tick(const control::Tick& tick) {
       waited >= (client_transfer_->has_clients() ? kWaitForClients : kWaitForBusyClients)) {
     send_answer();
   }
-  const bool is_done = client_transfer_->is_complete() && !predecessor_.is_there() &&
+  const bool is_done = client_transfer_->is_complete() && !takeover_.awaits_clients() &&
                        (admin_port_.is_unused() || waited >= kWaitForAdminRequests);
   // An older process needs this one to pass its clients on, until its own drain_timeout.
-  const bool is_late = waited >= settings_.drain_timeout && !answer_ && !predecessor_.is_there();
+  const bool is_late = waited >= settings_.drain_timeout && !answer_ && !takeover_.awaits_clients();
   // Without the new process, the service manager must soon see that the service has ended.
   if (!is_done && !is_late && channel_.is_open()) return;
   leave(is_late ? kWaitForLastReplies : settings_.drain_timeout);

@@ -18,9 +18,9 @@
 #include "proxy/process/membership_driver.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/upgrade/client_transfer.h"
-#include "proxy/process/upgrade/predecessor.h"
 #include "proxy/process/upgrade/state_transfer.h"
 #include "proxy/process/upgrade/successor.h"
+#include "proxy/process/upgrade/takeover.h"
 
 namespace quorate::process {
 
@@ -36,7 +36,7 @@ struct UpgraderDependencies {
   MembershipDriver& membership_;
   ServiceManager& service_;
   StateTransfer& state_;
-  const upgrade::Predecessor& predecessor_;
+  const Takeover& takeover_;
 };
 
 class Upgrader final : public control::Component, UpgraderDependencies {
@@ -67,7 +67,7 @@ class Upgrader final : public control::Component, UpgraderDependencies {
   void close() override { channel_.close(); }
 
   /// Returns true in both processes, until the new one serves.
-  bool is_upgrading() const { return successor_.is_starting() || predecessor_.is_taking_over(); }
+  bool is_upgrading() const { return successor_.is_starting() || takeover_.is_taking_over(); }
   bool is_replaced() const { return client_transfer_.has_value(); }
   /// Returns why the state of this process must not change now, or nullopt. A new process has
   /// copied that state, and would miss the change.
