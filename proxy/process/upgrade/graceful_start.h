@@ -17,7 +17,7 @@ namespace quorate::process {
 
 class GracefulStart {
  public:
-  explicit GracefulStart(const HandoverParts& parts) : parts_(parts) {}
+  explicit GracefulStart(HandoverParts& parts) : parts_(parts) {}
 
   /// Returns the session that the workers may use, or 0.
   cluster::SessionId session() const;
@@ -29,7 +29,7 @@ class GracefulStart {
  private:
   enum class Stage : uint8_t { kSlots, kTransactions, kDone };
 
-  const HandoverParts& parts_;
+  HandoverParts& parts_;
   Stage stage_ = Stage::kDone;
   cluster::SessionId session_{};
   std::set<raft::MemberId> asked_;

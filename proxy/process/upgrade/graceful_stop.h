@@ -23,7 +23,7 @@ namespace quorate::process {
 
 class GracefulStop {
  public:
-  explicit GracefulStop(const HandoverParts& parts) : parts_(parts) {}
+  explicit GracefulStop(HandoverParts& parts) : parts_(parts) {}
 
   /// The only owner of a cluster keeps its slots to the end, unless it `has_successor`.
   void begin(bool has_successor, base::Instant now);
@@ -47,7 +47,7 @@ class GracefulStop {
   void request(group::Request request);
   void finish(base::Instant now);
 
-  const HandoverParts& parts_;
+  HandoverParts& parts_;
   Stage stage_ = Stage::kDone;
   bool has_successor_ = false;
   bool gave_leadership_ = false;

@@ -22,12 +22,6 @@ constexpr base::Duration kLongestDiskPause = std::chrono::seconds(30);
 
 }  // namespace
 
-Handover::Member::Member(member::LocalMember& local_member, const control::Topology& topology,
-                         const control::Workers& workers, base::Duration timeout,
-                         std::function<void()> publish_plan)
-    : calls(local_member, workers), parts{local_member, topology, workers,
-                                          calls,        timeout,  std::move(publish_plan)} {}
-
 Handover::Handover(uv_loop_t* loop, member::Membership& membership,
                    const control::Topology& topology, const control::Workers& workers,
                    base::Duration election_timeout, std::function<void()> publish_plan)
@@ -35,8 +29,8 @@ Handover::Handover(uv_loop_t* loop, member::Membership& membership,
   auto* local_member = dynamic_cast<member::LocalMember*>(&membership);
   if (local_member == nullptr) return;
   // A step may need a whole election, which takes up to two timeouts.
-  member_ = std::make_unique<Member>(*local_member, topology, workers, election_timeout * 5 / 2,
-                                     std::move(publish_plan));
+  member_ = std::make_unique<Member>(HandoverParts{
+      *local_member, topology, workers, election_timeout * 5 / 2, std::move(publish_plan)});
   if (local_member->has_log()) return;
   stage_ = Stage::kSubscribed;
   wake();
@@ -62,18 +56,18 @@ control::Forwarding::Calls Handover::calls() {
   if (member_ == nullptr) return {};
   return {.on_question =
               [this](uint64_t reply_to, const relay::ForwardHeader& header) {
-                member_->calls.on_question(reply_to, header,
-                                           common::monotonic_now() + member_->parts.timeout);
+                member_->parts.calls.on_question(reply_to, header,
+                                                 common::monotonic_now() + member_->parts.timeout);
                 wake();
               },
           .on_answer =
               [this](raft::MemberId from, const relay::ForwardHeader& header) {
-                member_->calls.on_answer(from, header);
+                member_->parts.calls.on_answer(from, header);
               }};
 }
 
 void Handover::on_member_lost(raft::MemberId member) {
-  if (member_ != nullptr) member_->calls.on_member_lost(member);
+  if (member_ != nullptr) member_->parts.calls.on_member_lost(member);
 }
 
 void Handover::leave(std::function<void()> done) {
@@ -132,7 +126,8 @@ bool Handover::is_busy() const {
   const bool is_steady = stage_ == Stage::kVoting
                              ? !has_given_up_
                              : stage_ == Stage::kSubscribed && (!wants_log_ || retry_at_);
-  return !is_steady || member_->calls.has_questions() || member_->graceful_start.is_under_way();
+  return !is_steady || member_->parts.calls.has_questions() ||
+         member_->graceful_start.is_under_way();
 }
 
 // Each callback may close() this object.
@@ -144,7 +139,7 @@ void Handover::step() {
   if (member_ != nullptr && !timer_.is_closed()) {
     member_->graceful_start.step(now);
     member_->graceful_stop.step(now);
-    member_->calls.step(now);
+    member_->parts.calls.step(now);
     step_log(now);
   }
   const bool is_voting = stage_ == Stage::kVoting || stage_ == Stage::kLastForwards;

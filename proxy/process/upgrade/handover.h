@@ -19,6 +19,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "consensus/base/time.h"
 #include "proxy/common/timer.h"
@@ -29,7 +30,6 @@
 #include "proxy/process/upgrade/graceful_start.h"
 #include "proxy/process/upgrade/graceful_stop.h"
 #include "proxy/process/upgrade/handover_parts.h"
-#include "proxy/process/upgrade/quiesce_calls.h"
 
 namespace quorate::process {
 
@@ -85,14 +85,11 @@ class Handover {
     kLastForwards,  ///< voting: the Observer's forwards end
   };
   struct Member {
-    QuiesceCalls calls;
+    explicit Member(HandoverParts all) : parts(std::move(all)) {}
+
     HandoverParts parts;
     GracefulStart graceful_start{parts};
     GracefulStop graceful_stop{parts};
-
-    Member(member::LocalMember& local_member, const control::Topology& topology,
-           const control::Workers& workers, base::Duration timeout,
-           std::function<void()> publish_plan);
   };
 
   void wake();

@@ -15,10 +15,10 @@ struct HandoverParts {
   member::LocalMember& local_member;
   const control::Topology& topology;
   const control::Workers& workers;
-  QuiesceCalls& calls;
   /// The longest wait of one step. The next step is safe without it, only less gentle.
   base::Duration timeout;
   std::function<void()> publish_plan;
+  QuiesceCalls calls{local_member, workers};
 };
 
 }  // namespace quorate::process

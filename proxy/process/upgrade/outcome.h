@@ -42,7 +42,4 @@ struct Reply {
               only_if(!ok, outcome.old_serves), only_if(!ok, omit_empty(outcome.output)))
 };
 
-/// Returns the body of the admin port's response.
-std::string to_json(const Outcome& outcome);
-
 }  // namespace quorate::process::upgrade

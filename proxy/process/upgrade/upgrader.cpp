@@ -8,6 +8,8 @@
 #include "consensus/base/text.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/config/units.h"
+#include "proxy/version.h"
 
 namespace quorate::process {
 
@@ -22,6 +24,16 @@ constexpr base::Duration kWaitForAdminRequests = std::chrono::seconds(2);
 /// The time to send the last replies, once drain_timeout is over.
 constexpr base::Duration kWaitForLastReplies = std::chrono::seconds(1);
 
+/// Returns the body of the admin port's response.
+std::string reply_json(const upgrade::Outcome& outcome) {
+  const upgrade::Reply reply{.ok = outcome.problem.empty(),
+                             .old_pid = ::getpid(),
+                             .old_release = std::string(kVersion),
+                             .outcome = outcome,
+                             .drain_timeout = config::duration_text(outcome.drain_timeout)};
+  return common::write_json(reply) + "\n";
+}
+
 }  // namespace
 
 void Upgrader::begin(const std::string& body, Answer answer) {
@@ -29,12 +41,12 @@ void Upgrader::begin(const std::string& body, Answer answer) {
   if (!body.empty())
     timeout = std::chrono::milliseconds(base::parse_integer<uint32_t>(body).value_or(0));
   if (timeout == base::Duration::zero() || timeout > upgrade::kMaxTimeout) {
-    return answer(400, upgrade::to_json({.problem = "the timeout must be from 1 ms to 1 hour"}));
+    return answer(400, reply_json({.problem = "the timeout must be from 1 ms to 1 hour"}));
   }
   if (const auto why = refusal_for_upgrade()) {
     common::log_warn("upgrade refused", {{"why", *why}});
     const bool serves = phase_ == control::Phase::kServing && !client_transfer_;
-    return answer(409, upgrade::to_json({.problem = *why, .old_serves = serves}));
+    return answer(409, reply_json({.problem = *why, .old_serves = serves}));
   }
   common::log_info("upgrading", {{"program", command_.front()}});
   answer_ = std::move(answer);
@@ -103,7 +115,7 @@ void Upgrader::on_failed() {
   common::log_error("upgrade failed", {{"why", outcome_.problem}, {"output", outcome_.output}});
   outcome_.old_serves = phase_ == control::Phase::kServing;
   upcalls_.renew_ready_file();  // the new process may have put its pid there
-  std::exchange(answer_, {})(409, upgrade::to_json(outcome_));
+  std::exchange(answer_, {})(409, reply_json(outcome_));
   if (std::exchange(has_postponed_reload_, false)) ::kill(::getpid(), SIGHUP);
 }
 
@@ -128,7 +140,7 @@ void Upgrader::send_answer() {
   if (!channel_.is_open()) {
     outcome_.problem = "the new process has taken over, but has ended at once; see the log";
   }
-  std::exchange(answer_, {})(outcome_.problem.empty() ? 200 : 409, upgrade::to_json(outcome_));
+  std::exchange(answer_, {})(outcome_.problem.empty() ? 200 : 409, reply_json(outcome_));
 }
 
 void Upgrader::on_tick(const control::Tick& tick) {
