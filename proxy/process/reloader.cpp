@@ -1,7 +1,16 @@
 #include "proxy/process/reloader.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <set>
+#include <system_error>
 
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
@@ -17,6 +26,44 @@ namespace quorate::process {
 namespace {
 
 constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
+
+/// Returns an error text, or nullopt. The log creates its file and the folders above it, so
+/// this function creates the first entry that is missing, and removes it again.
+std::optional<std::string> problem_with_log_file(const std::string& file) {
+  if (file.empty()) return std::nullopt;
+  const auto is_missing = [](const std::filesystem::path& path) {
+    std::error_code ignored;
+    return !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
+  };
+  std::filesystem::path entry = file;
+  bool works = false;
+  if (is_missing(entry)) {
+    while (entry.has_parent_path() && is_missing(entry.parent_path())) entry = entry.parent_path();
+    works = ::mkdir(entry.c_str(), 0700) == 0 && ::rmdir(entry.c_str()) == 0;
+  } else {
+    const int fd =
+        ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666);
+    works = fd >= 0 && ::close(fd) == 0;
+  }
+  if (works) return std::nullopt;
+  return "cannot open " + file + ": " + std::strerror(errno) + " (log.file)";
+}
+
+/// Blocks. `log` is the running log. The names of `sockets` are not resolved again.
+ReloadFiles read_reload_files(const std::string& config_file, const config::LogSettings& log,
+                              const std::vector<common::ListeningSockets::Entry>& sockets,
+                              const std::set<std::string>& started_pools) {
+  ConfigSources sources;
+  ReloadFiles files{load_and_record(config_file, sources)};
+  files.sources = std::move(sources);
+  if (!files.loaded.ok()) return files;
+  const config::Settings& wanted = files.loaded.value().settings;
+  if (!(wanted.log == log)) files.log_problem = problem_with_log_file(wanted.log.file);
+  files.listen_hosts = resolve_new_sockets(wanted, sockets);
+  files.first_starts =
+      control::check_first_starts(wanted, started_pools, /*may_have_served=*/false);
+  return files;
+}
 
 struct FirstStarts {
   std::string refusal;  ///< of the whole reload
@@ -56,10 +103,9 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
   config::Settings known = next;
   std::erase_if(known.pools, [&](const config::PoolSettings& pool) {
     if (refused_pools.contains(pool.name)) return true;
-    const bool proposes =
-        next.cluster.grouped() && next.cluster.role != config::MemberRole::kObserver &&
-        pool.discovery == config::Discovery::kNone && map.find_pool(pool.name) == nullptr &&
-        !control::wait_for_version(next, pool.name, map);
+    const bool proposes = next.cluster.may_vote() && pool.discovery == config::Discovery::kNone &&
+                          map.find_pool(pool.name) == nullptr &&
+                          !control::wait_for_version(next, pool.name, map);
     if (proposes)
       text += "note: pool " + pool.name +
               " serves when the cluster has created it; see quorate status\n";
@@ -69,9 +115,7 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
     text += "warning: " + difference + "\n";
   }
   for (const auto& [serial, pool] : map.pools) {
-    if (!next.cluster.grouped() ||
-        std::ranges::count(next.pools, pool.spec.name, &config::PoolSettings::name) != 0)
-      continue;
+    if (!next.cluster.grouped() || next.find_pool(pool.spec.name) != nullptr) continue;
     text += "note: the cluster still has pool " + pool.spec.name +
             "; when no file has it, run quorate pool remove -p " + pool.spec.name + "\n";
   }
@@ -104,26 +148,31 @@ void Reloader::on_tick(const control::Tick& tick) {
 
 /// A request never uses a read that has begun before it, because the file may have changed since.
 void Reloader::read() {
-  if (reader_.is_reading() || (waiting_.empty() && !has_signal_)) return;
+  if (thread_.is_running() || (waiting_.empty() && !has_signal_)) return;
   const bool has_signal = std::exchange(has_signal_, false);
   const auto is_dry_run = [](const Request& request) { return request.flags.is_dry_run; };
-  if (has_signal || !std::ranges::all_of(waiting_, is_dry_run)) {
-    reloading_.emplace(service_);
-  }
+  const bool may_change = has_signal || !std::ranges::all_of(waiting_, is_dry_run);
+  if (may_change) service_.reloading();
   read_began_ = common::monotonic_now();
-  reader_.read(
-      config_file_, settings_.log, has_signal, sockets_.list(), topology_.started_pools(),
-      [this, has_signal, requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
-        if (has_signal && !upgrader_.postpones_reload()) {
-          const admin::ReloadOutcome outcome = try_reload(files, {});
-          common::print_error_output(outcome.diagnostics);
-          has_refused_signal_ = !outcome.ok;
-          upcalls_.on_signal_outcome(outcome);
-        }
-        for (const Request& request : requests) answer_request(files, request);
-        reloading_.reset();
-        read();
+  const auto done = [this, has_signal, may_change,
+                     requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
+    if (has_signal && !upgrader_.postpones_reload()) {
+      const admin::ReloadOutcome outcome = try_reload(files, {});
+      common::print_error_output(outcome.diagnostics);
+      has_refused_signal_ = !outcome.ok;
+      upcalls_.on_signal_outcome(outcome);
+    }
+    for (const Request& request : requests) answer_request(files, request);
+    if (may_change) service_.reloaded();
+    read();
+  };
+  const bool has_begun =
+      thread_.run([file = config_file_, log = settings_.log, has_signal, sockets = sockets_.list(),
+                   started = topology_.started_pools(), done] {
+        if (has_signal) common::open_log(log);
+        return [files = read_reload_files(file, log, sockets, started), done] { done(files); };
       });
+  if (!has_begun) done({config::unreadable_file(config_file_, "the system has no thread left")});
 }
 
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
@@ -181,7 +230,7 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
   if (!topology_.registry().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
-  if (!why && !files.log_problem.empty()) why = files.log_problem;
+  if (!why) why = files.log_problem;
   FirstStarts first_starts = decide_first_starts(files, settings_, flags.allows_hidden_keys);
   outcome.diagnostics += first_starts.warnings;
   if (!why && !first_starts.refusal.empty()) why = first_starts.refusal;

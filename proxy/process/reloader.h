@@ -1,6 +1,9 @@
 // Reloader: reloads the configuration, all or nothing, for SIGHUP and for POST /api/v1/reload.
 // Everything that can fail comes first: the file, the refusals, the new sockets. After that the
 // reload cannot be refused any more. A component of Process.
+//
+// A thread reads the files, resolves the new `listen` names and looks at the servers of new pools,
+// because a pipe, a network file system or DNS can block that. One read runs at a time.
 #pragma once
 
 #include <functional>
@@ -12,14 +15,25 @@
 #include <vector>
 
 #include "proxy/admin/admin_api.h"
+#include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/io/component.h"
 #include "proxy/process/admin_port.h"
+#include "proxy/process/file_thread.h"
 #include "proxy/process/listeners.h"
-#include "proxy/process/reload_reader.h"
+#include "proxy/process/renewal/sources.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/upgrade/upgrader.h"
 
 namespace quorate::process {
+
+/// What the thread has found.
+struct ReloadFiles {
+  config::LoadResult loaded;
+  std::optional<std::string> log_problem{};  ///< why the new log file cannot be opened
+  base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
+  std::map<std::string, control::FirstStartVerdict> first_starts{};  ///< by pool
+  ConfigSources sources{};
+};
 
 struct ReloaderDependencies {
   const std::string& config_file_;
@@ -47,7 +61,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
   };
 
   Reloader(const ReloaderDependencies& dependencies, common::Mailbox& mailbox, Upcalls upcalls)
-      : ReloaderDependencies(dependencies), upcalls_(std::move(upcalls)), reader_(mailbox) {}
+      : ReloaderDependencies(dependencies), upcalls_(std::move(upcalls)), thread_(mailbox) {}
 
   /// Answers when all workers use the new configuration.
   void reload(admin::ReloadRequest request, Answer answer);
@@ -57,7 +71,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
   bool has_refused_signal() const { return has_refused_signal_; }
   /// Refuses the requests that have waited for long behind a read that hangs.
   void on_tick(const control::Tick& tick) override;
-  void close() override { reader_.close(); }
+  void close() override { thread_.close(); }
 
   /// Returns the sources of the running settings. Each reload and each renewal makes a new object.
   const std::shared_ptr<const ConfigSources>& sources() const { return sources_; }
@@ -78,10 +92,9 @@ class Reloader final : public control::Component, ReloaderDependencies {
   admin::ReloadOutcome try_reload(const ReloadFiles& files, admin::ReloadRequest flags);
 
   const Upcalls upcalls_;
-  ReloadReader reader_;
+  FileThread thread_;
   std::shared_ptr<const ConfigSources> sources_;
   base::Instant read_began_{};
-  std::optional<ServiceManager::Reloading> reloading_;
   std::vector<Request> waiting_;  ///< these need the next read
   bool has_signal_ = false;       ///< so does a SIGHUP
   bool has_refused_signal_ = false;

@@ -2,7 +2,6 @@
 
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -24,22 +23,13 @@ constexpr int kFeedingsPerLimit = 4;
 
 }  // namespace
 
-ServiceManager::Reloading::Reloading(ServiceManager& manager) : manager_(manager) {
-  if (manager_.state_ != State::kServing) return;
-  const auto now = common::monotonic_now().time_since_epoch() / std::chrono::microseconds(1);
-  manager_.say("RELOADING=1\nMONOTONIC_USEC=" + std::to_string(now));
-}
-
-ServiceManager::Reloading::~Reloading() {
-  if (manager_.state_ == State::kServing) manager_.say("READY=1");
-}
-
 ServiceManager::ServiceManager(const control::Workers& workers,
                                const control::IncidentTracker& incident_tracker)
     : workers_(workers), incident_tracker_(incident_tracker) {
   if (const char* name = std::getenv("NOTIFY_SOCKET"); name != nullptr) socket_ = name;
   // The socket is opened now: clients may use up all descriptors later.
-  if (!socket_.empty()) descriptor_ = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (!socket_.empty())
+    descriptor_ = common::Descriptor(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   // $WATCHDOG_PID is not compared: after an upgrade, it names the first program.
   if (const char* limit = std::getenv("WATCHDOG_USEC"); limit != nullptr) {
     const auto microseconds = std::clamp<int64_t>(std::strtoll(limit, nullptr, 10), 0, UINT32_MAX);
@@ -47,14 +37,20 @@ ServiceManager::ServiceManager(const control::Workers& workers,
   }
 }
 
-ServiceManager::~ServiceManager() {
-  if (descriptor_ >= 0) ::close(descriptor_);
-}
-
 void ServiceManager::ready() {
   if (state_ != State::kStarting) return;
   state_ = State::kServing;
   say("READY=1");
+}
+
+void ServiceManager::reloading() const {
+  if (state_ != State::kServing) return;
+  const auto now = common::monotonic_now().time_since_epoch() / std::chrono::microseconds(1);
+  say("RELOADING=1\nMONOTONIC_USEC=" + std::to_string(now));
+}
+
+void ServiceManager::reloaded() const {
+  if (state_ == State::kServing) say("READY=1");
 }
 
 void ServiceManager::stopping() {
@@ -98,7 +94,7 @@ bool ServiceManager::say(std::string_view message) const {
   socket_.copy(address.sun_path, socket_.size());
   if (socket_.front() == '@') address.sun_path[0] = 0;  // an abstract name
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + socket_.size());
-  return ::sendto(descriptor_, message.data(), message.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
+  return ::sendto(descriptor_.number(), message.data(), message.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
                   reinterpret_cast<const sockaddr*>(&address), size) >= 0;
 }
 

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "consensus/base/time.h"
+#include "proxy/common/descriptor.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
@@ -21,24 +22,14 @@ namespace quorate::process {
 
 class ServiceManager final : public control::Component {
  public:
-  /// Says RELOADING when it is constructed, and READY when it is destroyed.
-  class Reloading {
-   public:
-    explicit Reloading(ServiceManager& manager);
-    ~Reloading();
-    Reloading(const Reloading&) = delete;
-    Reloading& operator=(const Reloading&) = delete;
-
-   private:
-    ServiceManager& manager_;
-  };
-
   /// Reads the environment and leaves it as it is, for the next program.
   ServiceManager(const control::Workers& workers, const control::IncidentTracker& incident_tracker);
-  ~ServiceManager() override;
 
   /// Says that clients are accepted.
   void ready();
+  /// These two enclose a reload.
+  void reloading() const;
+  void reloaded() const;
   void stopping();
   /// Makes `successor` the main process of the service. This process then says nothing more.
   void hand_over(pid_t successor);
@@ -56,7 +47,7 @@ class ServiceManager final : public control::Component {
   const control::Workers& workers_;
   const control::IncidentTracker& incident_tracker_;
   std::string socket_;
-  int descriptor_ = -1;
+  common::Descriptor descriptor_;
   base::Duration feeding_interval_{};  ///< zero without a watchdog
   State state_ = State::kStarting;
   std::string status_;
