@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/admin/admin_api.h"
+#include "proxy/admin/command_replies.h"
 #include "proxy/common/json_fields.h"
 
 namespace quorate::admin {

@@ -73,6 +73,16 @@ struct ChangeReply {
               omit_empty(index), omit_empty(id), omit_empty(epoch), omit_empty(partly_done))
 };
 
+// The body of a reload has one of these words for each flag.
+inline constexpr const char* kAllowHiddenKeys = "allow-hidden-keys";
+inline constexpr const char* kForcePolicies = "force";
+
+struct ReloadRequest {
+  bool is_dry_run = false;
+  bool allows_hidden_keys = false;  ///< new pools start even if they hide keys
+  bool force = false;               ///< see control::refusal_for_policies()
+};
+
 /// The body of POST /api/v1/orphans. A request without `id` starts a sweep.
 struct SweepRequest {
   std::string pool{};        ///< empty for the only pool

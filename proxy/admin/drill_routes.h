@@ -1,4 +1,5 @@
-// The target of the admin port's routes for what drills have seen. admin_api.cpp has the routes.
+// The target of the admin port's routes for what drills have seen. process/admin_api.cpp has
+// the routes.
 //
 //   GET  /api/v1/drill/observations   ?number=N: what all proxies have seen; &brief=1: only totals
 //   GET  /api/v1/drills               the kept reports, the newest first

@@ -131,8 +131,8 @@ struct TimelineReply {
 
 struct ReloadReply {
   bool ok = false;
-  std::vector<std::string> changes{};
-  std::string diagnostics{};
+  std::vector<std::string> changes{};  ///< one line for each change
+  std::string diagnostics{};           ///< warnings and errors about the file
 
   JSON_FIELDS(ok, changes, diagnostics)
 };

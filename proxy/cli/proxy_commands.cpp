@@ -3,7 +3,6 @@
 #include <chrono>
 #include <ostream>
 
-#include "proxy/admin/admin_api.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"

@@ -33,8 +33,7 @@ std::optional<std::string> AdminPort::serve() {
   // Without a token file, the admin port still serves its pages but accepts no change.
   if (!created.ok()) common::log_warn("no token for the admin port", {{"why", created.error()}});
   token_ = created.ok() ? created.value() : member::random_hex(64);
-  if (!server_)
-    server_.emplace(loop_, buffer_, admin::make_admin_api(pages_, commands_, access_, token_));
+  if (!server_) server_.emplace(loop_, buffer_, api_);
   apply_tls();
   const int status = server_->listen(socket_->copy());
   if (status == 0) return std::nullopt;

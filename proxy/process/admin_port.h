@@ -1,5 +1,5 @@
 // AdminPort: the socket, the token file and the HTTP server of the admin port, from the start
-// through reloads and upgrades. The routes are in admin/admin_api.h. A component of Process.
+// through reloads and upgrades. The routes are in admin_api.h. A component of Process.
 #pragma once
 
 #include <uv.h>
@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 
-#include "proxy/admin/admin_api.h"
 #include "proxy/admin/http_server.h"
 #include "proxy/common/listening_sockets.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
@@ -23,9 +22,7 @@ struct AdminPortDependencies {
   const std::string& config_file_;
   common::ListeningSockets& sockets_;
   control::IncidentTracker& incident_tracker_;
-  admin::AccessControl& access_;
-  admin::Pages& pages_;
-  admin::Commands& commands_;
+  const admin::Handler& api_;
 };
 
 class AdminPort final : public control::Component, AdminPortDependencies {

@@ -131,9 +131,10 @@ Process::Process(RunOptions options)
               incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
               fleet_, listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
-      commands_({topology_, queries_, changes_, drills_, reloader_, upgrader_, audit_log_}),
+      admin_api_(make_admin_api({admin_port_, admin_access_, audit_log_, pages_, topology_,
+                                 queries_, changes_, drills_, reloader_, upgrader_})),
       admin_port_({&loop_, buffer_, settings_, options_.config_file, sockets_, incident_tracker_,
-                   admin_access_, pages_, commands_}),
+                   admin_api_}),
       service_(workers_, incident_tracker_),
       state_transfer_({settings_, facts_, topology_, queries_, resolver_, health_checker_.health(),
                        membership_, pages_}),
@@ -152,7 +153,7 @@ Process::Process(RunOptions options)
                      },
                  .renew_ready_file = [this] { renew_ready_file(); },
                  .on_signal_outcome =
-                     [this](const admin::ReloadOutcome& outcome) {
+                     [this](const admin::ReloadReply& outcome) {
                        audit_log_.add_signal("reload", outcome.ok);
                      }}),
       signals_([this](int number) { on_signal(number); }) {

@@ -42,7 +42,7 @@
 #include "proxy/control/scripts/io/busy_script_tracker.h"
 #include "proxy/control/shards/io/shard_service.h"
 #include "proxy/drill/api/io/drill_service.h"
-#include "proxy/process/admin_commands.h"
+#include "proxy/process/admin_api.h"
 #include "proxy/process/admin_port.h"
 #include "proxy/process/audit_log.h"
 #include "proxy/process/listeners.h"
@@ -154,7 +154,7 @@ class Process {
                                        &loop_};
   AdminPages pages_;
   AuditLog audit_log_{settings_, facts_, topology_, timeline_};
-  AdminCommands commands_;
+  const admin::Handler admin_api_;
   AdminPort admin_port_;
   ServiceManager service_;
   StateTransfer state_transfer_;

@@ -140,7 +140,7 @@ void Reloader::on_signal() {
 
 void Reloader::on_tick(const control::Tick& tick) {
   if (waiting_.empty() || tick.now - read_began_ < kLongestReloadRead) return;
-  admin::ReloadOutcome refusal;
+  admin::ReloadReply refusal;
   refusal.diagnostics = "error: an earlier reload still waits for " + config_file_ +
                         ", or for a file or a host that it names\n";
   for (const Request& request : std::exchange(waiting_, {})) request.answer(refusal);
@@ -157,7 +157,7 @@ void Reloader::read() {
   const auto done = [this, has_signal, may_change,
                      requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
     if (has_signal && !upgrader_.postpones_reload()) {
-      const admin::ReloadOutcome outcome = try_reload(files, {});
+      const admin::ReloadReply outcome = try_reload(files, {});
       common::print_error_output(outcome.diagnostics);
       has_refused_signal_ = !outcome.ok;
       upcalls_.on_signal_outcome(outcome);
@@ -176,7 +176,7 @@ void Reloader::read() {
 }
 
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
-  admin::ReloadOutcome outcome = try_reload(files, request.flags);
+  admin::ReloadReply outcome = try_reload(files, request.flags);
   if (!outcome.ok || request.flags.is_dry_run) return request.answer(std::move(outcome));
   queries_.gather_counters(
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
@@ -201,9 +201,9 @@ std::optional<std::string> Reloader::renew(ConfigSources renewed) {
   return std::nullopt;
 }
 
-admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::ReloadRequest flags) {
+admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadRequest flags) {
   const bool is_dry_run = flags.is_dry_run;
-  admin::ReloadOutcome outcome;
+  admin::ReloadReply outcome;
   const config::LoadResult& loaded = files.loaded;
   if (!loaded.ok()) {
     outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);

@@ -14,7 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/admin/admin_api.h"
+#include "proxy/admin/command_replies.h"
+#include "proxy/admin/replies.h"
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/io/component.h"
 #include "proxy/process/admin_port.h"
@@ -51,13 +52,13 @@ struct ReloaderDependencies {
 
 class Reloader final : public control::Component, ReloaderDependencies {
  public:
-  using Answer = std::function<void(admin::ReloadOutcome)>;
+  using Answer = std::function<void(admin::ReloadReply)>;
   struct Upcalls {
     /// Makes `next` the settings of the process. Its `refused` pools still do not start.
     std::function<void(config::Settings next, std::map<std::string, std::string> refused)>
         apply_settings;
     std::function<void()> renew_ready_file;
-    std::function<void(const admin::ReloadOutcome&)> on_signal_outcome;
+    std::function<void(const admin::ReloadReply&)> on_signal_outcome;
   };
 
   Reloader(const ReloaderDependencies& dependencies, common::Mailbox& mailbox, Upcalls upcalls)
@@ -89,7 +90,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
 
   void read();
   void answer_request(const ReloadFiles& files, const Request& request);
-  admin::ReloadOutcome try_reload(const ReloadFiles& files, admin::ReloadRequest flags);
+  admin::ReloadReply try_reload(const ReloadFiles& files, admin::ReloadRequest flags);
 
   const Upcalls upcalls_;
   FileThread thread_;

@@ -39,14 +39,14 @@ void AdminPages::on_map() {
   epochs_.on_map(map.generation, map.index, map.epoch);
 }
 
-admin::Readiness AdminPages::readiness() {
-  admin::Readiness result = check_readiness(!has_been_ready_);
+Readiness AdminPages::readiness() {
+  Readiness result = check_readiness(!has_been_ready_);
   if (result.ready && !std::exchange(has_been_ready_, true)) on_ready_();
   return result;
 }
 
-admin::Readiness AdminPages::check_readiness(bool is_starting) {
-  admin::Readiness result{.ready = !is_shutting_down(), .lines = {}};
+Readiness AdminPages::check_readiness(bool is_starting) {
+  Readiness result{.ready = !is_shutting_down(), .lines = {}};
   result.lines = control::readiness_lines(from_.incident_tracker.fresh_incidents());
   if (!result.ready) result.lines.emplace_back("[-]draining");
   if (from_.injections.table().silences_proxy()) {
@@ -138,7 +138,7 @@ std::string AdminPages::incident_metrics() {
   return control::render_incident_metrics(from_.incident_tracker.fresh_incidents(), pools);
 }
 
-void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) {
+void AdminPages::metrics(bool is_full, Answer answer) {
   queries_.gather_reports(
       [this, is_full, answer = std::move(answer)](const std::vector<relay::WorkerReport>& reports) {
         control::ProcessUsage usage = control::read_process_usage();
@@ -176,13 +176,13 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
       });
 }
 
-void AdminPages::status(bool shows_client_data, std::function<void(std::string)> answer) {
+void AdminPages::status(bool shows_client_data, Answer answer) {
   from_.fleet.refresh([this, shows_client_data, answer = std::move(answer)] {
     gather_status(shows_client_data, answer);
   });
 }
 
-void AdminPages::gather_status(bool shows_client_data, std::function<void(std::string)> answer) {
+void AdminPages::gather_status(bool shows_client_data, Answer answer) {
   queries_.gather_reports([this, shows_client_data, answer = std::move(answer)](
                               const std::vector<relay::WorkerReport>& reports) {
     StatusPage page{
@@ -220,7 +220,7 @@ void AdminPages::gather_status(bool shows_client_data, std::function<void(std::s
   });
 }
 
-void AdminPages::members(std::function<void(std::string)> answer) {
+void AdminPages::members(Answer answer) {
   membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
     if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
     mark_members_down(from_.incident_tracker.fresh_incidents(), from_.incident_tracker.now_ms(),
@@ -247,31 +247,30 @@ void AdminPages::members(std::function<void(std::string)> answer) {
   });
 }
 
-std::string AdminPages::timeline(uint64_t since_ms) {
+std::string AdminPages::timeline(uint64_t since_ms) const {
   return timeline_json(from_.incident_tracker.timeline(), since_ms,
                        from_.incident_tracker.now_ms());
 }
 
-std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) {
+std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) const {
   return export_pools(from_.topology.map(), from_.settings, pool);
 }
 
-std::string AdminPages::configuration() { return config::to_toml(from_.settings); }
+std::string AdminPages::configuration() const { return config::to_toml(from_.settings); }
 
-std::string AdminPages::encoded_map() { return cluster::encode(from_.topology.map()); }
+std::string AdminPages::encoded_map() const { return cluster::encode(from_.topology.map()); }
 
-std::string AdminPages::limits() { return control::read_limits(); }
+std::string AdminPages::limits() const { return control::read_limits(); }
 
-void AdminPages::history(std::function<void(std::string)> answer) {
+void AdminPages::history(Answer answer) {
   from_.fleet.page({control::StatsQuestion::Topic::kHistory}, std::move(answer));
 }
 
-void AdminPages::server(const std::string& pool, const std::string& backend,
-                        std::function<void(std::string)> answer) {
+void AdminPages::server(const std::string& pool, const std::string& backend, Answer answer) {
   from_.fleet.page({control::StatsQuestion::Topic::kServer, pool, backend}, std::move(answer));
 }
 
-void AdminPages::top(bool with_keys, bool is_local, std::function<void(std::string)> answer) {
+void AdminPages::top(bool with_keys, bool is_local, Answer answer) {
   if (with_keys) from_.fleet.refresh_keys();
   from_.fleet.refresh([this, with_keys, is_local, answer = std::move(answer)] {
     const control::FleetStats& shown = is_local ? from_.fleet.own() : from_.fleet.fleet();
@@ -285,12 +284,12 @@ void AdminPages::top(bool with_keys, bool is_local, std::function<void(std::stri
 }
 
 std::optional<std::string> AdminPages::slowlog(std::string_view pool, size_t count,
-                                               bool with_client_data) {
+                                               bool with_client_data) const {
   if (!pool.empty() && served_pool(pool) == nullptr) return std::nullopt;
   return control::slowlog_json(from_.topology.plan(), from_.facts, pool, count, with_client_data);
 }
 
-std::string AdminPages::ring() { return ring_json(from_.topology.map()); }
+std::string AdminPages::ring() const { return ring_json(from_.topology.map()); }
 
 /// Returns nullptr also while the process stops, because the plan then no longer follows the map.
 const relay::PoolPlan* AdminPages::served_pool(std::string_view name) const {
@@ -298,7 +297,7 @@ const relay::PoolPlan* AdminPages::served_pool(std::string_view name) const {
   return from_.topology.plan().pool_named(name);
 }
 
-std::optional<std::string> AdminPages::where(std::string_view pool, std::string_view key) {
+std::optional<std::string> AdminPages::where(std::string_view pool, std::string_view key) const {
   const relay::PoolPlan* found = served_pool(pool);
   if (found == nullptr) return std::nullopt;
   return control::where_json(from_.topology.plan(), from_.topology.map(),

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "consensus/cluster/reconfiguration.h"
-#include "proxy/admin/admin_api.h"
+#include "proxy/admin/access_control.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/faults/io/fault_distributor.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
@@ -29,7 +29,12 @@
 
 namespace quorate::process {
 
-class AdminPages final : public admin::Pages, public control::Component {
+struct Readiness {
+  bool ready = false;
+  std::vector<std::string> lines;  ///< "[+]pool cache: 3 of 3 backends answer"
+};
+
+class AdminPages final : public control::Component {
  public:
   /// The parts of the process that the pages show. All must outlive the pages.
   struct Sources {
@@ -61,10 +66,10 @@ class AdminPages final : public admin::Pages, public control::Component {
   void on_map() override;
   void on_plan() override;
 
-  admin::Readiness readiness() override;
+  Readiness readiness();
   /// Only a starting proxy waits for its pools and for the first check of each server. A later pool
   /// or server reaches all proxies at once, and would make the whole fleet unready.
-  admin::Readiness check_readiness(bool is_starting);
+  Readiness check_readiness(bool is_starting);
   /// An upgrade passes this on, because the new process is no starting proxy.
   bool has_been_ready() const { return has_been_ready_; }
   void set_has_been_ready() { has_been_ready_ = true; }
@@ -73,28 +78,33 @@ class AdminPages final : public admin::Pages, public control::Component {
     return is_shutting_down_ || from_.phase != control::Phase::kServing;
   }
   void set_shutting_down() { is_shutting_down_ = true; }
-  void metrics(bool is_full, std::function<void(std::string)> answer) override;
-  void status(bool shows_client_data, std::function<void(std::string)> answer) override;
-  void members(std::function<void(std::string)> answer) override;
-  std::string ring() override;
-  void history(std::function<void(std::string)> answer) override;
-  void top(bool with_keys, bool is_local, std::function<void(std::string)> answer) override;
-  void server(const std::string& pool, const std::string& backend,
-              std::function<void(std::string)> answer) override;
-  std::optional<std::string> where(std::string_view pool, std::string_view key) override;
-  std::optional<std::string> shares(std::string_view pool) override;
-  std::string timeline(uint64_t since_ms) override;
-  std::optional<std::string> agreed_pools(std::string_view pool) override;
+  using Answer = std::function<void(std::string page)>;
+
+  void metrics(bool is_full, Answer answer);
+  void status(bool shows_client_data, Answer answer);
+  void members(Answer answer);
+  std::string ring() const;
+  void history(Answer answer);
+  void top(bool with_keys, bool is_local, Answer answer);
+  /// Answers "" if the pool has no backend with this name or address.
+  void server(const std::string& pool, const std::string& backend, Answer answer);
+  /// These two return nullopt if the pool is unknown.
+  std::optional<std::string> where(std::string_view pool, std::string_view key) const;
+  std::optional<std::string> shares(std::string_view pool);
+  std::string timeline(uint64_t since_ms) const;
+  /// Returns nullopt if the pool is unknown. An empty `pool` means all pools.
+  std::optional<std::string> agreed_pools(std::string_view pool) const;
+  /// Takes `pool` in the same way.
   std::optional<std::string> slowlog(std::string_view pool, size_t count,
-                                     bool with_client_data) override;
-  std::string configuration() override;
-  std::string encoded_map() override;
-  std::string limits() override;
+                                     bool with_client_data) const;
+  std::string configuration() const;
+  std::string encoded_map() const;
+  std::string limits() const;
 
  private:
   using Rebalances = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
-  void gather_status(bool shows_client_data, std::function<void(std::string)> answer);
+  void gather_status(bool shows_client_data, Answer answer);
   bool check_pool(const relay::PoolPlan& pool, const Rebalances& all_rebalances, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;

@@ -18,7 +18,7 @@ namespace {
 constexpr uint64_t kClientIdsOfOldProcess = 100'000;
 
 /// Returns the lines of /readyz?verbose that keep the process from being ready, by their subjects.
-std::map<std::string, std::string> blockers_in(const admin::Readiness& readiness) {
+std::map<std::string, std::string> blockers_in(const Readiness& readiness) {
   std::map<std::string, std::string> blockers;
   if (readiness.ready) return blockers;
   for (const std::string& line : readiness.lines) {

@@ -2,7 +2,7 @@
 //
 //   request ─► OperatorCommand ─► this proxy's refusals ─► ServerCheck ─► OperatorSteps ─► group
 //
-// A component of Process. Called by AdminCommands.
+// A component of Process. Called by the admin API.
 #pragma once
 
 #include <uv.h>

@@ -1,4 +1,4 @@
-#include "proxy/admin/admin_api.h"
+#include "proxy/process/admin_api.h"
 
 #include <algorithm>
 #include <optional>
@@ -8,16 +8,22 @@
 
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
+#include "proxy/admin/audit.h"
 #include "proxy/admin/client_data.h"
 #include "proxy/admin/drill_routes.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
+#include "proxy/control/changes/io/outcome_page.h"
 
-namespace quorate::admin {
+namespace quorate::process {
 
 namespace {
+
+using admin::HttpRequest;
+using admin::HttpResponse;
+using admin::Respond;
 
 constexpr std::string_view kJson = "application/json";
 constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf-8";
@@ -64,9 +70,7 @@ bool offers_token(const HttpRequest& request) {
   return header != request.headers.end() && !header->second.starts_with("Basic ");
 }
 
-struct Call {
-  Pages& pages;
-  Commands& commands;
+struct Call : AdminParts {
   const HttpRequest& request;
   Respond respond;
 
@@ -78,7 +82,7 @@ struct Call {
   Respond guard_client_data() const {
     if (has_token()) return respond;
     return [send = respond](HttpResponse response) {
-      response.body = without_client_data(std::move(response.body));
+      response.body = admin::without_client_data(std::move(response.body));
       send(std::move(response));
     };
   }
@@ -167,14 +171,17 @@ void for_token_only(const Call& call) {
                                 : text(401, "needs the token: Authorization: Bearer …\n"));
 }
 
-void change(const Call& call) { call.commands.change(call.request.body, as_json(call.respond)); }
+void change(const Call& call) { call.changes.change(call.request.body, as_json(call.respond)); }
 
 void drill_order(const Call& call) {
-  call.commands.order_drill(call.request.body, as_json(call.respond));
+  if (const auto why = call.upgrader.refusal_for_changes()) {
+    return call.respond(json(409, control::invalid_json(*why)));
+  }
+  call.drills.api().take(call.request.body, as_json(call.respond));
 }
 
 void orphans(const Call& call) {
-  const auto [status, body] = call.commands.orphans(call.request.body);
+  const auto [status, body] = call.changes.orphans(call.request.body);
   call.respond(json(status, body));
 }
 
@@ -182,39 +189,42 @@ void reload(const Call& call) {
   const auto has = [&](const char* word) {
     return call.request.body.find(word) != std::string::npos;
   };
-  const ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
-                              .allows_hidden_keys = has(kAllowHiddenKeys),
-                              .force = has(kForcePolicies)};
-  call.commands.reload(request, [respond = call.respond](const ReloadOutcome& outcome) {
-    const ReloadReply reply{
-        .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics};
-    respond(json(outcome.ok ? 200 : 409, common::write_json(reply) + "\n"));
+  const admin::ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
+                                     .allows_hidden_keys = has(admin::kAllowHiddenKeys),
+                                     .force = has(admin::kForcePolicies)};
+  call.reloader.reload(request, [respond = call.respond](const admin::ReloadReply& reply) {
+    respond(json(reply.ok ? 200 : 409, common::write_json(reply) + "\n"));
   });
 }
 
 void upgrade_route(const Call& call) {
-  call.commands.begin_upgrade(call.request.body, as_json(call.respond));
+  call.upgrader.begin(call.request.body, as_json(call.respond));
 }
 
+/// An empty body means all pools.
 void unpause(const Call& call) {
-  const std::string& pool = call.request.body;
-  if (!call.commands.unpause(pool)) {
-    return call.respond(text(404, "there is no pool \"" + pool + "\"\n"));
+  const std::string& name = call.request.body;
+  bool is_known = false;
+  for (const auto& pool : call.topology.plan().pools) {
+    if (pool == nullptr || (!name.empty() && pool->name != name)) continue;
+    is_known = true;
+    call.queries.unpause(pool->id);
   }
+  if (!is_known) return call.respond(text(404, "there is no pool \"" + name + "\"\n"));
   call.respond(text(
-      200, pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n"));
+      200, name.empty() ? "no pool is paused now\n" : "pool " + name + " is not paused now\n"));
 }
 
 void observations(const Call& call) {
   const std::string& query = call.request.query;
   const auto number = base::parse_integer<uint64_t>(query_value(query, "number").value_or(""));
   const auto send = as_json(call.guard_client_data());
-  if (!number) return send(400, refusal_json("needs ?number=N"));
-  call.commands.drills().observations(*number, query_value(query, "brief") == "1", send);
+  if (!number) return send(400, admin::refusal_json("needs ?number=N"));
+  call.drills.reports().observations(*number, query_value(query, "brief") == "1", send);
 }
 
 /// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
-const std::string* report_named(const Drills& drills, std::string_view path,
+const std::string* report_named(const admin::Drills& drills, std::string_view path,
                                 std::string_view ending) {
   if (!path.ends_with(ending)) return nullptr;
   path.remove_suffix(ending.size());
@@ -222,25 +232,25 @@ const std::string* report_named(const Drills& drills, std::string_view path,
 }
 
 void report_as_json(const Call& call) {
-  const std::string* report = report_named(call.commands.drills(), call.request.path, "");
-  call.guard_client_data()(report != nullptr
-                               ? json(200, *report)
-                               : json(404, refusal_json("there is no report of that drill")));
+  const std::string* report = report_named(call.drills.reports(), call.request.path, "");
+  call.guard_client_data()(
+      report != nullptr ? json(200, *report)
+                        : json(404, admin::refusal_json("there is no report of that drill")));
 }
 
 void report_as_page(const Call& call) {
-  const Drills& drills = call.commands.drills();
+  const admin::Drills& drills = call.drills.reports();
   const std::string* report = report_named(drills, call.request.path, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
-  call.respond(
-      report_file(drills.html_of(call.has_token() ? *report : without_client_data(*report))));
+  call.respond(admin::report_file(
+      drills.html_of(call.has_token() ? *report : admin::without_client_data(*report))));
 }
 
-void list_reports(const Call& call) { call.respond(json(200, call.commands.drills().list())); }
+void list_reports(const Call& call) { call.respond(json(200, call.drills.reports().list())); }
 
 void keep_report(const Call& call) {
-  const auto refusal = call.commands.drills().keep(call.request.body);
-  call.respond(refusal ? json(400, refusal_json(*refusal)) : json(200, kOkJson));
+  const auto refusal = call.drills.reports().keep(call.request.body);
+  call.respond(refusal ? json(400, admin::refusal_json(*refusal)) : json(200, admin::kOkJson));
 }
 
 struct Route {
@@ -268,9 +278,9 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/drill/observations", observations, kTakesToken},
     {"GET", "/api/v1/slowlog", slowlog, kTakesToken},
     {"GET", "/api/v1/export", agreed_pools},
-    {"GET", "/api/v1/config", for_token_only<&Pages::configuration>, kTakesToken},
-    {"GET", "/api/v1/limits", for_token_only<&Pages::limits>, kTakesToken},
-    {"GET", "/api/v1/map", for_token_only<&Pages::encoded_map>, kTakesToken},
+    {"GET", "/api/v1/config", for_token_only<&AdminPages::configuration>, kTakesToken},
+    {"GET", "/api/v1/limits", for_token_only<&AdminPages::limits>, kTakesToken},
+    {"GET", "/api/v1/map", for_token_only<&AdminPages::encoded_map>, kTakesToken},
     {"GET", "/api/v1/drills", list_reports},
     {"GET", "/api/v1/drills/*", report_as_json, kTakesToken},
     {"GET", "/drills/*", report_as_page, kTakesToken},
@@ -304,8 +314,8 @@ HttpResponse unauthorized(const HttpRequest& request) {
                : "needs the token (Authorization: Bearer …), or the certificate of an operator\n");
 }
 
-void handle_post(const Route& route, const Operator& who, const Call& call) {
-  const auto begun = audit_request(call.request, who.name);
+void handle_post(const Route& route, const admin::Operator& who, const Call& call) {
+  const auto begun = admin::audit_request(call.request, who.name);
   if (!begun) return route.handle(call);
   HttpRequest request = call.request;
   // The proxy may die before it knows the outcome.
@@ -313,52 +323,51 @@ void handle_post(const Route& route, const Operator& who, const Call& call) {
       "admin request",
       {{"by", who.name},
        {"path", request.path},
-       {"body", request.path == "/api/v1/drills" ? "" : without_logins(request.body)}});
+       {"body", request.path == "/api/v1/drills" ? "" : admin::without_logins(request.body)}});
   if (begun->is_of_drill && who.has_certificate)
-    request.body = with_operator(request.body, who.name);
-  const auto respond = [record = *begun, &commands = call.commands,
+    request.body = admin::with_operator(request.body, who.name);
+  const auto respond = [record = *begun, &audit_log = call.audit_log,
                         send = call.respond](HttpResponse response) {
-    if (const auto whole = audit_response(record, response)) commands.audit(*whole);
+    if (const auto whole = admin::audit_response(record, response)) audit_log.add(*whole);
     send(std::move(response));
   };
   // The route's own parser may have other limits. It refuses an empty body in its own words.
   if (begun->is_unreadable) request.body.clear();
-  route.handle({call.pages, call.commands, request, respond});
+  route.handle({call, request, respond});
 }
 
 }  // namespace
 
-Handler make_admin_api(Pages& pages, Commands& commands, AccessControl& access,
-                       const std::string& token) {
-  return [&](const HttpRequest& request, Respond respond) {
-    if (!access.accepts_host(request)) {
+admin::Handler make_admin_api(const AdminParts& parts) {
+  return [parts](const HttpRequest& request, Respond respond) {
+    if (!parts.access.accepts_host(request)) {
       return respond(
           text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));
     }
-    if (!access.accepts_origin(request)) {
+    if (!parts.access.accepts_origin(request)) {
       return respond(text(403, "foreign Origin: only the page of this port may ask\n"));
     }
     const Route* route = find_route(request);
     const bool is_known = route != std::end(kRoutes);
     if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
-      const auto who = access.authenticate(request, token);
+      const auto who = parts.access.authenticate(request, parts.port.token());
       if (!who) return respond(unauthorized(request));
-      return handle_post(*route, *who, {pages, commands, request, std::move(respond)});
+      return handle_post(*route, *who, {parts, request, std::move(respond)});
     }
     if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));
     }
     // A command with several addresses asks /livez whether its certificate is an operator's.
     if (is_known && offers_token(request) &&
-        (route->takes_token || request.headers.at("authorization") == kByCertificate) &&
-        !access.authenticate(request, token)) {
+        (route->takes_token || request.headers.at("authorization") == admin::kByCertificate) &&
+        !parts.access.authenticate(request, parts.port.token())) {
       return respond(unauthorized(request));
     }
-    if (is_known) return route->handle({pages, commands, request, std::move(respond)});
-    if (auto file = page_file(request.path)) return respond(std::move(*file));
+    if (is_known) return route->handle({parts, request, std::move(respond)});
+    if (auto file = admin::page_file(request.path)) return respond(std::move(*file));
     respond(text(404, "nothing here; try / /livez /readyz?verbose /metrics /api/v1/status\n"));
   };
 }
 
-}  // namespace quorate::admin
+}  // namespace quorate::process
