@@ -314,19 +314,15 @@ class Dialer::Attempt final : public Stream::Listener {
   bool timer_closed_ = false;
 };
 
-void Dialer::dial_member(const Endpoint& endpoint, base::Duration timeout, DoneWithPeer done) {
-  start(endpoint, timeout, tls::Party::kMember, std::move(done));
-}
-
 void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done) {
-  start(endpoint, timeout, tls::Party::kBackend,
-        [done = std::move(done)](Stream* stream, const base::Error& why, const tls::Peer&) {
-          done(stream, why);
-        });
+  dial(endpoint, timeout, tls::Party::kBackend,
+       [done = std::move(done)](Stream* stream, const base::Error& why, const tls::Peer&) {
+         done(stream, why);
+       });
 }
 
-void Dialer::start(const Endpoint& endpoint, base::Duration timeout, tls::Party party,
-                   DoneWithPeer done) {
+void Dialer::dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party,
+                  DoneWithPeer done) {
   auto* attempt = new Attempt(*this, endpoint, party, std::move(done));
   attempts_.insert(attempt);
   attempt->start(timeout);

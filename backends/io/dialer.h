@@ -47,9 +47,8 @@ class Dialer {
   Dialer(const Dialer&) = delete;
   Dialer& operator=(const Dialer&) = delete;
 
-  /// Connects to another proxy (tls::Party::kMember). `done` is called once, later, never from
-  /// within this call.
-  void dial_member(const Endpoint& endpoint, base::Duration timeout, DoneWithPeer done);
+  /// `done` is called once, later, never from within this call.
+  void dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
   /// The same for a server. The connection shows the faults of a drill (fault_injector.h).
   void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
@@ -58,8 +57,6 @@ class Dialer {
 
  private:
   class Attempt;
-
-  void start(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
 
   uv_loop_t* loop_;
   Stream::Listener& listener_;

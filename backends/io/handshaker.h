@@ -50,7 +50,6 @@ class Handshaker final : public Stream::Listener {
   void take_stream();
   bool send(std::string bytes);
   void notify();
-  void on_connected(Stream&, int) override {}
   void on_read(Stream& stream, const char* bytes, size_t count) override;
   void on_end(Stream& stream, int status) override;
   void on_written(Stream& stream, size_t count) override;

@@ -47,7 +47,6 @@ class ProxyHeaderReader final : private Stream::Listener {
     std::list<Connection>::iterator self{};
   };
 
-  void on_connected(Stream&, int) override {}
   void on_read(Stream& stream, const char* bytes, size_t count) override;
   void on_end(Stream& stream, int status) override;
   void on_written(Stream&, size_t) override {}

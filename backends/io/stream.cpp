@@ -78,32 +78,29 @@ void Stream::set_listener(Listener& listener) {
 }
 
 int Stream::connect_tcp(const sockaddr* address) {
-  auto* connect = new Connect{.request = {}, .stream = this};
-  connect->request.data = connect;
-  const int status = uv_tcp_connect(&connect->request, &handle_.tcp, address, &on_connect);
+  auto* connect = new uv_connect_t{};
+  const int status = uv_tcp_connect(connect, &handle_.tcp, address, &on_connect);
   if (status != 0) delete connect;
   return status;
 }
 
 void Stream::connect_pipe(const std::string& path) {
-  auto* connect = new Connect{.request = {}, .stream = this};
-  connect->request.data = connect;
-  uv_pipe_connect(&connect->request, &handle_.pipe, path.c_str(), &on_connect);
+  uv_pipe_connect(new uv_connect_t{}, &handle_.pipe, path.c_str(), &on_connect);
 }
 
 void Stream::on_connect(uv_connect_t* request, int status) {
-  const std::unique_ptr<Connect> connect(static_cast<Connect*>(request->data));
-  Stream& stream = *connect->stream;
+  const std::unique_ptr<uv_connect_t> connect(request);
+  Stream& stream = *static_cast<Stream*>(connect->handle->data);
   if (stream.listener_ != nullptr) stream.listener_->on_connected(stream, status);
 }
 
-std::string Stream::peer_ip() const {
+std::string Stream::peer_ip(const char* unknown) const {
   sockaddr_storage storage{};
   auto* address = reinterpret_cast<sockaddr*>(&storage);
   int size = sizeof storage;
   char text[INET6_ADDRSTRLEN] = {};
-  if (!is_tcp() || uv_tcp_getpeername(&handle_.tcp, address, &size) != 0) return {};
-  return uv_ip_name(address, text, sizeof text) == 0 ? text : "";
+  if (!is_tcp() || uv_tcp_getpeername(&handle_.tcp, address, &size) != 0) return unknown;
+  return uv_ip_name(address, text, sizeof text) == 0 ? text : unknown;
 }
 
 base::Error Stream::why_ended(int status) const {
@@ -119,10 +116,7 @@ void Stream::tune(unsigned keepalive_seconds) {
 }
 
 void Stream::limit_unsent(int bytes) {
-  uv_os_fd_t fd = -1;
-  if (!is_tcp() || uv_fileno(reinterpret_cast<const uv_handle_t*>(&handle_.stream), &fd) != 0)
-    return;
-  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+  if (is_tcp()) ::setsockopt(descriptor(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
 void Stream::want_reading(bool wanted) {

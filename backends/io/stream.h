@@ -56,7 +56,8 @@ class Stream {
   class Listener {
    public:
     virtual ~Listener() = default;
-    virtual void on_connected(Stream& stream, int status) = 0;
+    /// Ends connect_tcp() or connect_pipe().
+    virtual void on_connected(Stream& /*stream*/, int /*status*/) {}
     /// The listener may put carried-over bytes in front of `bytes`, the buffer's read_begin().
     virtual void on_read(Stream& stream, const char* bytes, size_t count) = 0;
     /// `status` is UV_EOF or an error. why_ended() has the words for it.
@@ -76,8 +77,10 @@ class Stream {
   void set_listener(Listener& listener);
   bool is_tcp() const { return handle_.stream.type == UV_TCP; }
 
-  /// Returns the peer's numeric address, or an empty string for a unix socket.
-  std::string peer_ip() const;
+  /// Returns -1 if the stream has no socket.
+  int descriptor() const;
+  /// Returns the peer's numeric address, or `unknown` for a unix socket or a peer that has gone.
+  std::string peer_ip(const char* unknown = "") const;
 
   /// Explains the status of on_end(). A failure of TLS has the kind kTls.
   base::Error why_ended(int status) const;
@@ -139,15 +142,9 @@ class Stream {
     size_t size;
     std::unique_ptr<char[]> copied;
   };
-  struct Connect {
-    uv_connect_t request;
-    Stream* stream;
-  };
 
   Stream(Listener& listener, ReadBuffer& buffer);
   ~Stream();
-  /// Returns -1 if the stream has no socket.
-  int descriptor() const;
   static ssize_t send(int socket, const uv_buf_t* buffers, unsigned count);
   ssize_t try_write_slow_path(const uv_buf_t* buffers, unsigned count);
   /// These two write below TLS.

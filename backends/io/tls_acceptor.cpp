@@ -102,8 +102,7 @@ void TlsAcceptor::accept(Stream& stream, const tls::Choice& choice, std::string_
 
 void TlsAcceptor::make_room(Stream& newcomer) {
   // The kernel gives the lowest free number, so the number says how many descriptors are in use.
-  uv_os_fd_t number = -1;
-  uv_fileno(reinterpret_cast<uv_handle_t*>(newcomer.handle()), &number);
+  const int number = newcomer.descriptor();
   const base::Instant now = handshakes_now();
   if (number >= limits_.high_descriptor) {
     const auto excess = static_cast<size_t>(number - limits_.high_descriptor);

@@ -40,7 +40,6 @@ class TlsLayer final : public Stream::Listener {
   /// Returns the state for another process. Nothing more is sealed here.
   std::string hand_over();
 
-  void on_connected(Stream&, int) override {}
   void on_read(Stream& stream, const char* bytes, size_t count) override;
   void on_end(Stream& stream, int status) override;
   void on_written(Stream& stream, size_t count) override;

@@ -19,7 +19,6 @@
 #include "consensus/base/text.h"
 #include "consensus/base/time.h"
 #include "proxy/common/clock.h"
-#include "proxy/common/refusals.h"
 
 namespace quorate::admin {
 
@@ -370,7 +369,7 @@ void HttpServer::dispatch(Connection& connection) {
 
   HttpRequest& request = connection.request;
   request.method = method_of(connection.parser);
-  request.from = common::remote_address(connection.stream->handle());
+  request.from = connection.stream->peer_ip("?");
   note_destination(*connection.stream, request);
   if (has_valid_certificate(connection)) request.certificate = connection.certificate;
   const size_t question = connection.url.find('?');

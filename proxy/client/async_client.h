@@ -71,7 +71,6 @@ class AsyncClient final : private io::Stream::Listener {
  private:
   struct Connection;
 
-  void on_connected(io::Stream&, int) override {}
   void on_read(io::Stream& stream, const char* bytes, size_t count) override;
   void on_end(io::Stream& stream, int status) override;
   void on_written(io::Stream& stream, size_t count) override;

@@ -1,22 +1,9 @@
 #include "proxy/common/refusals.h"
 
-#include <array>
-
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 
 namespace quorate::common {
-
-std::string remote_address(const uv_stream_t* stream) {
-  sockaddr_storage storage{};
-  auto* address = reinterpret_cast<sockaddr*>(&storage);
-  int size = sizeof storage;
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  const bool known =
-      uv_tcp_getpeername(reinterpret_cast<const uv_tcp_t*>(stream), address, &size) == 0 &&
-      uv_ip_name(address, text.data(), text.size()) == 0;
-  return known ? text.data() : "?";
-}
 
 Refusals::Refusals(std::string_view event, std::initializer_list<std::string_view> reasons)
     : event_(event) {

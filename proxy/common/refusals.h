@@ -2,20 +2,14 @@
 // takes a few lines a second for each reason, so that guessing cannot fill the disk.
 #pragma once
 
-#include <uv.h>
-
 #include <cstdint>
 #include <initializer_list>
 #include <map>
-#include <string>
 #include <string_view>
 
 #include "consensus/base/time.h"
 
 namespace quorate::common {
-
-/// Returns the IP address of the other end of a TCP connection, or "?" if it has gone.
-std::string remote_address(const uv_stream_t* stream);
 
 class Refusals {
  public:

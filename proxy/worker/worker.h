@@ -131,7 +131,6 @@ class Worker {
   class ClientSide : public io::Stream::Listener {
    public:
     explicit ClientSide(Worker& worker) : worker_(worker) {}
-    void on_connected(io::Stream&, int) override {}
     void on_read(io::Stream& stream, const char* bytes, size_t count) override;
     void on_end(io::Stream& stream, int status) override;
     void on_written(io::Stream& stream, size_t count) override;
@@ -142,7 +141,6 @@ class Worker {
   class BackendSide : public io::Stream::Listener {
    public:
     explicit BackendSide(Worker& worker) : worker_(worker) {}
-    void on_connected(io::Stream&, int) override {}
     void on_read(io::Stream& stream, const char* bytes, size_t count) override;
     void on_end(io::Stream& stream, int status) override;
     void on_written(io::Stream& stream, size_t count) override;

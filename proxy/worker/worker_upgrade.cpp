@@ -50,9 +50,7 @@ void Worker::export_clients() {
     for (relay::Session* session : export_->transfer.ready(export_->allowed)) {
       auto& stream = *static_cast<io::Stream*>(session->io);
       if (stream.is_writing()) continue;
-      uv_os_fd_t own = -1;
-      uv_fileno(reinterpret_cast<uv_handle_t*>(stream.handle()), &own);
-      common::Descriptor socket = common::Descriptor::copy_of(own);
+      common::Descriptor socket = common::Descriptor::copy_of(stream.descriptor());
       if (!socket.is_open()) break;  // a later turn tries again
       batch.leaving.push_back({std::move(socket), export_->transfer.export_session(*session)});
       batch.leaving.back().client.tls = stream.hand_over();

@@ -157,7 +157,6 @@ class PeerPort final : private io::Stream::Listener {
   void tick();
   void finish_event();
 
-  void on_connected(io::Stream&, int) override {}
   void on_read(io::Stream& stream, const char* bytes, size_t count) override;
   void on_end(io::Stream& stream, int status) override;
   void on_written(io::Stream& stream, size_t count) override;

@@ -5,7 +5,6 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/error.h"
-#include "proxy/common/refusals.h"
 #include "proxy/config/address.h"
 #include "proxy/member/peers/peer_port.h"
 
@@ -42,7 +41,7 @@ void PeerPort::accept() {
 void PeerPort::admit(io::Stream& stream, const std::optional<tls::Certificate>& certificate) {
   ASSERT(!tls_ || certificate);
   if (links_.size() >= kIncoming) return stream.close();
-  PeerLink& link = links_.add(Purpose::kIncoming, common::remote_address(stream.handle()));
+  PeerLink& link = links_.add(Purpose::kIncoming, stream.peer_ip("?"));
   link.begin(peer::Side::kListener, local_, &stream, certificate);
 }
 
@@ -51,8 +50,8 @@ void PeerPort::dial(const PeerLink& link) {
   const auto parsed = config::parse_address(link.address());
   io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}, .tls = tls_};
   if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}, tls_};
-  dialer_.dial_member(
-      endpoint, kDialTimeout,
+  dialer_.dial(
+      endpoint, kDialTimeout, tls::Party::kMember,
       [this, id = link.id()](io::Stream* stream, const base::Error& why, const tls::Peer& other) {
         on_dialed(id, stream, why, other);
       });

@@ -76,7 +76,6 @@ class Prober : public io::Stream::Listener {
   /// The loop must keep running until the handles are closed.
   void close();
 
-  void on_connected(io::Stream&, int) override {}
   void on_read(io::Stream& stream, const char* bytes, size_t count) override;
   void on_end(io::Stream& stream, int status) override;
   void on_written(io::Stream&, size_t) override {}
