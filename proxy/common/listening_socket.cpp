@@ -13,15 +13,13 @@
 #include <memory>
 #include <utility>
 
+#include "proxy/common/descriptor.h"
+
 namespace quorate::common {
 
 namespace {
 
 using base::Failure;
-
-std::string why(const ListenSpec& spec, int error) {
-  return "cannot listen on " + spec.text + ": " + std::strerror(error);
-}
 
 int open_socket(const addrinfo& address, bool shared) {
   const int fd = ::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -82,12 +80,9 @@ void set_port(addrinfo& address, uint16_t port) {
 
 /// Returns true if a process accepts connections on the socket at `address`.
 bool is_alive(const sockaddr_un& address) {
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  const bool alive =
-      ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-  ::close(fd);
-  return alive;
+  const Descriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return ::connect(probe.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) ==
+         0;
 }
 
 using BindAddresses = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
@@ -106,6 +101,10 @@ base::Result<BindAddresses, std::string> addresses_to_bind(const ListenSpec& spe
 
 }  // namespace
 
+std::string cannot_listen(const ListenSpec& spec, int error) {
+  return "cannot listen on " + spec.text + ": " + std::strerror(error);
+}
+
 base::Result<std::string, std::string> resolve_host(const ListenSpec& spec) {
   const auto found = addresses_to_bind(spec);
   if (!found) return base::Failure{found.error()};
@@ -121,23 +120,23 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(
   if (!spec.path.empty()) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
-    if (spec.path.size() >= sizeof address.sun_path) return Failure{why(spec, ENAMETOOLONG)};
+    if (spec.path.size() >= sizeof address.sun_path)
+      return Failure{cannot_listen(spec, ENAMETOOLONG)};
     std::memcpy(address.sun_path, spec.path.data(), spec.path.size());
     // A socket file that a killed process has left behind is removed. A live socket is in use.
     struct stat status {};
     if (::lstat(spec.path.c_str(), &status) == 0) {
-      if (!S_ISSOCK(status.st_mode) || is_alive(address)) return Failure{why(spec, EADDRINUSE)};
+      if (!S_ISSOCK(status.st_mode) || is_alive(address))
+        return Failure{cannot_listen(spec, EADDRINUSE)};
       ::unlink(spec.path.c_str());
     }
     const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd >= 0) socket.descriptors_.push_back(fd);
     if (fd < 0 || ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
         ::chmod(spec.path.c_str(), spec.mode) != 0) {
-      const int error = errno;
-      if (fd >= 0) ::close(fd);
-      return Failure{why(spec, error)};
+      return Failure{cannot_listen(spec, errno)};
     }
     socket.path_ = spec.path;
-    socket.descriptors_.push_back(fd);
     socket.owns_file_ = true;
     return socket;
   }
@@ -154,7 +153,7 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(
     if (place != wanted) continue;
     for (const int descriptor : old->descriptors_) {
       const int fd = ::fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
-      if (fd < 0) return Failure{why(spec, errno)};
+      if (fd < 0) return Failure{cannot_listen(spec, errno)};
       socket.descriptors_.push_back(fd);
     }
     socket.spread_over(workers);
@@ -165,14 +164,14 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(
   // bound without that option, which fails if the port is in use.
   if (!socket.is_replacement_) {
     const int alone = open_socket(*found, false);
-    if (alone < 0) return Failure{why(spec, errno)};
+    if (alone < 0) return Failure{cannot_listen(spec, errno)};
     socket.port_ = tcp_place_of(alone).port;
     ::close(alone);
     set_port(*found, socket.port_);
   }
   for (uint32_t i = 0; i < workers; ++i) {
     const int fd = open_socket(*found, true);
-    if (fd < 0) return Failure{why(spec, errno)};
+    if (fd < 0) return Failure{cannot_listen(spec, errno)};
     socket.descriptors_.push_back(fd);
   }
   return socket;

@@ -25,6 +25,9 @@ struct ListenSpec {
 /// operator. Blocks until the resolver answers. REQUIRES: `spec` is for TCP.
 base::Result<std::string, std::string> resolve_host(const ListenSpec& spec);
 
+/// Returns the text for the operator. `error` is an errno.
+std::string cannot_listen(const ListenSpec& spec, int error);
+
 /// For TCP, each worker has its own socket (SO_REUSEPORT), and the kernel spreads the connections.
 /// Workers share a unix socket.
 class ListeningSocket {

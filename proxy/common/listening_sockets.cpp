@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <utility>
 
 namespace quorate::common {
@@ -16,11 +15,9 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
       return socket.overlaps(entry.second) && std::ranges::count(spec.leaving, entry.first) == 0;
     });
   };
-  const auto in_use = [&spec] {
-    return base::Failure{"cannot listen on " + spec.text + ": " + std::strerror(EADDRINUSE)};
-  };
   if (auto inherited = inherited_.extract(spec.key)) {
-    if (!lent_.contains(spec.key) && is_taken(inherited.mapped())) return in_use();
+    if (!lent_.contains(spec.key) && is_taken(inherited.mapped()))
+      return base::Failure{cannot_listen(spec, EADDRINUSE)};
     ListeningSocket& socket = open_.insert(std::move(inherited)).position->second;
     if (!lent_.contains(spec.key)) socket.spread_over(workers);
     return &socket;
@@ -37,7 +34,7 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
   if (resolved_.contains(spec.host)) resolved.host = resolved_.at(spec.host);
   auto bound = ListeningSocket::bind(resolved, workers, leaving);
   if (!bound.ok()) return base::Failure{bound.error()};
-  if (is_taken(bound.value())) return in_use();
+  if (is_taken(bound.value())) return base::Failure{cannot_listen(spec, EADDRINUSE)};
   return &open_.emplace(spec.key, std::move(bound).value()).first->second;
 }
 

@@ -1,7 +1,6 @@
 #include "proxy/process/admin_port.h"
 
 #include <cerrno>
-#include <cstring>
 #include <utility>
 
 #include "proxy/admin/tls_note.h"
@@ -60,7 +59,7 @@ std::optional<std::string> AdminPort::prepare(const config::AdminSettings& next,
     error = is_dry_run || move_->socket->is_replacement() ? 0 : move_->socket->listen(1);
   }
   if (error == 0) return std::nullopt;
-  return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
+  return common::cannot_listen(spec, error) + " (admin.listen)";
 }
 
 void AdminPort::commit() {

@@ -26,10 +26,6 @@ void close_copies(Listeners::Bound& bound) {
   }
 }
 
-std::string cannot_listen(const common::ListenSpec& spec, int error) {
-  return "cannot listen on " + spec.text + ": " + std::strerror(error);
-}
-
 /// Unfinished handshakes may take at most half of the descriptors, and not the last eighth.
 io::HandshakeLimits handshake_limits(const config::Settings& settings) {
   rlimit files{.rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY};
@@ -133,7 +129,7 @@ std::optional<std::string> Listeners::open(const config::PoolSettings& pool,
                                            const common::ListenSpec& spec, uint32_t workers,
                                            bool is_trial) {
   const bool is_new = !has_socket(bound_, spec.key);
-  if (is_new && sockets_.is_open(spec.key)) return cannot_listen(spec, EADDRINUSE);
+  if (is_new && sockets_.is_open(spec.key)) return common::cannot_listen(spec, EADDRINUSE);
   const auto socket = sockets_.open(spec, workers);
   if (!socket.ok()) return socket.error();
   config::ListenAddress real = address;
@@ -148,14 +144,14 @@ std::optional<std::string> Listeners::open(const config::PoolSettings& pool,
   if (!is_new || is_trial) return std::nullopt;
   for (uint32_t worker = 0; worker < workers; ++worker) {
     if (bound.copies.emplace_back(bound.socket->copies_for(worker, workers)).empty()) {
-      return cannot_listen(spec, EMFILE);
+      return common::cannot_listen(spec, EMFILE);
     }
   }
   // abandon() would reset the clients that a replacement has taken, so it listens in commit().
   if (is_held_back_ || bound.socket->is_replacement()) return std::nullopt;
   const int error = bound.socket->listen(bound.backlog);
   if (error == 0) return std::nullopt;
-  return cannot_listen(spec, error);
+  return common::cannot_listen(spec, error);
 }
 
 void Listeners::commit() {

@@ -118,8 +118,8 @@ class Worker {
         : pool(plan.name),
           protocol(plan.protocol),
           address(*listener.address),
-          tls(listener.tls),
-          handshakes(listener.handshakes) {}
+          tls(listener.config.tls),
+          handshakes(listener.config.handshakes) {}
 
     std::string pool;
     cluster::Protocol protocol;

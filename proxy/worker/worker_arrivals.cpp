@@ -30,7 +30,7 @@ void Worker::bound_partial_records() const {
 }
 
 void Worker::read_proxy_header(io::Stream& stream, const ListenHandle& listener) {
-  const Arrival arrived(*core_.pools[listener.pool].plan, listener);
+  const Arrival arrived(*core_.pools[listener.config.pool].plan, listener);
   const auto done = [this, arrived](io::Stream& rest,
                                     const std::optional<wire::ProxiedClient>& client) {
     Arrival arrival = arrived;
@@ -48,7 +48,7 @@ void Worker::read_proxy_header(io::Stream& stream, const ListenHandle& listener)
     const uv_buf_t buffer{.base = error.data(), .len = error.size()};
     refused.try_write(&buffer, 1);
   };
-  const io::HandshakeLimits bounds = within_memory(listener.handshakes, facts_);
+  const io::HandshakeLimits bounds = within_memory(listener.config.handshakes, facts_);
   proxy_headers_.set_limits(bounds.max / facts_.workers, bounds.timeout);
   proxy_headers_.accept(stream, done, failed);
 }

@@ -15,12 +15,9 @@ WorkerListeners::WorkerListeners(uv_loop_t* loop, relay::Clients& clients,
 
 void WorkerListeners::set(const std::vector<ListenerConfig>& configs) {
   const size_t closed = std::erase_if(handles_, [&configs](ListenHandle* handle) {
-    const auto config = std::ranges::find(configs, handle->key, &ListenerConfig::key);
+    const auto config = std::ranges::find(configs, handle->config.key, &ListenerConfig::key);
     if (config != configs.end()) {
-      handle->pool = config->pool;
-      handle->tls = config->tls;
-      handle->handshakes = config->handshakes;
-      handle->is_load_balancer = config->is_load_balancer;
+      handle->config = *config;
       return false;
     }
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->stream),
@@ -45,13 +42,8 @@ void WorkerListeners::open(const ListenerConfig& config, int descriptor) {
   }
   auto* handle = new ListenHandle{.stream = {},
                                   .on_connection = &on_connection_,
-                                  .key = config.key,
-                                  .pool = config.pool,
-                                  .is_tcp = config.is_tcp,
-                                  .address = keep_address(config.address),
-                                  .tls = config.tls,
-                                  .handshakes = config.handshakes,
-                                  .is_load_balancer = config.is_load_balancer};
+                                  .config = config,
+                                  .address = keep_address(config.address)};
   int status = 0;
   if (config.is_tcp) {
     uv_tcp_init(loop_, &handle->tcp);

@@ -41,13 +41,8 @@ struct ListenHandle {
     uv_pipe_t pipe;
   };
   const std::function<void(ListenHandle&)>* on_connection;
-  std::string key;
-  cluster::PoolId pool;
-  bool is_tcp;
+  ListenerConfig config;       ///< the newest
   const std::string* address;  ///< lives as long as a session points to it
-  tls::Choice tls;
-  io::HandshakeLimits handshakes;
-  IsLoadBalancer is_load_balancer;
 };
 
 class WorkerListeners {
