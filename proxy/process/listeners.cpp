@@ -218,14 +218,4 @@ std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingP
   return orders;
 }
 
-std::map<cluster::PoolId, ListenTexts> Listeners::by_pool(const relay::ServingPlan& plan) const {
-  std::map<cluster::PoolId, ListenTexts> addresses;
-  for (const Bound& bound : bound_) {
-    ListenTexts& texts = addresses[plan.pool_named(bound.pool)->id];
-    texts.all.push_back(bound.text);
-    if (bound.tls) texts.with_tls.push_back(bound.text);
-  }
-  return addresses;
-}
-
 }  // namespace quorate::process

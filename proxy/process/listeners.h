@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,7 +15,6 @@
 
 #include "proxy/common/listening_sockets.h"
 #include "proxy/config/settings.h"
-#include "proxy/process/status/listen_texts.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/worker/worker_listeners.h"
 
@@ -69,7 +67,6 @@ class Listeners {
   /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
   std::vector<worker::ListenerConfig> take_orders(const relay::ServingPlan& plan, uint32_t worker);
   const std::vector<Bound>& bound() const { return bound_; }
-  std::map<cluster::PoolId, ListenTexts> by_pool(const relay::ServingPlan& plan) const;
 
  private:
   std::optional<std::string> open(const config::PoolSettings& pool, const config::Address& address,

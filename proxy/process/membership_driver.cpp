@@ -29,7 +29,7 @@ std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings,
 
 std::optional<std::string> MembershipDriver::bind(common::ListeningSockets& sockets) {
   const config::ClusterSettings& cluster = settings_.cluster;
-  if (!cluster.grouped() || cluster.role == config::MemberRole::kObserver) return std::nullopt;
+  if (!cluster.may_vote()) return std::nullopt;
   const auto socket = sockets.open(listen_spec(*cluster.listen, "the peer port"), 1);
   if (!socket.ok()) return socket.error();
   peer_socket_ = socket.value();

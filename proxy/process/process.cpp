@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/units.h"
@@ -26,7 +27,6 @@
 #include "proxy/exit_code.h"
 #include "proxy/member/random.h"
 #include "proxy/process/config_watcher.h"
-#include "proxy/process/ready_file.h"
 #include "proxy/process/renewal/file_watcher.h"
 #include "proxy/process/renewal/sources.h"
 #include "proxy/process/service/activated_sockets.h"
@@ -509,7 +509,8 @@ std::optional<std::string> Process::write_addresses() const {
   if (const auto* socket = membership_.peer_socket()) ready.peer = socket->port();
   for (const Listeners::Bound& bound : listeners_.bound())
     ready.pools[bound.pool].push_back(bound.text);
-  return write_ready_file(options_.ready_file, common::write_json(ready) + "\n");
+  return common::write_atomically(options_.ready_file, common::write_json(ready) + "\n", 0666,
+                                  common::Durability::kNone);
 }
 
 bool Process::report_ready() {

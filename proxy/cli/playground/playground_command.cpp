@@ -27,10 +27,10 @@
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
 #include "proxy/cli/playground/screen.h"
+#include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/exit_code.h"
-#include "proxy/process/ready_file.h"
 
 namespace quorate::cli {
 
@@ -323,7 +323,8 @@ std::optional<std::string> play(const PlaygroundOptions& options, const LocalClu
   Terminal terminal(lines, !options.json);
   Display display(options, local_cluster, terminal, lines);
   if (!options.ready_file.empty()) {
-    const auto why = process::write_ready_file(options.ready_file, addresses_json(local_cluster));
+    const auto why = common::write_atomically(options.ready_file, addresses_json(local_cluster),
+                                              0666, common::Durability::kNone);
     if (why) return "cannot write the ready file " + options.ready_file + ": " + *why;
   }
   base::Instant now = common::monotonic_now();

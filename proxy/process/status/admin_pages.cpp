@@ -21,18 +21,19 @@
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
-#include "proxy/process/status/pages.h"
 #include "proxy/process/status/pool_export.h"
 #include "proxy/version.h"
 
 namespace quorate::process {
 
-void AdminPages::set_membership(member::Membership& membership) {
-  membership_ = &membership;
-  is_alone_ = !from_.settings.cluster.grouped();
+void AdminPages::on_plan() {
+  listen_addresses_.clear();
+  for (const Listeners::Bound& bound : from_.listeners.bound()) {
+    ListenTexts& texts = listen_addresses_[from_.topology.plan().pool_named(bound.pool)->id];
+    texts.all.push_back(bound.text);
+    if (bound.tls) texts.with_tls.push_back(bound.text);
+  }
 }
-
-void AdminPages::on_plan() { listen_addresses_ = from_.listeners.by_pool(from_.topology.plan()); }
 
 void AdminPages::on_map() {
   const cluster::ClusterMap& map = from_.topology.map();
@@ -46,8 +47,8 @@ Readiness AdminPages::readiness() {
 }
 
 Readiness AdminPages::check_readiness(bool is_starting) {
-  Readiness result{.ready = !is_shutting_down(), .lines = {}};
-  result.lines = control::readiness_lines(from_.incident_tracker.fresh_incidents());
+  Readiness result{.ready = !is_shutting_down(),
+                   .lines = control::readiness_lines(from_.incident_tracker.fresh_incidents())};
   if (!result.ready) result.lines.emplace_back("[-]draining");
   if (from_.injections.table().silences_proxy()) {
     result.ready = false;
@@ -61,7 +62,7 @@ Readiness AdminPages::check_readiness(bool is_starting) {
     result.ready = false;
     result.lines.emplace_back("[-]the certificate of the listeners has expired");
   }
-  if (!is_alone_) {
+  if (!is_alone()) {
     const bool known = static_cast<bool>(from_.topology.map().cluster);
     result.ready = result.ready && known;
     result.lines.push_back(cluster_line(member_status(), known));
@@ -213,7 +214,7 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
       page.refusals[serial] = from_.admission.refusal_for(serial).value_or("");
     }
     // The map of an outdated proxy says nothing about the cluster.
-    if (is_alone_ || (from_.topology.map().cluster && page.member_status.outdated.empty())) {
+    if (is_alone() || (from_.topology.map().cluster && page.member_status.outdated.empty())) {
       page.differences = control::file_warnings(from_.settings, from_.topology.map());
     }
     answer(page.json());
@@ -222,7 +223,7 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
 
 void AdminPages::members(Answer answer) {
   membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
-    if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
+    if (is_alone()) table.rows.front().zone = from_.settings.cluster.zone;
     mark_members_down(from_.incident_tracker.fresh_incidents(), from_.incident_tracker.now_ms(),
                       table);
     // Entries that change nothing bring no new map.

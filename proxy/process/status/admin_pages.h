@@ -25,7 +25,7 @@
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/clock_sync.h"
 #include "proxy/process/listeners.h"
-#include "proxy/process/status/listen_texts.h"
+#include "proxy/process/status/pages.h"
 
 namespace quorate::process {
 
@@ -62,7 +62,7 @@ class AdminPages final : public control::Component {
              std::function<void()> on_ready)
       : from_(sources), queries_(queries), on_ready_(std::move(on_ready)) {}
 
-  void set_membership(member::Membership& membership) override;
+  void set_membership(member::Membership& membership) override { membership_ = &membership; }
   void on_map() override;
   void on_plan() override;
 
@@ -110,6 +110,7 @@ class AdminPages final : public control::Component {
   const relay::PoolPlan* served_pool(std::string_view name) const;
   Rebalances rebalances();
   std::string incident_metrics();
+  bool is_alone() const { return !from_.settings.cluster.grouped(); }
   member::MemberStatus member_status() const { return from_.topology.member_status(*membership_); }
 
   const Sources from_;
@@ -118,7 +119,6 @@ class AdminPages final : public control::Component {
   member::Membership* membership_ = nullptr;
   bool has_been_ready_ = false;
   bool is_shutting_down_ = false;
-  bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
   control::Shares shares_;

@@ -33,8 +33,8 @@ int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
     const auto& spec = agreed->spec.detection;
     return spec.count == 0 ? 0 : spec.deadline_ms + int64_t{spec.count} * spec.interval_ms;
   }
-  const auto own = std::ranges::find(page.settings.pools, pool.name, &config::PoolSettings::name);
-  if (own == page.settings.pools.end() || own->probe_failures == 0) return 0;
+  const config::PoolSettings* own = page.settings.find_pool(pool.name);
+  if (own == nullptr || own->probe_failures == 0) return 0;
   return (2 * own->probe_timeout + own->probe_failures * own->probe_interval) /
          std::chrono::milliseconds(1);
 }
@@ -234,8 +234,8 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
 admin::PoolSettingsReply settings_reply(cluster::PoolSpec spec, const config::Settings& settings) {
-  const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
-  if (!settings.cluster.grouped() && own != settings.pools.end()) {
+  const config::PoolSettings* own = settings.find_pool(spec.name);
+  if (!settings.cluster.grouped() && own != nullptr) {
     cluster::PoolSpec in_file;
     control::copy_agreed_settings(*own, in_file);
     spec.detection = in_file.detection;
@@ -322,30 +322,6 @@ std::vector<admin::CertificateReply> certificate_replies(const config::Settings&
   return all;
 }
 
-}  // namespace
-
-std::string StatusPage::json() const {
-  admin::StatusReply reply{
-      .version = std::string(facts.version),
-      .cluster = cluster_reply(*this),
-      .incidents = incidents.list(shows_client_data),
-      .pid = static_cast<uint64_t>(facts.process_id),
-      .config_file = config_file,
-      .workers = facts.workers,
-      .uptime_seconds = (common::wall_now() - facts.started).count() / 1'000'000,
-      .phase = phase,
-      .memory = memory_reply(*this),
-      .fleet = control::reply_of(fleet)};
-  if (!settings.tls.empty()) reply.certificates = certificate_replies(settings);
-  drills.describe(reply);
-  for (const auto& pool : plan.pools) {
-    if (pool != nullptr) reply.pools.push_back(pool_reply(*this, *pool));
-  }
-  return common::write_json(reply, 2) + "\n";
-}
-
-namespace {
-
 /// Returns the backends and the owning proxy of each run of slots in a quorum pool.
 std::vector<admin::SlotRunReply> slot_runs(const cluster::ClusterMap& map,
                                            const cluster::Pool& pool) {
@@ -372,6 +348,26 @@ std::vector<admin::SlotRunReply> slot_runs(const cluster::ClusterMap& map,
 }
 
 }  // namespace
+
+std::string StatusPage::json() const {
+  admin::StatusReply reply{
+      .version = std::string(facts.version),
+      .cluster = cluster_reply(*this),
+      .incidents = incidents.list(shows_client_data),
+      .pid = static_cast<uint64_t>(facts.process_id),
+      .config_file = config_file,
+      .workers = facts.workers,
+      .uptime_seconds = (common::wall_now() - facts.started).count() / 1'000'000,
+      .phase = phase,
+      .memory = memory_reply(*this),
+      .fleet = control::reply_of(fleet)};
+  if (!settings.tls.empty()) reply.certificates = certificate_replies(settings);
+  drills.describe(reply);
+  for (const auto& pool : plan.pools) {
+    if (pool != nullptr) reply.pools.push_back(pool_reply(*this, *pool));
+  }
+  return common::write_json(reply, 2) + "\n";
+}
 
 std::string ring_json(const cluster::ClusterMap& map) {
   admin::RingsReply reply{.index = map.index};

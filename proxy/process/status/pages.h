@@ -13,7 +13,6 @@
 #include "proxy/control/quorum/copy_alarms.h"
 #include "proxy/member/membership.h"
 #include "proxy/process/status/incident_pages.h"
-#include "proxy/process/status/listen_texts.h"
 #include "proxy/process/status/shard_pages.h"
 #include "proxy/relay/shared/process_facts.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -24,6 +23,12 @@ class DrillAgent;
 }
 
 namespace quorate::process {
+
+/// The addresses at which a pool listens.
+struct ListenTexts {
+  std::vector<std::string> all;
+  std::vector<std::string> with_tls;
+};
 
 struct StatusPage {
   const relay::ProcessFacts& facts;
