@@ -74,10 +74,10 @@ base::Result<bool, std::string> LocalMember::start_voter(LogOpener::Opened found
   parts_.voter = {};
   router_.on_new_voter();
   parts_.has_caught_up = !parts_.observer.runs();
-  auto voter = Voter::open(loop_, buffer_, mailbox_, settings_, seeds_, *std::move(found).value(),
-                           peer_socket_(), upcalls_for(parts_.voter));
-  if (!voter) return base::Failure{voter.error()};
-  parts_.voter.member = std::move(voter).value();
+  auto voter = std::make_unique<Voter>(loop_, buffer_, mailbox_, settings_, seeds_,
+                                       *std::move(found).value(), upcalls_for(parts_.voter));
+  if (auto why = voter->start(peer_socket_())) return base::Failure{std::move(*why)};
+  parts_.voter.member = std::move(voter);
   if (faults_) parts_.voter.member->inject(faults_);
   return true;
 }

@@ -9,6 +9,7 @@
 // All calls happen on the control loop.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -25,7 +26,6 @@
 #include "consensus/group/output.h"
 #include "proxy/member/forwarder.h"
 #include "proxy/member/peers/drill_message.h"
-#include "proxy/member/peers/stats_peer.h"
 #include "proxy/member/role.h"
 
 namespace quorate::member {
@@ -45,6 +45,20 @@ struct MarkSearch {
   std::string found{};  ///< a server with the mark of a cluster, and whose data it has; or empty
   bool is_complete = true;  ///< false if a server has not answered
   bool is_early = false;    ///< a server is loading or busy, and will tell its mark later
+};
+
+/// The other end of an open connection, for the stats of the fleet (control/fleet/).
+struct StatsPeer {
+  enum class Role : uint8_t {
+    kMember,    ///< a voter or a learner
+    kObserver,  ///< subscribes to this proxy
+    kVoter,     ///< this proxy subscribes to it
+  };
+
+  uint64_t link = 0;
+  std::string name{};
+  Role role{};
+  bool is_restricted = false;  ///< it has only observer_secret
 };
 
 /// Callbacks from the peer port to the process. A callback returns false for an invalid message.

@@ -73,22 +73,20 @@ base::Result<raft::SnapshotRef, std::string> restart(cluster::ClusterMap map,
   configuration.addresses[self.id] = address;
   raft::Index index = std::max(last_index, map.index);
   cluster::apply(map, ++index, configuration);
-  const auto carry_out = [&](const cluster::Change& change) -> std::string {
-    const auto done = cluster::apply(map, ++index, change);
-    return done ? std::string() : done.error().text;
-  };
   std::vector<raft::MemberId> others;
   for (const auto& [id, member] : map.members) {
     if (id != self.id) others.push_back(id);
   }
   // Removal retires the members' numbers, so that their old logs are never accepted again.
   for (const raft::MemberId id : others) {
-    if (std::string why = carry_out(cluster::RemoveMember{id}); !why.empty()) return Failure{why};
+    const auto done = cluster::apply(map, ++index, cluster::Change(cluster::RemoveMember{id}));
+    if (!done) return Failure{done.error().text};
   }
   const cluster::Recover change{generation, map.next_session + kSessionsSkipped + since.seconds,
                                 kEpochsSkipped + since.seconds,
                                 kConfigurationsSkipped + since.minutes};
-  if (std::string why = carry_out(change); !why.empty()) return Failure{why};
+  if (const auto done = cluster::apply(map, ++index, cluster::Change(change)); !done)
+    return Failure{done.error().text};
   map.next_member += kNumbersSkipped + since.minutes;
   map.next_pool += kNumbersSkipped + since.minutes;
   map.next_backend += kNumbersSkipped + since.minutes;

@@ -64,20 +64,14 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), port_upcalls());
 }
 
-base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
-    uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-    const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds, DataDir found,
-    int descriptor, Upcalls upcalls) {
-  std::unique_ptr<Voter> voter(new Voter(loop, buffer, mailbox, settings, std::move(seeds),
-                                         std::move(found), std::move(upcalls)));
-  if (const int status = voter->port_->listen(descriptor); status != 0) {
-    voter->close();
-    return base::Failure{std::string("cannot listen for members: ") + uv_strerror(status)};
+std::optional<std::string> Voter::start(int descriptor) {
+  if (const int status = port_->listen(descriptor); status != 0) {
+    close();
+    return std::string("cannot listen for members: ") + uv_strerror(status);
   }
-  voter->setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval,
-                             [self = voter.get()] { self->tick(); });
-  if (const auto identity = voter->waiting_->identity) voter->start_group(*identity);
-  return voter;
+  setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval, [this] { tick(); });
+  if (waiting_->identity) start_group(*waiting_->identity);
+  return std::nullopt;
 }
 
 Joiner::Upcalls Voter::joiner_upcalls() {
@@ -172,9 +166,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.on_undelivered = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
   };
-  upcalls.on_member_failed = [this](raft::MemberId member, const std::string& why) {
-    on_refused(member, why);
-  };
+  upcalls.on_member_failed = std::bind_front(&Voter::on_refused, this);
   upcalls.on_observer_connected = [this](group::ConnectionId connection,
                                          const cluster::Program& program) {
     if (!group_) return;
@@ -190,10 +182,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
     if (group_) group_->on_observer_lost(connection, monotonic_now());
     again_ = true;
   };
-  upcalls.on_request = [this](uint64_t link, const std::string& text,
-                              std::function<void(std::string)> answer) {
-    answer_question(link, text, std::move(answer));
-  };
+  upcalls.on_request = std::bind_front(&Voter::answer_question, this);
   upcalls.name_of = [this](raft::MemberId member) { return member_name(member); };
   upcalls.after = [this] { pump(); };
   return upcalls;
@@ -291,7 +280,9 @@ bool Voter::carry_out(group::Output& output) {
   if (output.persist) disk_->write(std::move(*output.persist));
   // A peer that is too old must be gone before the messages with the raise are sent.
   if (output.map != nullptr && output.map->cluster_version > map_->cluster_version) {
-    port_->review_peers([this](const peer::Hello& remote) { return refusal_for_release(remote); });
+    port_->review_peers("handshake", [this](const peer::Connection& one) {
+      return refusal_for_release(one.remote());
+    });
   }
   if (output.peers) {
     addresses_.on_peers(std::move(*output.peers));

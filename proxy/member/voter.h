@@ -33,12 +33,12 @@ namespace quorate::member {
 
 class Voter final : public ClusterMember {
  public:
-  /// Returns the running member, or an error message for the operator. `descriptor` must be bound
-  /// to the peer port.
-  static base::Result<std::unique_ptr<Voter>, std::string> open(
-      uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-      const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-      DataDir found, int descriptor, Upcalls upcalls);
+  Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
+        const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
+        DataDir found, Upcalls upcalls);
+  /// Returns an error message for the operator, and closes the member; or returns nullopt.
+  /// `descriptor` must be bound to the peer port.
+  std::optional<std::string> start(int descriptor);
 
   void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
   void request(group::Request request, Answer answer) override;
@@ -63,10 +63,6 @@ class Voter final : public ClusterMember {
   bool has_told_observers(raft::Index index) const;
 
  private:
-  Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-        const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-        DataDir found, Upcalls upcalls);
-
   PeerPort::Upcalls port_upcalls();
   Joiner::Upcalls joiner_upcalls();
   void start_group(Identity identity);

@@ -300,12 +300,12 @@ void PeerPort::close_observer(group::ConnectionId connection) {
 }
 
 void PeerPort::review_peers(
-    const std::function<std::optional<std::string>(const peer::Hello&)>& refusal) {
+    std::string_view reason,
+    const std::function<std::optional<std::string>(const peer::Connection&)>& refusal) {
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
     if (link == nullptr) continue;
-    const auto why = refusal(link->connection()->remote());
-    if (why) expel(*link, "handshake", *why);
+    if (const auto why = refusal(*link->connection())) expel(*link, reason, *why);
   }
 }
 

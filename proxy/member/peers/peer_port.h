@@ -108,8 +108,10 @@ class PeerPort final : private io::Stream::Listener {
   /// Returns the dialed members whose connection is open, but has missed two pings.
   std::vector<raft::MemberId> silent_members(base::Instant now) const;
   void close_observer(group::ConnectionId connection);
-  /// Closes each established connection for whose peer `refusal` returns a reason.
-  void review_peers(const std::function<std::optional<std::string>(const peer::Hello&)>& refusal);
+  /// Closes each established connection for which `refusal` returns a text, and counts `reason`.
+  void review_peers(
+      std::string_view reason,
+      const std::function<std::optional<std::string>(const peer::Connection&)>& refusal);
   /// Closes each connection whose certificate does not fit the members' names, which have changed.
   void review_names();
   /// Returns the hello of a member that has dialed this port, or nullptr.

@@ -85,13 +85,7 @@ const peer::Hello* PeerPort::certified_hello(uint64_t id) const {
 }
 
 void PeerPort::review_names() {
-  if (!tls_) return;
-  for (const uint64_t id : links_.established()) {
-    PeerLink* link = links_.find(id);
-    if (link == nullptr) continue;
-    const auto why = link->connection()->problem_with_name();
-    if (why) expel(*link, "name", *why);
-  }
+  if (tls_) review_peers("name", &peer::Connection::problem_with_name);
 }
 
 }  // namespace quorate::member
