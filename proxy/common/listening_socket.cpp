@@ -13,8 +13,6 @@
 #include <memory>
 #include <utility>
 
-#include "proxy/common/descriptor.h"
-
 namespace quorate::common {
 
 namespace {
@@ -221,15 +219,11 @@ int ListeningSocket::set_mode(uint32_t mode) const {
 
 int ListeningSocket::copy() const { return ::fcntl(descriptors_.front(), F_DUPFD_CLOEXEC, 0); }
 
-std::vector<int> ListeningSocket::copies_for(uint32_t worker, uint32_t workers) const {
-  std::vector<int> copies;
+std::vector<Descriptor> ListeningSocket::copies_for(uint32_t worker, uint32_t workers) const {
+  std::vector<Descriptor> copies;
   for (size_t i = worker % descriptors_.size(); i < descriptors_.size(); i += workers) {
-    const int copy = ::fcntl(descriptors_[i], F_DUPFD_CLOEXEC, 0);
-    if (copy < 0) {
-      for (const int fd : copies) ::close(fd);
-      return {};
-    }
-    copies.push_back(copy);
+    copies.push_back(Descriptor::copy_of(descriptors_[i]));
+    if (!copies.back().is_open()) return {};
   }
   return copies;
 }

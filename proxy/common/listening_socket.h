@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "proxy/common/descriptor.h"
 
 namespace quorate::common {
 
@@ -57,9 +58,9 @@ class ListeningSocket {
   int set_mode(uint32_t mode) const;
   /// Returns a new descriptor for the only user of the socket, or -1.
   int copy() const;
-  /// Returns new descriptors for one of `workers`, who then owns them; none if the process has no
-  /// more. Each socket goes to some worker, and each worker gets some socket.
-  std::vector<int> copies_for(uint32_t worker, uint32_t workers) const;
+  /// Returns new descriptors for one of `workers`; none if the process has no more. Each socket
+  /// goes to some worker, and each worker gets some socket.
+  std::vector<Descriptor> copies_for(uint32_t worker, uint32_t workers) const;
   /// Binds further sockets until each worker has its own. Workers share if that fails.
   void spread_over(uint32_t workers);
   /// Says whether the destructor removes the file of a unix socket.

@@ -1,7 +1,6 @@
 #include "proxy/process/listeners.h"
 
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -18,12 +17,6 @@ namespace {
 
 bool has_socket(const std::vector<Listeners::Bound>& list, const std::string& key) {
   return std::ranges::count(list, key, &Listeners::Bound::key) != 0;
-}
-
-void close_copies(Listeners::Bound& bound) {
-  for (const std::vector<int>& copies : std::exchange(bound.copies, {})) {
-    for (const int descriptor : copies) ::close(descriptor);
-  }
 }
 
 /// Unfinished handshakes may take at most half of the descriptors, and not the last eighth.
@@ -99,11 +92,6 @@ base::Result<common::ResolvedHosts, std::string> resolve_new_sockets(
     hosts[spec.host] = host.value();
   }
   return hosts;
-}
-
-Listeners::~Listeners() {
-  for (Bound& bound : bound_) close_copies(bound);
-  for (Bound& bound : next_) close_copies(bound);
 }
 
 std::optional<std::string> Listeners::prepare(const config::Settings& settings, uint32_t workers,
@@ -193,8 +181,7 @@ void Listeners::abandon() { close(next_, bound_); }
 void Listeners::close_all() { close(bound_, {}); }
 
 void Listeners::close(std::vector<Bound>& list, const std::vector<Bound>& kept) {
-  for (Bound& bound : list) {
-    close_copies(bound);
+  for (const Bound& bound : list) {
     if (!has_socket(kept, bound.key)) sockets_.close(bound.key);
   }
   list.clear();
@@ -213,7 +200,9 @@ std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingP
                       .tls = bound.tls,
                       .handshakes = bound.handshakes,
                       .is_load_balancer = bound.is_load_balancer});
-    if (!bound.copies.empty()) orders.back().descriptors = std::exchange(bound.copies[worker], {});
+    if (bound.copies.empty()) continue;
+    for (common::Descriptor& copy : std::exchange(bound.copies[worker], {}))
+      orders.back().descriptors.push_back(copy.release());
   }
   return orders;
 }

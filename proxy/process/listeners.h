@@ -43,13 +43,11 @@ class Listeners {
     tls::Choice tls;
     io::HandshakeLimits handshakes{};
     worker::IsLoadBalancer is_load_balancer{};
-    std::vector<std::vector<int>> copies{};  ///< by worker, of a new socket, until take_orders()
+    /// By worker, of a new socket, until take_orders().
+    std::vector<std::vector<common::Descriptor>> copies{};
   };
 
   explicit Listeners(common::ListeningSockets& sockets) : sockets_(sockets) {}
-  ~Listeners();
-  Listeners(const Listeners&) = delete;
-  Listeners& operator=(const Listeners&) = delete;
 
   /// Returns an error text for the operator, or nullopt. commit() or abandon() must follow in
   /// both cases. With `is_trial`, no client can connect to the new sockets, and abandon() follows.
