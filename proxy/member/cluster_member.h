@@ -12,12 +12,17 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/cluster/cluster_version.h"
 #include "proxy/config/settings.h"
 #include "proxy/member/join/joining.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/peer_port.h"
 
 namespace quorate::member {
+
+/// Returns this release, with its cluster version limited by max_cluster_version. A limit
+/// below the oldest supported version counts as that version.
+cluster::Program own_program(const config::ClusterSettings& settings);
 
 /// Returns the part of a handshake that is the same for each kind of member.
 peer::Local local_of(const config::ClusterSettings& settings);

@@ -5,7 +5,6 @@
 
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
-#include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
 #include "proxy/peer/silence.h"
 

@@ -10,7 +10,6 @@
 #include "proxy/common/log.h"
 #include "proxy/member/join/join_answers.h"
 #include "proxy/member/member_table.h"
-#include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {

@@ -8,7 +8,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/plan/seed.h"
-#include "proxy/member/own_program.h"
+#include "proxy/member/cluster_member.h"
 
 namespace quorate::process {
 
