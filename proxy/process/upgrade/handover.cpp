@@ -82,7 +82,7 @@ void Handover::when_subscribed(std::function<void()> done) {
   wake();
 }
 
-void Handover::when_voting(std::function<void(std::string)> done) {
+void Handover::when_voting(OnVoting done) {
   on_voting_ = std::move(done);
   wake();
 }
@@ -143,7 +143,8 @@ void Handover::step() {
     step_log(now);
   }
   const bool is_voting = stage_ == Stage::kVoting || stage_ == Stage::kLastForwards;
-  if (!timer_.is_closed() && on_voting_ && !on_subscribed_ && is_voting) end_log_takeover({});
+  if (!timer_.is_closed() && on_voting_ && !on_subscribed_ && is_voting)
+    end_log_takeover(std::nullopt);
   if (!timer_.is_closed() && on_left_) step_leaving(now);
   if (timer_.is_closed()) return;
   if (is_busy()) return wake();
@@ -191,7 +192,7 @@ void Handover::step_log(base::Instant now) {
     case Stage::kCatchingUp:
       if (const auto why = local_member.voter_problem()) {
         local_member.close_log();
-        return end_log_takeover(*why);
+        return end_log_takeover(why);
       }
       // An outdated Voter never gets a session, but it votes.
       if (!on_voting_ && !membership_.member_status().outdated.empty()) {
@@ -245,13 +246,13 @@ void Handover::open_log(base::Instant now) {
   member_->parts.publish_plan();
 }
 
-void Handover::end_log_takeover(const std::string& problem) {
-  if (!problem.empty()) {
+void Handover::end_log_takeover(const std::optional<std::string>& problem) {
+  if (problem) {
     stage_ = Stage::kSubscribed;
     wants_log_ = false;
     if (!on_voting_)
       common::log_error("cannot be the member; this process goes on as an observer",
-                        {{"why", problem}});
+                        {{"why", *problem}});
   }
   if (on_voting_) std::exchange(on_voting_, nullptr)(problem);
 }

@@ -35,6 +35,8 @@ namespace quorate::process {
 
 class Handover {
  public:
+  using OnVoting = std::function<void(const std::optional<std::string>& problem)>;
+
   /// `publish_plan` is called when session() or the member's role has changed.
   Handover(uv_loop_t* loop, member::Membership& membership, const control::Topology& topology,
            const control::Workers& workers, base::Duration election_timeout,
@@ -62,7 +64,7 @@ class Handover {
   /// Calls `done` when this process has the cluster's current map.
   void when_subscribed(std::function<void()> done);
   /// Calls `done` when this process is the member, or with the reason why it cannot be.
-  void when_voting(std::function<void(std::string problem)> done);
+  void when_voting(OnVoting done);
 
   // The old process.
   /// Returns why no upgrade can begin now, or nullopt.
@@ -101,7 +103,7 @@ class Handover {
   void step_log(base::Instant now);
   void demote(base::Instant now);
   void open_log(base::Instant now);
-  void end_log_takeover(const std::string& problem);
+  void end_log_takeover(const std::optional<std::string>& problem);
   void step_leaving(base::Instant now);
 
   member::Membership& membership_;
@@ -117,7 +119,7 @@ class Handover {
   bool has_begun_stop_ = false;  ///< leave() has begun its GracefulStop
   std::function<void()> on_left_;
   std::function<void()> on_subscribed_;
-  std::function<void(std::string)> on_voting_;
+  OnVoting on_voting_;
   common::Timer timer_;
   bool is_stepping_ = false;  ///< the timer repeats
 };

@@ -29,8 +29,8 @@ void Takeover::begin() {
         "the old process has a vote or a log; it can give them up only by a restart", "");
   }
   membership_.handover().when_subscribed([this] { channel_.send(upgrade::Subscribed{}); });
-  membership_.handover().when_voting([this](const std::string& problem) {
-    if (!problem.empty()) return upcalls_.fail("cannot take part in the cluster", problem);
+  membership_.handover().when_voting([this](const std::optional<std::string>& problem) {
+    if (problem) return upcalls_.fail("cannot take part in the cluster", *problem);
     if (stage_ == Stage::kOffered) stage_ = Stage::kJoined;
   });
 }
