@@ -77,15 +77,6 @@ bool removes_drained_keys(const cluster::ClusterMap& map, const cluster::Pool& p
          !pool.spec.is_quorum();
 }
 
-bool sends_prefix_elsewhere(const cluster::PoolSpec& before, const cluster::PoolSpec& after,
-                            const std::string& prefix) {
-  const auto holder = [&prefix](const cluster::PoolSpec& spec) {
-    const cluster::PrefixRule* rule = cluster::rule_for(spec.prefixes, prefix);
-    return rule != nullptr ? rule->pool : "";
-  };
-  return holder(before) != holder(after);
-}
-
 }  // namespace
 
 PlanSimulator::PlanSimulator(const cluster::ClusterMap& map, const ApplyContext& context,
@@ -133,8 +124,8 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   step.hides_keys =
       (step.changes_ring && !step.migrates) || removes_drained_keys(map_, pool, request);
   if (!request.prefix.empty()) {
-    step.hides_keys =
-        sends_prefix_elsewhere(pool.spec, after.find_pool(request.pool)->spec, request.prefix);
+    step.hides_keys = pool_of_prefix(pool.spec, request.prefix) !=
+                      pool_of_prefix(after.find_pool(request.pool)->spec, request.prefix);
   }
   // The commands of a quorum pool wait by themselves, as long as that can help.
   if (!request.address.empty() && !pool.spec.is_quorum()) {

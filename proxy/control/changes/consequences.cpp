@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <map>
 
-#include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/control/plan/agreed_settings.h"
 

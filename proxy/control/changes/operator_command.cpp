@@ -11,12 +11,10 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/changes/rollout.h"
-#include "consensus/cluster/slot_targets.h"
 #include "proxy/config/address.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
-#include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/planners.h"
 #include "proxy/control/plan/agreed_settings.h"
@@ -37,7 +35,7 @@ OrMessage<const cluster::Member*> member_named(const cluster::ClusterMap& map,
   return Failure{"there is no member \"" + name + "\""};
 }
 
-/// Plans one command. A method that returns a string returns an error message, or "" on success.
+/// Plans one command.
 class Planner {
  public:
   Planner(const OperatorRequest& request, const cluster::ClusterMap& map,
@@ -51,35 +49,52 @@ class Planner {
     const size_t space = what.find(' ');
     const std::string noun = what.substr(0, space);
     const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
-    if (what == "backend orphans ignore") return plan_to_ignore_orphans();
-    if (what == "pool migration cancel") return plan_migration_cancel(request_, map_);
-    if (what == "pool migration set") return plan_max_pause(request_, map_);
-    if (what == "backend ramp") return plan_ramp_step(request_, map_);
+    if (what == "pool migration cancel") return plan_in_pool(plan_migration_cancel);
+    if (what == "pool migration set") return plan_in_pool(plan_max_pause);
+    if (what == "pool rule add") return plan_in_pool(plan_rule_addition);
+    if (what == "pool rule remove") return plan_in_pool(plan_rule_removal);
+    if (what == "backend ramp") return plan_in_pool(plan_ramp_step);
+    if (sets_placement(request_)) return plan_in_pool(plan_placement);
     if (what == kRolloutAction) return plan_rollout(request_, map_);
     if (what == "backend set") return plan_backend_settings(request_, map_);
-    if (sets_placement(request_)) return plan_placement(request_, map_);
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
     }
-    if (what == "pool rule add") return plan_rule_addition(request_, map_);
-    if (what == "pool rule remove") return plan_rule_removal(request_, map_);
-    std::string problem = "\"" + what + "\" is not known to this version";
-    if (noun == "backend") problem = plan_backend(verb, problem);
-    if (noun == "member") problem = plan_member(verb, problem);
-    if (noun == "pool" && verb == "replicas") problem = set_replicas();
-    if (noun == "pool" && verb == "set") problem = set_rules();
-    if (noun == "pool" && verb == "recover") problem = recover();
-    if (noun == "pool" && verb == "adopt") problem = adopt();
-    if (noun == "pool" && verb == "remove") problem = remove_pool();
-    if (noun == "pool" && verb == "reencrypt") problem = note_rewritten();
-    if (what == "script allow") problem = allow_script();
-    if (!problem.empty()) return Failure{problem};
+    if (auto problem = plan_steps(noun, verb)) return Failure{std::move(*problem)};
     return std::move(command_);
   }
 
  private:
-  std::string plan_backend(const std::string& verb, const std::string& unknown) {
-    if (verb == "add") return add_backend();
+  OrMessage<OperatorCommand> plan_in_pool(const auto& planner) const {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return Failure{pool.error()};
+    return planner(request_, map_, *pool.value());
+  }
+
+  PlanError in_pool(PlanError (Planner::*method)(const cluster::Pool&)) {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    return (this->*method)(*pool.value());
+  }
+
+  PlanError plan_steps(const std::string& noun, const std::string& verb) {
+    const std::string& what = request_.action;
+    if (what == "backend add") return in_pool(&Planner::add_backend);
+    if (what == "backend orphans ignore") return in_pool(&Planner::ignore_orphans);
+    if (what == "pool replicas") return in_pool(&Planner::set_replicas);
+    if (what == "pool set") return in_pool(&Planner::set_rules);
+    if (what == "pool recover") return in_pool(&Planner::recover);
+    if (what == "pool adopt") return in_pool(&Planner::adopt);
+    if (what == "pool remove") return in_pool(&Planner::remove_pool);
+    if (what == "pool reencrypt") return in_pool(&Planner::note_rewritten);
+    if (what == "script allow") return allow_script();
+    const std::string unknown = "\"" + what + "\" is not known to this version";
+    if (noun == "backend") return plan_backend(verb, unknown);
+    if (noun == "member") return plan_member(verb, unknown);
+    return unknown;
+  }
+
+  PlanError plan_backend(const std::string& verb, const std::string& unknown) {
     const auto found = backend_named(map_, request_.pool, request_.name);
     if (!found.ok()) return found.error();
     const cluster::BackendSerial serial = found.value()->serial;
@@ -100,7 +115,7 @@ class Planner {
       if (found.value()->state != cluster::BackendState::kUp) {
         return add_step(cluster::RemoveBackend{serial});
       }
-      std::string problem = add_step(cluster::DrainBackend{serial, force});
+      PlanError problem = add_step(cluster::DrainBackend{serial, force});
       command_.steps.emplace_back(cluster::Change(cluster::RemoveBackend{serial}));
       command_.text += ", then remove it";
       return problem;
@@ -120,7 +135,7 @@ class Planner {
     }
   }
 
-  std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
+  PlanError eject(const cluster::Backend& backend, cluster::Cause cause) {
     const cluster::PoolSpec& spec = map_.pools.at(backend.pool).spec;
     if (!spec.is_quorum() && spec.on_eject == cluster::OnEject::kKeep) {
       command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
@@ -128,7 +143,7 @@ class Planner {
     return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
   }
 
-  std::string ready(const cluster::Backend& backend, cluster::Cause cause) {
+  PlanError ready(const cluster::Backend& backend, cluster::Cause cause) {
     if (backend.is_faulty()) {
       command_.consequences.push_back("the cluster forgets that this server is faulty: " +
                                       backend.evidence.what);
@@ -137,7 +152,7 @@ class Planner {
   }
 
   /// A file that still lists a faulty server must not bring it back.
-  std::string add_server(cluster::PoolSerial pool, const cluster::BackendSpec& spec) {
+  PlanError add_server(cluster::PoolSerial pool, const cluster::BackendSpec& spec) {
     const cluster::Backend* former = cluster::removed_as_faulty(map_, spec.address);
     if (former == nullptr || request_.force) return add_step(cluster::AddBackend{pool, spec});
     return fmt::format(
@@ -147,10 +162,10 @@ class Planner {
   }
 
   /// Removes a backend from a quorum pool, after its slots have moved to other backends.
-  std::string drain_and_remove(const cluster::Backend& backend, bool force) {
+  PlanError drain_and_remove(const cluster::Backend& backend, bool force) {
     remove_afterwards(command_, map_, backend);
     if (backend.state != cluster::BackendState::kDraining) {
-      std::string problem = add_step(cluster::DrainBackend{backend.serial, force});
+      PlanError problem = add_step(cluster::DrainBackend{backend.serial, force});
       command_.text += ", and remove it when its slots have moved";
       return problem;
     }
@@ -158,12 +173,12 @@ class Planner {
     command_.text =
         "remove " + pool.spec.name + "/" + backend.spec.name + " when its slots have moved";
     command_.moves_slots_of = pool.spec.name;
-    return {};
+    return std::nullopt;
   }
 
   /// Replaces a backend in a pool without replicas. The new server inherits the place on the ring,
   /// unless the request gives a new name.
-  std::string change_address(const cluster::Backend& old, const config::Address& address) {
+  PlanError change_address(const cluster::Backend& old, const config::Address& address) {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     cluster::DefinePool definition = definition_of(map_, pool);
     const auto spec =
@@ -172,14 +187,14 @@ class Planner {
     if (!request_.new_name.empty()) spec->name = request_.new_name;
     command_.consequences.push_back("its name on the ring is " + spec->name +
                                     ": use this name in the configuration file, too");
-    std::string problem = add_step(definition);
+    PlanError problem = add_step(definition);
     command_.text = fmt::format("change the address of {}/{} from {} to {}", pool.spec.name,
                                 spec->name, old.spec.address, spec->address);
     return problem;
   }
 
   /// Adds the new backend and drains the old backend together, so that data moves only once.
-  std::string replace(const cluster::Backend& old, bool force) {
+  PlanError replace(const cluster::Backend& old, bool force) {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     const auto parsed = config::parse_address(request_.address);
     if (!parsed.ok()) return parsed.error();
@@ -189,9 +204,7 @@ class Planner {
     spec.name = request_.new_name.empty()
                     ? config::default_backend_name(parsed.value(), pool.spec.placement.distribution)
                     : request_.new_name;
-    if (std::string problem = add_server(old.pool, spec); !problem.empty()) {
-      return problem;
-    }
+    if (auto problem = add_server(old.pool, spec)) return problem;
     remove_afterwards(command_, map_, old);
     command_.moves_slots_of = pool.spec.name;
     // The drain is not checked here: the group checks it after the new backend is added. An earlier
@@ -204,35 +217,32 @@ class Planner {
       command_.consequences = {std::move(*line)};
     }
     command_.text += ", drain " + pool.spec.name + "/" + old.spec.name + ", then remove it";
-    return {};
+    return std::nullopt;
   }
 
-  std::string set_weight(const cluster::Backend& backend) {
+  PlanError set_weight(const cluster::Backend& backend) {
     const cluster::Pool& pool = map_.pools.at(backend.pool);
     cluster::DefinePool definition = definition_of(map_, pool);
     const auto spec =
         std::ranges::find(definition.backends, backend.spec.name, &cluster::BackendSpec::name);
     spec->weight = request_.number_or("weight", 0);
-    std::string problem = add_step(definition);
+    PlanError problem = add_step(definition);
     command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.spec.name,
                                 backend.spec.name, backend.spec.weight, spec->weight);
     return problem;
   }
 
-  OrMessage<OperatorCommand> plan_to_ignore_orphans() {
-    const auto found = pool_named(map_, request_.pool);
-    if (!found.ok()) return Failure{found.error()};
-    const cluster::Pool& pool = *found.value();
+  PlanError ignore_orphans(const cluster::Pool& pool) {
     command_.text =
         "the orphaned keys of " + pool.spec.name + " are not reported until its ring changes again";
     if (pool.orphans.since != 0)
       command_.steps.emplace_back(
           cluster::Change(cluster::NoteOrphans{pool.serial, pool.orphans.since}));
-    return std::move(command_);
+    return std::nullopt;
   }
 
   /// Without a pool, allows the script in every pool.
-  std::string allow_script() {
+  PlanError allow_script() {
     const std::string name = relay::recorded_script_name(map_.busy_scripts, request_.name);
     std::set<std::string> pools;
     for (const cluster::BusyScripts& record : map_.busy_scripts) {
@@ -243,15 +253,12 @@ class Planner {
       command_.steps.emplace_back(cluster::Change(cluster::AllowScript{pool, name}));
     }
     command_.text = "allow script " + name;
-    return pools.empty()
-               ? "no script \"" + name + "\" is refused; quorate status lists those that are"
-               : "";
+    if (!pools.empty()) return std::nullopt;
+    return "no script \"" + name + "\" is refused; quorate status lists those that are";
   }
 
-  std::string remove_pool() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    const cluster::PoolSpec& spec = pool.value()->spec;
+  PlanError remove_pool(const cluster::Pool& pool) {
+    const cluster::PoolSpec& spec = pool.spec;
     for (const auto& [serial, other] : map_.pools) {
       if (std::ranges::count(other.spec.prefixes, spec.name, &cluster::PrefixRule::pool) != 0) {
         return "a rule of pool " + other.spec.name + " sends keys to pool " + spec.name +
@@ -260,7 +267,7 @@ class Planner {
     }
     command_.text = "remove pool " + spec.name;
     command_.removed_pool = spec.name;
-    command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.value()->serial}));
+    command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.serial}));
     command_.consequences.emplace_back(
         "no proxy serves the pool any more; a member whose file still has it creates it anew");
     command_.consequences.emplace_back(
@@ -269,52 +276,45 @@ class Planner {
         : keeps_copies(spec.consistency)
             ? "the keys stay on the servers; a new pool uses them only after quorate pool adopt"
             : "the keys stay on the servers");
-    return {};
+    return std::nullopt;
   }
 
-  std::string adopt() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    const cluster::PoolSerial serial = pool.value()->serial;
+  PlanError adopt(const cluster::Pool& pool) {
+    const cluster::PoolSerial serial = pool.serial;
     const auto after = cluster::adopt_servers(map_, serial);
     if (!after.ok()) return after.error();
-    command_.text = "adopt the servers of pool " + pool.value()->spec.name;
+    command_.text = "adopt the servers of pool " + pool.spec.name;
     command_.consequences = describe_adoption(map_, after.value(), serial);
     command_.steps.emplace_back(
         cluster::Change(cluster::AdoptServers{serial, cluster::foreign_servers(map_, serial)}));
-    return {};
+    return std::nullopt;
   }
 
-  std::string set_replicas() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    const cluster::PoolSpec& before = pool.value()->spec;
-    if (!pool.value()->shards.empty()) {
+  PlanError set_replicas(const cluster::Pool& pool) {
+    const cluster::PoolSpec& before = pool.spec;
+    if (!pool.shards.empty()) {
       return "each server of a shard keeps one copy: add one with quorate backend add --shard";
     }
-    cluster::DefinePool definition = definition_of(map_, *pool.value());
+    cluster::DefinePool definition = definition_of(map_, pool);
     definition.spec.replicas = request_.number_or("replicas", 0);
-    std::string problem = add_step(definition);
+    PlanError problem = add_step(definition);
     command_.text = fmt::format("change the replicas of pool {} from {} to {}", before.name,
                                 before.replicas, definition.spec.replicas);
     return problem;
   }
 
   /// Recovers slots that lost their majority from the copies that are left.
-  std::string recover() {
-    const auto named = pool_named(map_, request_.pool);
-    if (!named.ok()) return named.error();
-    const cluster::PoolSerial pool = named.value()->serial;
-    const cluster::PoolSpec& spec = named.value()->spec;
+  PlanError recover(const cluster::Pool& pool) {
+    const cluster::PoolSpec& spec = pool.spec;
     if (has_shard_replicas(spec.consistency)) {
       return "pool " + spec.name +
              " is no quorum pool: start a dead primary again, or give it up with quorate "
              "backend remove --force";
     }
     if (!spec.is_quorum()) return "pool " + spec.name + " has no replicas";
-    cluster::ThawSlots thaw{.pool = pool, .returned = {}};
+    cluster::ThawSlots thaw{.pool = pool.serial, .returned = {}};
     for (const cluster::ThawSlots::Returned& one : returned_) {
-      if (map_.backends.at(one.backend).pool == pool) thaw.returned.push_back(one);
+      if (map_.backends.at(one.backend).pool == pool.serial) thaw.returned.push_back(one);
     }
     cluster::ClusterMap after = map_;
     for (const std::string& name : request_.without) {
@@ -343,19 +343,17 @@ class Planner {
     }
     command_.moves_slots_of = spec.name;
     command_.steps.emplace_back(cluster::Change(thaw));
-    const cluster::Pool before = after.pools.at(pool);
+    const cluster::Pool before = after.pools.at(pool.serial);
     static_cast<void>(cluster::apply(after, after.index + 1, cluster::Change(thaw)));
-    const RecoveryDescription description = describe_recovery(before, after.pools.at(pool));
+    const RecoveryDescription description = describe_recovery(before, after.pools.at(pool.serial));
     command_.text = description.text;
     for (const std::string& loss : description.losses) command_.consequences.push_back(loss);
-    return {};
+    return std::nullopt;
   }
 
   /// Changes the pool's consistency, and its agreed settings that move no keys.
-  std::string set_rules() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    cluster::DefinePool definition = definition_of(map_, *pool.value());
+  PlanError set_rules(const cluster::Pool& pool) {
+    cluster::DefinePool definition = definition_of(map_, pool);
     cluster::PoolSpec& spec = definition.spec;
     if (!request_.on_eject.empty() && spec.is_quorum())
       return "pool " + spec.name + " keeps replicas: an ejected backend's keys stay where they are";
@@ -366,33 +364,31 @@ class Planner {
       return fmt::format(R"({} must be "{}" or "{}")", setting.key,
                          fmt::join(words.begin(), words.end() - 1, R"(", ")"), words.back());
     }
-    if (std::string problem = set_consistency(*pool.value(), spec); !problem.empty())
-      return problem;
-    const auto regular =
-        !pool.value()->shards.empty()
-            ? std::ssize(pool.value()->shards)
-            : std::ranges::count(definition.backends, false, &cluster::BackendSpec::spare);
-    if (spec.min_up != pool.value()->spec.min_up && spec.min_up > static_cast<uint64_t>(regular)) {
+    if (auto problem = set_consistency(pool, spec)) return problem;
+    const auto regular = !pool.shards.empty() ? std::ssize(pool.shards)
+                                              : std::ranges::count(definition.backends, false,
+                                                                   &cluster::BackendSpec::spare);
+    if (spec.min_up != pool.spec.min_up && spec.min_up > static_cast<uint64_t>(regular)) {
       return fmt::format("min_up is {}, but the pool has {} {}", spec.min_up, regular,
-                         pool.value()->shards.empty() ? "backends" : "shards");
+                         pool.shards.empty() ? "backends" : "shards");
     }
     // A repeated command waits again, if the first one has given up.
     command_.pool = spec.name;
     if (!request_.consistency.empty() && has_shard_replicas(spec.consistency) &&
-        spec.consistency >= pool.value()->spec.consistency) {
+        spec.consistency >= pool.spec.consistency) {
       command_.awaits.fenced_pool = spec.name;
     }
-    const std::string differences = describe_rule_changes(pool.value()->spec, spec);
+    const std::string differences = describe_rule_changes(pool.spec, spec);
     if (differences.empty()) {
       command_.text = "pool " + spec.name + " already has these settings";
-      return {};
+      return std::nullopt;
     }
-    std::string problem = add_step(definition);
+    PlanError problem = add_step(definition);
     command_.text = "pool " + spec.name + ": change " + differences;
     return problem;
   }
 
-  std::string set_consistency(const cluster::Pool& pool, cluster::PoolSpec& spec) {
+  PlanError set_consistency(const cluster::Pool& pool, cluster::PoolSpec& spec) {
     using enum cluster::Consistency;
     if (const std::string& word = request_.consistency; !word.empty()) {
       const auto known = {kNone, kAsync, kAll};
@@ -409,52 +405,47 @@ class Planner {
     spec.bounded_loss =
         request_.bounded_loss.value_or(spec.bounded_loss && spec.consistency == kAsync);
     command_.consequences = describe_consistency(map_, pool, spec.consistency);
-    return {};
+    return std::nullopt;
   }
 
-  std::string add_backend() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    command_.pool = pool.value()->spec.name;
+  PlanError add_backend(const cluster::Pool& pool) {
+    command_.pool = pool.spec.name;
     const auto parsed = config::parse_address(request_.address);
     if (!parsed.ok()) return parsed.error();
     cluster::BackendSpec spec;
     spec.address = parsed.value().text();
     spec.name = request_.name.empty()
-                    ? config::default_backend_name(parsed.value(),
-                                                   pool.value()->spec.placement.distribution)
+                    ? config::default_backend_name(parsed.value(), pool.spec.placement.distribution)
                     : request_.name;
     spec.zone = request_.zone;
     spec.weight = request_.number_or("weight", spec.weight);
     spec.spare = request_.spare;
-    if (request_.spare || !migrates_keys(request_, map_, *pool.value())) {
+    if (request_.spare || !migrates_keys(request_, map_, pool)) {
       command_.consequences.emplace_back(
-          pool.value()->spec.is_quorum()
+          pool.spec.is_quorum()
               ? "the server must be empty; the backend is ready when its slots have moved to it"
               : "the backend joins the ring when it passes its health checks");
     }
-    std::string problem = add_server(pool.value()->serial, spec);
-    if (!problem.empty() || !command_.dry_run || pool.value()->spec.is_quorum()) return problem;
+    PlanError problem = add_server(pool.serial, spec);
+    if (problem || !command_.dry_run || pool.spec.is_quorum()) return problem;
     // Keys move only when the new backend has joined the ring.
-    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
+    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.serial);
     if (line) command_.consequences.push_back(*line);
-    return {};
+    return std::nullopt;
   }
 
   /// The last step of `pool reencrypt`, whose command line has done the work.
-  std::string note_rewritten() {
-    const auto pool = pool_named(map_, request_.pool);
-    if (!pool.ok()) return pool.error();
-    if (!trusts_servers(pool.value()->spec.consistency)) return cluster::kNoRewriteOfByzantine;
+  PlanError note_rewritten(const cluster::Pool& pool) {
+    if (!trusts_servers(pool.spec.consistency)) return cluster::kNoRewriteOfByzantine;
     const auto text = request_.texts.find("epoch");
     const auto epoch =
         text != request_.texts.end() ? base::parse_integer<uint64_t>(text->second) : std::nullopt;
     if (!epoch) return "the request lacks the epoch of the rollout";
     return add_step(
-        cluster::AdvanceRollout{pool.value()->serial, *epoch, cluster::RolloutState::kRewritten});
+        cluster::AdvanceRollout{pool.serial, *epoch, cluster::RolloutState::kRewritten});
   }
 
-  std::string plan_member(const std::string& verb, const std::string& unknown) {
+  PlanError plan_member(const std::string& verb, const std::string& unknown) {
     if (verb == "raise-version") return raise_version();
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
@@ -470,24 +461,22 @@ class Planner {
     if (verb == "promote") {
       command_.text = "promote member " + who + " to voter";
       command_.steps.emplace_back(raft::Change{raft::Promote{member.id}});
-      return {};
+      return std::nullopt;
     }
     if (verb == "transfer-leader") {
       command_.text = "transfer leadership to " + who;
       command_.steps.emplace_back(group::TransferLeadership{member.id});
-      return {};
+      return std::nullopt;
     }
-    if (verb == "remove") {
-      remove_member(member, who);
-      return {};
-    }
-    return unknown;
+    if (verb != "remove") return unknown;
+    remove_member(member, who);
+    return std::nullopt;
   }
 
-  std::string raise_version() {
+  PlanError raise_version() {
     if (map_.cluster_version == cluster::kNewestClusterVersion) {
       command_.text = fmt::format("the cluster already uses version {}", map_.cluster_version);
-      return {};
+      return std::nullopt;
     }
     command_.consequences.emplace_back(
         "no proxy can return to a release with an older cluster version");
@@ -516,8 +505,8 @@ class Planner {
     command_.steps.emplace_back(cluster::Change(cluster::RemoveMember{member.id}));
   }
 
-  std::string add_step(const cluster::Change& change) {
-    return control::add_step(command_, map_, change).value_or("");
+  PlanError add_step(const cluster::Change& change) {
+    return control::add_step(command_, map_, change);
   }
 
   const OperatorRequest& request_;

@@ -45,6 +45,11 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
                        " backends: give --pool and the backend's name in that pool"};
 }
 
+const std::string& pool_of_prefix(const cluster::PoolSpec& spec, const std::string& prefix) {
+  const cluster::PrefixRule* rule = cluster::rule_for(spec.prefixes, prefix);
+  return rule != nullptr && !rule->pool.empty() ? rule->pool : spec.name;
+}
+
 cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   cluster::DefinePool definition{.spec = pool.spec, .backends = {}};
   for (const auto& [serial, backend] : map.backends) {
@@ -80,8 +85,8 @@ cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::Clu
   return after;
 }
 
-std::optional<std::string> add_step(OperatorCommand& command, const cluster::ClusterMap& map,
-                                    const cluster::Change& change) {
+PlanError add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                   const cluster::Change& change) {
   if (const auto refusal = cluster::refusal_for(map, change)) {
     const bool can_force = refusal->kind == cluster::RefusalKind::kFloor &&
                            !std::holds_alternative<cluster::DefinePool>(change);

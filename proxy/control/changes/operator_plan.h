@@ -13,6 +13,8 @@ namespace quorate::control {
 /// A value, or an error message for the operator.
 template <class Value>
 using OrMessage = base::Result<Value, std::string>;
+/// An error message for the operator, or nullopt on success.
+using PlanError = std::optional<std::string>;
 
 /// An empty name stands for the only pool.
 OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map, const std::string& name);
@@ -21,6 +23,9 @@ OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map, const
 OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
                                                  const std::string& pool_name,
                                                  const std::string& name);
+
+/// Returns the name of the pool that has the keys with this prefix, by the rules of `spec`.
+const std::string& pool_of_prefix(const cluster::PoolSpec& spec, const std::string& prefix);
 
 /// Returns the change that leaves the pool as it is.
 cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool);
@@ -32,9 +37,8 @@ cluster::ClusterMap map_after_steps(const OperatorCommand& command, const cluste
 cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map);
 
 /// Checks `change` against the map and adds it as a step, with its text and its consequences.
-/// Returns an error message, or nullopt on success.
-std::optional<std::string> add_step(OperatorCommand& command, const cluster::ClusterMap& map,
-                                    const cluster::Change& change);
+PlanError add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                   const cluster::Change& change);
 
 /// Makes `backend remove` the command that follows when the wait is over.
 void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,

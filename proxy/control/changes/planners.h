@@ -1,5 +1,5 @@
 // The planners of the commands that have a file of their own. plan_operator_command() and the plan
-// of `quorate apply` call them. Pure.
+// of `quorate apply` call them. A parameter `pool` is the pool that the request names. Pure.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,8 @@ std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& 
 /// Returns true if the request is a `pool set` that changes how keys are placed.
 bool sets_placement(const OperatorRequest& request);
 OrMessage<OperatorCommand> plan_placement(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map);
+                                          const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool);
 
 OrMessage<OperatorCommand> plan_backend_settings(const OperatorRequest& request,
                                                  const cluster::ClusterMap& map);
@@ -30,15 +31,32 @@ OrMessage<OperatorCommand> plan_backend_settings(const OperatorRequest& request,
 // prefix_commands.cpp
 /// Adds the rule, or replaces the rule that has the same prefix.
 OrMessage<OperatorCommand> plan_rule_addition(const OperatorRequest& request,
-                                              const cluster::ClusterMap& map);
+                                              const cluster::ClusterMap& map,
+                                              const cluster::Pool& pool);
 OrMessage<OperatorCommand> plan_rule_removal(const OperatorRequest& request,
-                                             const cluster::ClusterMap& map);
+                                             const cluster::ClusterMap& map,
+                                             const cluster::Pool& pool);
 
-// migration_control.cpp
-OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
-                                                 const cluster::ClusterMap& map);
-OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
+// migration_plan.cpp
+/// Returns true if the keys would migrate if the request changed the pool's ring.
+bool migrates_keys(const OperatorRequest& request, const cluster::ClusterMap& map,
+                   const cluster::Pool& pool);
+
+/// Returns `command`, as a migration if it changes a ring whose keys migrate. Fails if it would
+/// hide keys without the request's consent.
+OrMessage<OperatorCommand> with_migration(OperatorCommand command, const OperatorRequest& request,
                                           const cluster::ClusterMap& map);
+
+/// Returns a command that cancels a migration, if the request removes the node that this adds.
+std::optional<OperatorCommand> plan_removal_of_new_node(const OperatorRequest& request,
+                                                        const cluster::ClusterMap& map);
+
+OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
+                                                 const cluster::ClusterMap& map,
+                                                 const cluster::Pool& pool);
+OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
+                                          const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool);
 
 /// Returns why a migration of the pool must not pause that long, or nullopt. Commands that wait for
 /// busy_timeout fail. That setting is in the file, so only this proxy's value is checked.
@@ -59,6 +77,7 @@ inline constexpr uint32_t kRampSteps = 10;
 /// The request is that of "backend add", with a "step" from 1 to kRampSteps. A step may be
 /// repeated. Step 0 is the plan of all steps, and changes nothing.
 OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map);
+                                          const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool);
 
 }  // namespace quorate::control

@@ -57,7 +57,7 @@ std::vector<std::string> effects_of_list(const cluster::PrefixList& list, bool i
       "a value that is stale now stays until it expires or is deleted"};
 }
 
-/// Plans one command. A method that returns a string returns an error message, or "" on success.
+/// Plans one command.
 class RolloutPlanner {
  public:
   RolloutPlanner(const OperatorRequest& request, const cluster::Pool& pool)
@@ -69,23 +69,23 @@ class RolloutPlanner {
   OrMessage<OperatorCommand> plan(const cluster::ClusterMap& map) {
     command_.dry_run = request_.dry_run;
     command_.pool = pool_.spec.name;
-    std::string problem = set_stage(Feature::kCompress);
-    if (problem.empty()) problem = set_stage(Feature::kEncrypt);
-    if (problem.empty()) problem = set_keys();
+    PlanError problem = set_stage(Feature::kCompress);
+    if (!problem) problem = set_stage(Feature::kEncrypt);
+    if (!problem) problem = set_keys();
     for (const cluster::PrefixList& list : cluster::kPrefixLists) {
-      if (problem.empty()) problem = set_list(list);
+      if (!problem) problem = set_list(list);
     }
-    if (problem.empty()) problem = after_ == before_ ? await_or_force(map) : propose(map);
-    if (!problem.empty()) return base::Failure{std::move(problem)};
+    if (!problem) problem = after_ == before_ ? await_or_force(map) : propose(map);
+    if (problem) return base::Failure{std::move(*problem)};
     command_.text = fmt::format("pool {}: {}", pool_.spec.name, fmt::join(parts_, "; "));
     return std::move(command_);
   }
 
  private:
-  std::string set_stage(Feature feature) {
+  PlanError set_stage(Feature feature) {
     const std::string key = config::stage_key(feature);
     const auto word = request_.texts.find(key);
-    if (word == request_.texts.end()) return {};
+    if (word == request_.texts.end()) return std::nullopt;
     std::optional<RolloutStage> stage;
     for (const auto one : {RolloutStage::kRead, RolloutStage::kWrite, RolloutStage::kStrict}) {
       if (config::stage_word(feature, one) == word->second) stage = one;
@@ -116,7 +116,7 @@ class RolloutPlanner {
       changed.push_back(config::toml_string(prefix));
       config::set_stage(after_, feature, prefix, stage);
     }
-    if (changed.empty()) return {};
+    if (changed.empty()) return std::nullopt;
     parts_.push_back(fmt::format("set {} to \"{}\" for the keys that begin with {}", key,
                                  word->second, fmt::join(changed, ", ")));
     const bool is_overruled = std::ranges::all_of(prefixes, [&](const std::string& prefix) {
@@ -126,12 +126,12 @@ class RolloutPlanner {
     command_.consequences.emplace_back(is_overruled
                                            ? "a shorter prefix with a higher stage still applies"
                                            : effect_of_stage(feature, stage));
-    return {};
+    return std::nullopt;
   }
 
-  std::string set_list(const cluster::PrefixList& list) {
+  PlanError set_list(const cluster::PrefixList& list) {
     const auto word = request_.texts.find(list.option);
-    if (word == request_.texts.end()) return {};
+    if (word == request_.texts.end()) return std::nullopt;
     const bool is_on = word->second == "on";
     if (!is_on && word->second != "off") return fmt::format("{} is on or off", list.option);
     const std::vector<std::string>& prefixes = !request_.listed_prefixes.empty()
@@ -152,21 +152,21 @@ class RolloutPlanner {
       if (is_on ? entries.insert(prefix).second : entries.erase(prefix) != 0)
         changed.push_back(config::toml_string(prefix));
     }
-    if (changed.empty()) return {};
+    if (changed.empty()) return std::nullopt;
     (after_.*list.prefixes).assign(entries.begin(), entries.end());
     parts_.push_back(fmt::format("{} {} {} {}", is_on ? "add" : "remove", fmt::join(changed, ", "),
                                  is_on ? "to" : "from", list.key));
     const auto is_covered = [&](const std::string& prefix) { return list.covers(after_, prefix); };
     if (!is_on && std::ranges::all_of(prefixes, is_covered)) {
       command_.consequences.emplace_back("a shorter prefix of the list still applies");
-      return {};
+      return std::nullopt;
     }
     for (std::string& effect : effects_of_list(list, is_on))
       command_.consequences.push_back(std::move(effect));
-    return {};
+    return std::nullopt;
   }
 
-  std::string set_keys() {
+  PlanError set_keys() {
     std::vector<cluster::KeyId>& ids = after_.key_ids;
     if (const auto text = request_.texts.find("keys"); text != request_.texts.end()) {
       if (!after_.has(Feature::kEncrypt)) return "--keys needs a prefix that is encrypted";
@@ -185,7 +185,7 @@ class RolloutPlanner {
                "reload";
       ids = {file_.key_ids.front()};
     }
-    if (ids == before_.key_ids) return {};
+    if (ids == before_.key_ids) return std::nullopt;
     parts_.push_back(ids.empty() ? "use no key" : "use the keys " + config::ids_text(ids));
     for (const cluster::KeyId id : ids) {
       if (std::ranges::count(before_.key_ids, id) == 0) {
@@ -200,10 +200,10 @@ class RolloutPlanner {
       command_.consequences.push_back("a value or a backup that still has the key " +
                                       to_string(id) + " cannot be read");
     }
-    return {};
+    return std::nullopt;
   }
 
-  std::string propose(const cluster::ClusterMap& map) {
+  PlanError propose(const cluster::ClusterMap& map) {
     command_.stores_plaintext = config::ends_encryption(before_, after_);
     if (request_.force && !after_.has_same_codec(before_)) {
       command_.consequences.emplace_back(
@@ -211,17 +211,16 @@ class RolloutPlanner {
           "stored bytes");
     }
     return add_step(command_, map,
-                    cluster::SetPolicies{pool_.serial, before_, after_, request_.force})
-        .value_or("");
+                    cluster::SetPolicies{pool_.serial, before_, after_, request_.force});
   }
 
-  std::string await_or_force(const cluster::ClusterMap& map) {
+  PlanError await_or_force(const cluster::ClusterMap& map) {
     if (pool_.rollout.is_complete()) {
       parts_ = {"nothing changes, and the last rollout is complete"};
-      return {};
+      return std::nullopt;
     }
     parts_ = {request_.force ? "end the rollout by force" : "wait for the rollout that runs"};
-    if (!request_.force) return {};
+    if (!request_.force) return std::nullopt;
     command_.consequences.emplace_back(
         before_ != pool_.rollout.former && before_.has_same_codec(pool_.rollout.former)
             ? "stop the proxies that lack the change first: they keep the former lists, and a DEL "
@@ -230,8 +229,7 @@ class RolloutPlanner {
               "plaintext or hand out stored bytes");
     return add_step(command_, map,
                     cluster::AdvanceRollout{pool_.serial, pool_.rollout.epoch,
-                                            cluster::RolloutState::kComplete, /*force=*/true})
-        .value_or("");
+                                            cluster::RolloutState::kComplete, /*force=*/true});
   }
 
   const OperatorRequest& request_;

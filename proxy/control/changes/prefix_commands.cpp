@@ -15,14 +15,9 @@ namespace {
 
 using cluster::PrefixRule;
 
-const std::string& pool_of_prefix(const cluster::PoolSpec& spec, const std::string& prefix) {
-  const PrefixRule* rule = cluster::rule_for(spec.prefixes, prefix);
-  return rule != nullptr && !rule->pool.empty() ? rule->pool : spec.name;
-}
-
-/// Returns an error message if keys of `pool` cannot live in the requested pool, or "".
-std::string holder_problem(const OperatorRequest& request, const cluster::ClusterMap& map,
-                           const cluster::PoolSpec& pool) {
+/// Returns an error message if keys of `pool` cannot live in the requested pool.
+PlanError holder_problem(const OperatorRequest& request, const cluster::ClusterMap& map,
+                         const cluster::PoolSpec& pool) {
   for (const auto& [serial, other] : map.pools) {
     if (std::ranges::count(other.spec.prefixes, pool.name, &PrefixRule::pool) == 0) continue;
     return fmt::format("a rule of pool {} names pool {}; a key is passed on only once",
@@ -30,7 +25,7 @@ std::string holder_problem(const OperatorRequest& request, const cluster::Cluste
   }
   const cluster::Pool* holder = map.find_pool(request.to_pool);
   if (holder == nullptr) {
-    if (request.force) return {};
+    if (request.force) return std::nullopt;
     return "the cluster has no pool \"" + request.to_pool +
            "\"; for a pool with discovery, which only the files know, use --force";
   }
@@ -38,7 +33,7 @@ std::string holder_problem(const OperatorRequest& request, const cluster::Cluste
     return fmt::format("pools {} and {} have different protocols", pool.name, request.to_pool);
   }
   const auto names_pool = [](const PrefixRule& rule) { return !rule.pool.empty(); };
-  if (std::ranges::none_of(holder->spec.prefixes, names_pool)) return {};
+  if (std::ranges::none_of(holder->spec.prefixes, names_pool)) return std::nullopt;
   return "pool " + request.to_pool + " has a rule that names a pool; a key is passed on only once";
 }
 
@@ -47,8 +42,7 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
                                          const cluster::ClusterMap& map, const cluster::Pool& pool,
                                          std::vector<PrefixRule> prefixes,
                                          const std::string& text) {
-  OperatorCommand command;
-  command.dry_run = request.dry_run;
+  OperatorCommand command{.dry_run = request.dry_run, .pool = pool.spec.name};
   cluster::DefinePool definition = definition_of(map, pool);
   cluster::sort_by_prefix(prefixes);
   definition.spec.prefixes = std::move(prefixes);
@@ -56,7 +50,6 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
     return base::Failure{std::move(*problem)};
   }
   command.text = "pool " + pool.spec.name + ": " + text;
-  command.pool = pool.spec.name;
   const std::string& from = pool_of_prefix(pool.spec, request.prefix);
   command.awaits.fenced_pool = from;
   const std::string& to = pool_of_prefix(definition.spec, request.prefix);
@@ -93,9 +86,8 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
 }  // namespace
 
 OrMessage<OperatorCommand> plan_rule_addition(const OperatorRequest& request,
-                                              const cluster::ClusterMap& map) {
-  const auto pool = pool_named(map, request.pool);
-  if (!pool.ok()) return base::Failure{pool.error()};
+                                              const cluster::ClusterMap& map,
+                                              const cluster::Pool& pool) {
   const bool has_consistency = request.consistency == "async" || request.consistency == "all";
   if (request.to_pool.empty() ? !has_consistency : !request.consistency.empty()) {
     return base::Failure{
@@ -105,28 +97,27 @@ OrMessage<OperatorCommand> plan_rule_addition(const OperatorRequest& request,
   if (has_consistency) {
     rule.consistency =
         request.consistency == "all" ? cluster::Consistency::kAll : cluster::Consistency::kAsync;
-  } else if (auto problem = holder_problem(request, map, pool.value()->spec); !problem.empty()) {
-    return base::Failure{std::move(problem)};
+  } else if (auto problem = holder_problem(request, map, pool.spec)) {
+    return base::Failure{std::move(*problem)};
   }
-  std::vector<PrefixRule> prefixes = pool.value()->spec.prefixes;
+  std::vector<PrefixRule> prefixes = pool.spec.prefixes;
   std::erase_if(prefixes, [&](const PrefixRule& old) { return old.prefix == rule.prefix; });
   prefixes.push_back(rule);
-  return plan_prefixes(request, map, *pool.value(), std::move(prefixes),
+  return plan_prefixes(request, map, pool, std::move(prefixes),
                        "set the rule for " + to_string(rule));
 }
 
 OrMessage<OperatorCommand> plan_rule_removal(const OperatorRequest& request,
-                                             const cluster::ClusterMap& map) {
-  const auto pool = pool_named(map, request.pool);
-  if (!pool.ok()) return base::Failure{pool.error()};
-  std::vector<PrefixRule> prefixes = pool.value()->spec.prefixes;
+                                             const cluster::ClusterMap& map,
+                                             const cluster::Pool& pool) {
+  std::vector<PrefixRule> prefixes = pool.spec.prefixes;
   const auto rule = std::ranges::find(prefixes, request.prefix, &PrefixRule::prefix);
   if (rule == prefixes.end()) {
-    return base::Failure{"pool " + pool.value()->spec.name + " has no rule with this prefix"};
+    return base::Failure{"pool " + pool.spec.name + " has no rule with this prefix"};
   }
   const std::string text = "remove the rule for " + to_string(*rule);
   prefixes.erase(rule);
-  return plan_prefixes(request, map, *pool.value(), std::move(prefixes), text);
+  return plan_prefixes(request, map, pool, std::move(prefixes), text);
 }
 
 }  // namespace quorate::control

@@ -36,7 +36,7 @@ void make_weights_coarse(cluster::DefinePool& pool) {
   for (cluster::BackendSpec& backend : pool.backends) backend.weight /= kRampSteps;
 }
 
-std::string refusal_for_ramp(const cluster::Pool& pool, uint32_t weight, uint32_t step) {
+PlanError refusal_for_ramp(const cluster::Pool& pool, uint32_t weight, uint32_t step) {
   const ring::PlacementSpec& placement = pool.spec.placement;
   if (pool.spec.is_quorum() || !pool.shards.empty()) {
     return "--over is for pools without copies; a quorum pool moves the data with its keys anyway";
@@ -48,23 +48,20 @@ std::string refusal_for_ramp(const cluster::Pool& pool, uint32_t weight, uint32_
   const uint32_t heaviest = ring::max_weight(placement.distribution) / kRampSteps;
   if (weight < 1 || weight > heaviest)
     return fmt::format("--over needs a weight of 1 to {}", heaviest);
-  return step > kRampSteps ? "there is no such step" : "";
+  if (step > kRampSteps) return "there is no such step";
+  return std::nullopt;
 }
 
 }  // namespace
 
 OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map) {
-  const auto named = pool_named(map, request.pool);
-  if (!named.ok()) return base::Failure{named.error()};
-  const cluster::Pool& pool = *named.value();
+                                          const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool) {
   const auto address = config::parse_address(request.address);
   if (!address.ok()) return base::Failure{address.error()};
   const uint32_t weight = request.number_or("weight", 1);
   const uint32_t step = request.number_or("step", 0);
-  if (std::string why = refusal_for_ramp(pool, weight, step); !why.empty()) {
-    return base::Failure{std::move(why)};
-  }
+  if (auto why = refusal_for_ramp(pool, weight, step)) return base::Failure{std::move(*why)};
   const std::string where = address.value().text();
   const std::string name = request.name.empty() ? where : request.name;
   const cluster::Backend* known = map.find_backend(pool.serial, name);
@@ -84,8 +81,7 @@ OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
   const uint32_t percent = 100 / kRampSteps * own / weight;
   if (tenths == kRampSteps) make_weights_coarse(next);
 
-  OperatorCommand command;
-  command.pool = pool.spec.name;
+  OperatorCommand command{.pool = pool.spec.name};
   if (auto why = add_step(command, map, next)) return base::Failure{std::move(*why)};
   command.dry_run = request.dry_run || step == 0;
   command.text = fmt::format("{}/{} has {} % of its weight", command.pool, name, percent);

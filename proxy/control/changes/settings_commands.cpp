@@ -18,9 +18,7 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
                                            const cluster::ClusterMap& map,
                                            const cluster::DefinePool& definition,
                                            const std::string& subject) {
-  OperatorCommand command;
-  command.dry_run = request.dry_run;
-  command.pool = definition.spec.name;
+  OperatorCommand command{.dry_run = request.dry_run, .pool = definition.spec.name};
   if (auto problem = add_step(command, map, definition)) return base::Failure{std::move(*problem)};
   std::vector<std::string> values;
   for (const auto& [key, text] : request.texts)
@@ -44,14 +42,13 @@ bool sets_placement(const OperatorRequest& request) {
 }
 
 OrMessage<OperatorCommand> plan_placement(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map) {
-  const auto pool = pool_named(map, request.pool);
-  if (!pool.ok()) return base::Failure{pool.error()};
+                                          const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool) {
   if (request.sets(AgreedSetting::Step::kPlain) ||
       request.sets(AgreedSetting::Step::kConsistency) || !request.consistency.empty()) {
     return base::Failure{std::string("change the ring and the other settings in two commands")};
   }
-  cluster::DefinePool definition = definition_of(map, *pool.value());
+  cluster::DefinePool definition = definition_of(map, pool);
   for (const auto& [key, text] : request.texts) {
     const AgreedSetting* setting = setting_of_text(key);
     if (setting == nullptr || !setting->members.set(definition.spec, text))

@@ -13,7 +13,6 @@
 #include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
-#include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/planners.h"
 
 namespace quorate::control {
@@ -23,18 +22,17 @@ namespace {
 using cluster::Backend;
 using cluster::BackendState;
 using cluster::Shard;
+using cluster::shown_shard_name;
 
 /// Returns the shard with this name on the ring, or the only one that is shown under this name.
 const Shard* shard_named(const cluster::Pool& pool, const std::string& name) {
   if (const Shard* shard = pool.find_shard(name)) return shard;
-  const auto is_meant = [&](const Shard& one) {
-    return cluster::shown_shard_name(one.name) == name;
-  };
+  const auto is_meant = [&](const Shard& one) { return shown_shard_name(one.name) == name; };
   if (std::ranges::count_if(pool.shards, is_meant) != 1) return nullptr;
   return &*std::ranges::find_if(pool.shards, is_meant);
 }
 
-/// Plans one command. A method that returns a string returns an error message, or "" on success.
+/// Plans one command.
 class ShardPlanner {
  public:
   ShardPlanner(const OperatorRequest& request, const cluster::ClusterMap& map,
@@ -59,17 +57,17 @@ class ShardPlanner {
   }
 
  private:
-  OrMessage<OperatorCommand> finish(const std::string& problem) {
-    if (!problem.empty()) return base::Failure{problem};
+  OrMessage<OperatorCommand> finish(const PlanError& problem) {
+    if (problem) return base::Failure{*problem};
     return std::move(command_);
   }
 
   /// Adds a step, after checking it against the map that the earlier steps leave.
-  std::string then_do(const cluster::Change& change) {
+  PlanError then_do(const cluster::Change& change) {
     if (const auto refusal = cluster::refusal_for(after_, change)) return refusal->text;
     command_.steps.emplace_back(change);
     static_cast<void>(cluster::apply(after_, after_.index + 1, change));
-    return {};
+    return std::nullopt;
   }
 
   void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
@@ -106,7 +104,7 @@ class ShardPlanner {
     const bool is_copy =
         server.serial == shard.primary.backend || (replica != nullptr && is_in_sync(*replica));
     if (is_copy && std::ranges::count_if(shard.replicas, is_in_sync) == 1) {
-      tell("shard " + cluster::shown_shard_name(shard.name) +
+      tell("shard " + shown_shard_name(shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
   }
@@ -115,7 +113,7 @@ class ShardPlanner {
 
   /// Adds the server at `address` with `spec`. The spec gets the address, and a name if it has
   /// none.
-  std::string add_server(const std::string& address, cluster::BackendSpec& spec) {
+  PlanError add_server(const std::string& address, cluster::BackendSpec& spec) {
     const auto parsed = config::parse_address(address);
     if (!parsed.ok()) return parsed.error();
     spec.address = parsed.value().text();
@@ -134,7 +132,7 @@ class ShardPlanner {
   }
 
   /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
-  std::string add_listed(std::string& shard, uint32_t weight) {
+  PlanError add_listed(std::string& shard, uint32_t weight) {
     std::vector<std::string> addresses = {request_.address};
     addresses.insert(addresses.end(), request_.shard_replicas.begin(),
                      request_.shard_replicas.end());
@@ -150,25 +148,22 @@ class ShardPlanner {
                                 .spare = request_.spare,
                                 .shard = shard,
                                 .replicate_from = request_.replicate_from};
-      if (std::string problem = add_server(address, spec); !problem.empty()) return problem;
+      if (auto problem = add_server(address, spec)) return problem;
       if (shard.empty()) shard = spec.name;
       if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     }
-    return {};
+    return std::nullopt;
   }
 
-  std::string add_shard() {
+  PlanError add_shard() {
     std::string name;
-    if (std::string problem = add_listed(name, request_.number_or("weight", 1)); !problem.empty()) {
-      return problem;
-    }
+    if (auto problem = add_listed(name, request_.number_or("weight", 1))) return problem;
     if (pool_.find_shard(name) != nullptr) {
-      const std::string shown = cluster::shown_shard_name(name);
+      const std::string shown = shown_shard_name(name);
       return "shard " + shown + " has this name on the ring: give --shard " + shown +
              " to add the server to it, or another --name for a new shard";
     }
-    command_.text =
-        fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.spec.name);
+    command_.text = fmt::format("add shard {} to {}", shown_shard_name(name), pool_.spec.name);
     if (!migrates_keys(request_, map_, pool_))
       tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.shard_replicas.empty() && replicates()) {
@@ -177,10 +172,10 @@ class ShardPlanner {
           "existing shard instead, give --shard");
     }
     note_moved_keys();
-    return {};
+    return std::nullopt;
   }
 
-  std::string add_servers() {
+  PlanError add_servers() {
     // A backend of a pool without shards becomes the first server of its shard.
     const Shard* shard = shard_named(pool_, request_.shard);
     const auto named = backend_named(map_, pool_.spec.name, request_.shard);
@@ -190,12 +185,12 @@ class ShardPlanner {
     const Backend& known =
         shard != nullptr ? map_.backends.at(shard->primary.backend) : *named.value();
     std::string name = shard_name_of(known.spec);
-    if (std::string problem = add_listed(name, known.spec.weight); !problem.empty()) return problem;
+    if (auto problem = add_listed(name, known.spec.weight)) return problem;
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
                                 request_.shard_replicas.empty() ? "" : " and the others",
-                                cluster::shown_shard_name(name), pool_.spec.name);
+                                shown_shard_name(name), pool_.spec.name);
     tell(replicates() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
-    return {};
+    return std::nullopt;
   }
 
   // ---- One server of a shard.
@@ -228,11 +223,10 @@ class ShardPlanner {
     return cluster::has_failover_target(map_, able);
   }
 
-  std::string eject(const Shard& shard, const Backend& server) {
+  PlanError eject(const Shard& shard, const Backend& server) {
     const auto cause = request_.force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
-    std::string problem =
-        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}})
-            .value_or("");
+    PlanError problem =
+        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
     note_copies_without(shard, server);
     if (server.serial != shard.primary.backend) return problem;
     if (cluster::has_failover_target(map_, shard)) {
@@ -245,40 +239,42 @@ class ShardPlanner {
     return problem;
   }
 
-  std::string drain(const Shard& shard, const Backend& server) {
+  PlanError drain(const Shard& shard, const Backend& server) {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a replica becomes the primary of shard " + cluster::shown_shard_name(shard.name) +
+      tell("a replica becomes the primary of shard " + shown_shard_name(shard.name) +
            "; clients see no error");
       command_.awaits.demoted = server.spec.address;
-      if (server.state == BackendState::kDraining) return {};
+      if (server.state == BackendState::kDraining) return std::nullopt;
     }
     return then_do(cluster::DrainBackend{server.serial, request_.force});
   }
 
-  std::string remove(const Shard& shard, const Backend& server) {
+  PlanError drain_and_remove(const Backend& server) {
+    if (server.state == BackendState::kUp) {
+      if (auto problem = then_do(cluster::DrainBackend{server.serial, true})) return problem;
+    }
+    return then_do(cluster::RemoveBackend{server.serial});
+  }
+
+  PlanError remove(const Shard& shard, const Backend& server) {
     if (server.serial != shard.primary.backend) {
-      command_.text =
-          "remove " + name_of(server) + " from shard " + cluster::shown_shard_name(shard.name);
+      command_.text = "remove " + name_of(server) + " from shard " + shown_shard_name(shard.name);
       note_copies_without(shard, server);
-      if (server.state == BackendState::kUp) {
-        if (auto problem = then_do(cluster::DrainBackend{server.serial, true}); !problem.empty()) {
-          return problem;
-        }
-      }
-      return then_do(cluster::RemoveBackend{server.serial});
+      return drain_and_remove(server);
     }
     if (!can_fail_over(shard)) return give_up(shard, server);
     remove_afterwards(command_, map_, server);
     command_.awaits.demoted = server.spec.address;
-    std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
+    PlanError problem =
+        server.state == BackendState::kEjected ? std::nullopt : drain(shard, server);
     command_.text = "remove " + name_of(server) + " when a replica has been promoted";
     return problem;
   }
 
   /// Removes a primary that no replica can replace. Another server is promoted with its data.
-  std::string give_up(const Shard& shard, const Backend& primary) {
+  PlanError give_up(const Shard& shard, const Backend& primary) {
     auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
     // A replica that has skipped commands, or is nearly in sync, has keys. Any other may be empty.
     std::stable_partition(servers.begin(), servers.end(), [&](const Backend* one) {
@@ -297,14 +293,14 @@ class ShardPlanner {
     if (!request_.force || failover_target == servers.end()) {
       return name_of(primary) + " is the primary of its shard, and no replica is in sync. " +
              (failover_target == servers.end()
-                  ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
+                  ? "Add a server with --shard " + shown_shard_name(shard.name) + " first"
                   : "Wait for a replica, or give up the primary's data with --force") +
              "; --whole-shard removes the shard";
     }
     command_.text =
         "give up " + name_of(primary) + ", and promote " + (*failover_target)->spec.name;
-    tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
-         " are lost, except for those that " + (*failover_target)->spec.name +
+    tell("the keys of shard " + shown_shard_name(shard.name) + " are lost, except for those that " +
+         (*failover_target)->spec.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
     Shard next = shard;
@@ -312,15 +308,12 @@ class ShardPlanner {
     next.replicas.clear();
     next.failover_target = {};
     if (next.is_open()) next.since = ++next.view;
-    std::string problem = then_do(cluster::SetShard{pool_.serial, next});
-    if (problem.empty() && primary.state == BackendState::kUp) {
-      problem = then_do(cluster::DrainBackend{primary.serial, true});
-    }
-    return problem.empty() ? then_do(cluster::RemoveBackend{primary.serial}) : problem;
+    if (auto problem = then_do(cluster::SetShard{pool_.serial, next})) return problem;
+    return drain_and_remove(primary);
   }
 
   /// The new server is a replica first, so that the shard never has fewer copies than before.
-  std::string replace(const Shard& shard, const Backend& old) {
+  PlanError replace(const Shard& shard, const Backend& old) {
     if (!replicates() && old.serial == shard.primary.backend && !request_.force) {
       return "the data of " + name_of(old) + " moves only with replicas: run " +
              how_to_get_replicas() + " first, or give up the data with --force";
@@ -336,53 +329,51 @@ class ShardPlanner {
                               .weight = old.spec.weight,
                               .shard = shard.name,
                               .replicate_from = request_.replicate_from};
-    if (std::string problem = add_server(request_.address, spec); !problem.empty()) return problem;
+    if (auto problem = add_server(request_.address, spec)) return problem;
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " +
-             cluster::shown_shard_name(shard.name) +
-             ": start it again, or give up its data with --force";
+             shown_shard_name(shard.name) + ": start it again, or give up its data with --force";
     }
     if (replicates()) tell(how_it_joins());
     if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
-        return name_of(old) + " may have the only copy of shard " +
-               cluster::shown_shard_name(shard.name) +
+        return name_of(old) + " may have the only copy of shard " + shown_shard_name(shard.name) +
                ": repair it, or give up its data with --force";
       }
       tell("the keys that only " + old.spec.name + " has are lost");
-      std::string problem = remove(shard, old);
+      PlanError problem = remove(shard, old);
       command_.text += ", and add " + spec.address;
       return problem;
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server is in sync",
-                                spec.address, cluster::shown_shard_name(shard.name), name_of(old));
+                                spec.address, shown_shard_name(shard.name), name_of(old));
     tell("no key moves, and clients see no error");
     remove_afterwards(command_, map_, old);
-    return {};
+    return std::nullopt;
   }
 
   // ---- A whole shard.
 
-  std::string remove_shard(const Shard& shard) {
+  PlanError remove_shard(const Shard& shard) {
     command_.text = fmt::format("remove shard {} from {}, with all its servers",
-                                cluster::shown_shard_name(shard.name), pool_.spec.name);
-    std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
+                                shown_shard_name(shard.name), pool_.spec.name);
+    PlanError problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
     note_moved_keys();
     return problem;
   }
 
-  std::string set_weight(const Shard& shard, const Backend& server) {
+  PlanError set_weight(const Shard& shard, const Backend& server) {
     const uint32_t weight = request_.number_or("weight", 0);
     cluster::DefinePool definition = definition_of(map_, pool_);
     for (cluster::BackendSpec& spec : definition.backends) {
       if (shard_name_of(spec) == shard.name) spec.weight = weight;
     }
-    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
-                                cluster::shown_shard_name(shard.name), pool_.spec.name,
-                                server.spec.weight, weight);
-    std::string problem = then_do(definition);
+    command_.text =
+        fmt::format("change the weight of shard {} of {} from {} to {}",
+                    shown_shard_name(shard.name), pool_.spec.name, server.spec.weight, weight);
+    PlanError problem = then_do(definition);
     note_moved_keys();
     return problem;
   }
