@@ -24,7 +24,7 @@ bool has_many_short(const CacheSymptoms::Fills& recent) {
 
 }  // namespace
 
-void CacheSymptoms::on_counts(CacheCounts counts, uint64_t now_ms) {
+void CacheSymptoms::on_counts(PolicyCounts counts, uint64_t now_ms) {
   constexpr size_t kMaxReadings = 64;  // in case the clock is set back
   const link::NearCacheCounters& was = readings_.back().counts.near_cache;
   const link::NearCacheCounters& is = counts.near_cache;

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/metrics/cache_counts.h"
+#include "proxy/control/metrics/policy_counts.h"
 
 namespace quorate::control {
 
@@ -24,7 +24,7 @@ class CacheSymptoms {
   };
 
   /// Takes the counts since the start, about once a second.
-  void on_counts(CacheCounts counts, uint64_t now_ms);
+  void on_counts(PolicyCounts counts, uint64_t now_ms);
 
   /// Returns the prefixes with too many fills of this outcome, the worst first.
   /// REQUIRES: `outcome` is kUnleased or kShort.
@@ -36,7 +36,7 @@ class CacheSymptoms {
  private:
   struct Reading {
     uint64_t time_ms = 0;
-    CacheCounts counts{};
+    PolicyCounts counts{};
   };
 
   std::deque<Reading> readings_{Reading{}};  // the first one is before the window

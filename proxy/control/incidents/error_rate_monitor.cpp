@@ -32,17 +32,13 @@ void ErrorRateMonitor::on_reports(const std::vector<relay::WorkerReport>& report
     for (const relay::WorkerReport::Pool& pool : report.pools) {
       PoolSums& sums = pools[pool.id];
       sums.commands += pool.counters.commands;
-      for (size_t i = 0; i < sums.failures.size(); ++i) {
-        sums.failures[i] += pool.counters.failures[i];
-      }
+      add_each(sums.failures, pool.counters.failures);
     }
     for (const relay::WorkerReport::Backend& backend : report.backends) {
       BackendSums& sums = backends[backend.id];
       sums.unavailable += backend.counters.unavailable;
       sums.unanswered += backend.counters.timed_out + backend.counters.unknown;
-      for (size_t i = 0; i < sums.error_replies.size(); ++i) {
-        sums.error_replies[i] += backend.counters.error_replies[i];
-      }
+      add_each(sums.error_replies, backend.counters.error_replies);
     }
   }
   std::map<cluster::PoolId, Streak> streaks;

@@ -141,15 +141,14 @@ std::string render_incident_metrics(const IncidentList& incidents,
                   }));
     }
   };
-  const auto label_of = [](const std::string& pool) { return "pool=\"" + escaped(pool) + "\""; };
-  page.family("quorate_pool_down", "gauge", "1 while the pool refuses some or all commands.");
+  page.family("quorate_pool_down", "1 while the pool refuses some or all commands.");
   for (const std::string& pool : pools) {
     const Incident* worst = incidents.worst_of(pool);
-    page.sample(label_of(pool), worst != nullptr && worst->severity == Severity::kDown ? 1 : 0);
+    page.sample(pool_label(pool), worst != nullptr && worst->severity == Severity::kDown ? 1 : 0);
   }
-  page.family("quorate_pool_incident", "gauge", "1 while the pool has an incident of this kind.");
-  for (const std::string& pool : pools) sample_kinds(pool, label_of(pool) + ",");
-  page.family("quorate_cluster_incidents", "gauge", "Incidents of the cluster that last now.");
+  page.family("quorate_pool_incident", "1 while the pool has an incident of this kind.");
+  for (const std::string& pool : pools) sample_kinds(pool, pool_label(pool) + ",");
+  page.family("quorate_cluster_incidents", "Incidents of the cluster that last now.");
   sample_kinds({}, {});
   return page.take();
 }

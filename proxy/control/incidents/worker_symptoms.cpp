@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "consensus/base/format.h"
-#include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {
@@ -83,7 +82,7 @@ void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& 
   });
   for (const auto& pool : plan.pools) {
     if (pool == nullptr || !(pool->has_codec() || decode_errors_.contains(pool->id))) continue;
-    const auto counts = value_counts_of(reports, pool->id).decode_errors;
+    const auto counts = policy_counts_of(reports, pool->id).decode_errors;
     for (size_t reason = 0; reason < counts.size(); ++reason) {
       DecodeErrors& errors = decode_errors_[pool->id][reason];
       if (counts[reason] > errors.count) errors.last_ms = now_ms;
@@ -101,7 +100,7 @@ void WorkerSymptoms::note_cache_counts(const std::vector<relay::WorkerReport>& r
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
     if (pool->has_leases() || pool->has_near_cache() || caches_.contains(pool->id))
-      caches_[pool->id].on_counts(cache_counts_of(reports, pool->id), now_ms);
+      caches_[pool->id].on_counts(policy_counts_of(reports, pool->id), now_ms);
   }
 }
 

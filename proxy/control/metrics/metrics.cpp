@@ -6,6 +6,7 @@
 #include <array>
 
 #include "proxy/control/metrics/metrics_page.h"
+#include "proxy/control/metrics/stats.h"
 
 namespace quorate::control {
 
@@ -18,95 +19,86 @@ using link::PoolCounters;
 template <class Counters>
 struct CounterMetric {
   std::string_view name;  ///< empty for another sample of the metric in the row above
-  std::string_view type;
   std::string_view help;
   uint64_t Counters::*counter = nullptr;
   const char* label = "";  ///< appended to the labels of the pool or backend
 };
 
 constexpr CounterMetric<PoolCounters> kPoolMetrics[] = {
-    {"quorate_clients", "gauge", "Client connections.", &PoolCounters::clients},
-    {"quorate_blocked_clients", "gauge", "Client connections in a blocking command.",
+    {"quorate_clients", "Client connections.", &PoolCounters::clients},
+    {"quorate_blocked_clients", "Client connections in a blocking command.",
      &PoolCounters::blocked},
-    {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
+    {"quorate_clients_accepted_total", "Client connections accepted.",
      &PoolCounters::clients_accepted},
-    {"quorate_clients_refused_total", "counter",
+    {"quorate_clients_refused_total",
      "Client connections refused because of max_clients, max_memory or a missing PROXY protocol "
      "header.",
      &PoolCounters::clients_refused},
-    {"quorate_kept_deletes", "gauge",
-     "Deletes that servers have missed, and that are kept for them.", &PoolCounters::kept_deletes},
-    {"quorate_replayed_deletes_total", "counter", "Kept deletes that a server has executed.",
+    {"quorate_kept_deletes", "Deletes that servers have missed, and that are kept for them.",
+     &PoolCounters::kept_deletes},
+    {"quorate_replayed_deletes_total", "Kept deletes that a server has executed.",
      &PoolCounters::replayed_deletes},
-    {"quorate_kept_delete_overflows_total", "counter",
+    {"quorate_kept_delete_overflows_total",
      "Times that a server's kept deletes did not fit, so that the server is purged.",
      &PoolCounters::kept_delete_overflows},
-    {"quorate_clients_cut_off_total", "counter",
+    {"quorate_clients_cut_off_total",
      "Client connections closed because their buffers exceeded a limit.",
      &PoolCounters::clients_cut_off},
-    {"quorate_commands_total", "counter", "Commands received from clients.",
-     &PoolCounters::commands},
-    {"quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
+    {"quorate_commands_total", "Commands received from clients.", &PoolCounters::commands},
+    {"quorate_own_errors_total", "Error replies made by the proxy itself.",
      &PoolCounters::own_errors},
-    {"quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
+    {"quorate_auth_failures_total", "Logins with a wrong user or password.",
      &PoolCounters::auth_failures},
-    {"quorate_user_connection_waits_total", "counter",
+    {"quorate_user_connection_waits_total",
      "Times that a user has waited, because user_connections were in use.",
      &PoolCounters::user_connection_waits},
-    {"quorate_scripts_without_keys_total", "counter",
+    {"quorate_scripts_without_keys_total",
      "Calls of scripts and functions that named no key, in a pool of several backends.",
      &PoolCounters::scripts_without_keys},
-    {"quorate_scripts_with_undeclared_keys_total", "counter",
+    {"quorate_scripts_with_undeclared_keys_total",
      "Calls of scripts whose text shows a key that is neither in KEYS nor has their hash tag, in a "
      "pool of several backends.",
      &PoolCounters::scripts_with_undeclared_keys},
-    {"quorate_client_received_bytes_total", "counter", "Bytes from clients.",
-     &PoolCounters::bytes_in},
-    {"quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &PoolCounters::bytes_out},
+    {"quorate_client_received_bytes_total", "Bytes from clients.", &PoolCounters::bytes_in},
+    {"quorate_client_sent_bytes_total", "Bytes to clients.", &PoolCounters::bytes_out},
 };
 
 constexpr CounterMetric<BackendCounters> kBackendMetrics[] = {
-    {"quorate_backend_connections", "gauge", "Connections ready for requests.",
-     &BackendCounters::connected},
-    {"quorate_backend_in_flight", "gauge", "Sent or queued requests that wait for a reply.",
+    {"quorate_backend_connections", "Connections ready for requests.", &BackendCounters::connected},
+    {"quorate_backend_in_flight", "Sent or queued requests that wait for a reply.",
      &BackendCounters::in_flight},
-    {"quorate_backend_requests_total", "counter", "Requests sent or queued.",
-     &BackendCounters::requests},
-    {"quorate_backend_replies_total", "counter", "Requests answered in time.",
-     &BackendCounters::replies},
-    {"quorate_backend_errors_total", "counter",
+    {"quorate_backend_requests_total", "Requests sent or queued.", &BackendCounters::requests},
+    {"quorate_backend_replies_total", "Requests answered in time.", &BackendCounters::replies},
+    {"quorate_backend_errors_total",
      "Requests without a reply: unavailable (not executed), timeout (reads), unknown "
      "(writes that may have been executed).",
      &BackendCounters::unavailable, ",kind=\"unavailable\""},
     {.counter = &BackendCounters::timed_out, .label = ",kind=\"timeout\""},
     {.counter = &BackendCounters::unknown, .label = ",kind=\"unknown\""},
-    {"quorate_backend_unknown_pops_total", "counter",
+    {"quorate_backend_unknown_pops_total",
      "Blocking commands without a reply that may have taken an element, such as a job.",
      &BackendCounters::unknown_pops},
-    {"quorate_backend_settled_total", "counter",
+    {"quorate_backend_settled_total",
      "Commands in flight at a failure that got their reply, or were sent again.",
      &BackendCounters::settled},
-    {"quorate_backend_retries_total", "counter", "Reads that were retried.",
-     &BackendCounters::retried},
-    {"quorate_backend_request_bytes_total", "counter", "Bytes of requests.",
-     &BackendCounters::request_bytes},
-    {"quorate_backend_reply_bytes_total", "counter", "Bytes of replies.",
-     &BackendCounters::reply_bytes},
-    {"quorate_backend_connects_total", "counter", "Connections that became ready.",
+    {"quorate_backend_retries_total", "Reads that were retried.", &BackendCounters::retried},
+    {"quorate_backend_request_bytes_total", "Bytes of requests.", &BackendCounters::request_bytes},
+    {"quorate_backend_reply_bytes_total", "Bytes of replies.", &BackendCounters::reply_bytes},
+    {"quorate_backend_connects_total", "Connections that became ready.",
      &BackendCounters::connects},
-    {"quorate_backend_connect_failures_total", "counter",
+    {"quorate_backend_connect_failures_total",
      "Connections refused, not made in time, or refused in the handshake.",
      &BackendCounters::connect_failures},
-    {"quorate_backend_connections_lost_total", "counter", "Connections lost after they were ready.",
+    {"quorate_backend_connections_lost_total", "Connections lost after they were ready.",
      &BackendCounters::connections_lost},
-    {"quorate_backend_reply_mismatches_total", "counter",
-     "Times that replies did not match their requests.", &BackendCounters::reply_mismatches},
-    {"quorate_backend_waiting_replies", "gauge", "Replies of a primary that wait for its replicas.",
+    {"quorate_backend_reply_mismatches_total", "Times that replies did not match their requests.",
+     &BackendCounters::reply_mismatches},
+    {"quorate_backend_waiting_replies", "Replies of a primary that wait for its replicas.",
      &BackendCounters::waiting_replies},
-    {"quorate_backend_ack_rounds_total", "counter",
+    {"quorate_backend_ack_rounds_total",
      "Times that a primary's replicas were asked to confirm the replies so far.",
      &BackendCounters::rounds},
-    {"quorate_backend_ack_rounds_repeated_total", "counter",
+    {"quorate_backend_ack_rounds_repeated_total",
      "Rounds that were sent again, because a confirmation was missing.",
      &BackendCounters::repeated_rounds},
 };
@@ -144,10 +136,8 @@ struct BackendSum {
 
 void add(PoolCounters& sum, const PoolCounters& more) {
   for (const auto& metric : kPoolMetrics) sum.*metric.counter += more.*metric.counter;
-  for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
-    sum.limits_reached[i] += more.limits_reached[i];
-  }
-  for (size_t i = 0; i < sum.failures.size(); ++i) sum.failures[i] += more.failures[i];
+  add_each(sum.limits_reached, more.limits_reached);
+  add_each(sum.failures, more.failures);
   for (size_t i = 0; i < sum.latency_by_class.size(); ++i) {
     sum.latency_by_class[i] += more.latency_by_class[i];
   }
@@ -156,9 +146,7 @@ void add(PoolCounters& sum, const PoolCounters& more) {
 void add(BackendCounters& sum, const BackendCounters& more) {
   for (const auto& metric : kBackendMetrics) sum.*metric.counter += more.*metric.counter;
   sum.latency += more.latency;
-  for (size_t i = 0; i < sum.error_replies.size(); ++i) {
-    sum.error_replies[i] += more.error_replies[i];
-  }
+  add_each(sum.error_replies, more.error_replies);
 }
 
 using Page = MetricsPage;
@@ -180,54 +168,47 @@ void render_histogram(Page& page, const std::string& labels,
 }
 
 void render_process(Page& page, const ProcessUsage& usage, std::string_view version) {
-  page.family("quorate_build_info", "gauge", "Always 1; the version is a label.");
+  page.family("quorate_build_info", "Always 1; the version is a label.");
   page.sample(fmt::format("version=\"{}\"", version), 1);
-  page.family("process_cpu_seconds_total", "counter", "User and system CPU time spent.");
-  page.sample({}, usage.cpu_seconds);
-  page.family("process_start_time_seconds", "gauge", "Start time since the Unix epoch.");
-  page.sample({}, usage.start_time_seconds);
-  page.family("quorate_clock_skew_seconds", "gauge",
-              "How far this machine's clock is ahead of the cluster's time.");
-  page.sample({}, usage.clock_skew_seconds);
-  page.family("process_resident_memory_bytes", "gauge", "Resident memory size.");
-  page.sample({}, usage.resident_bytes);
-  page.family("quorate_memory_limit_bytes", "gauge",
-              "max_memory: the bound of the resident memory.");
-  page.sample({}, usage.max_memory);
-  page.family("quorate_memory_reserved_bytes", "gauge",
-              "Memory that is set aside for large commands and replies that are not complete.");
-  page.sample({}, usage.reserved_bytes);
-  page.family("process_open_fds", "gauge", "Open file descriptors.");
-  page.sample({}, usage.open_descriptors);
-  page.family("process_max_fds", "gauge", "File descriptors the process may open.");
-  page.sample({}, usage.max_descriptors);
+  page.single("process_cpu_seconds_total", "User and system CPU time spent.", usage.cpu_seconds);
+  page.single("process_start_time_seconds", "Start time since the Unix epoch.",
+              usage.start_time_seconds);
+  page.single("quorate_clock_skew_seconds",
+              "How far this machine's clock is ahead of the cluster's time.",
+              usage.clock_skew_seconds);
+  page.single("process_resident_memory_bytes", "Resident memory size.", usage.resident_bytes);
+  page.single("quorate_memory_limit_bytes", "max_memory: the bound of the resident memory.",
+              usage.max_memory);
+  page.single("quorate_memory_reserved_bytes",
+              "Memory that is set aside for large commands and replies that are not complete.",
+              usage.reserved_bytes);
+  page.single("process_open_fds", "Open file descriptors.", usage.open_descriptors);
+  page.single("process_max_fds", "File descriptors the process may open.", usage.max_descriptors);
 }
 
 void render_group(Page& page, const GroupReport& group) {
-  page.family("quorate_member_role", "gauge", "Always 1; the role in the cluster is a label.");
+  page.family("quorate_member_role", "Always 1; the role in the cluster is a label.");
   page.sample(fmt::format("role=\"{}\"", escaped(group.role)), 1);
-  const auto gauge = [&page](std::string_view name, std::string_view help, auto value) {
-    page.family(name, "gauge", help);
-    page.sample({}, value);
-  };
-  gauge("quorate_raft_term", "Current Raft term.", group.term);
-  gauge("quorate_raft_is_leader", "1 if this member is the leader.", group.leads ? 1 : 0);
-  gauge("quorate_cluster_has_leader", "1 if the leader, or an observer's voter, responds.",
-        group.has_leader ? 1 : 0);
-  gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
-        group.stopped ? 1 : 0);
-  gauge("quorate_cluster_applied_index", "Index of the last applied log entry.", group.applied);
-  gauge("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
-        group.behind);
-  gauge("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
-  gauge("quorate_cluster_version", "Cluster version in this proxy's map.", group.cluster_version);
-  gauge("quorate_member_known_cluster_version", "Newest cluster version that this proxy knows.",
-        group.known_cluster_version);
-  gauge("quorate_cluster_version_held",
-        "1 on the leader while a proxy holds the cluster version back.",
-        group.version_held ? 1 : 0);
-  gauge("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
-        group.outdated ? 1 : 0);
+  page.single("quorate_raft_term", "Current Raft term.", group.term);
+  page.single("quorate_raft_is_leader", "1 if this member is the leader.", group.leads ? 1 : 0);
+  page.single("quorate_cluster_has_leader", "1 if the leader, or an observer's voter, responds.",
+              group.has_leader ? 1 : 0);
+  page.single("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
+              group.stopped ? 1 : 0);
+  page.single("quorate_cluster_applied_index", "Index of the last applied log entry.",
+              group.applied);
+  page.single("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
+              group.behind);
+  page.single("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
+  page.single("quorate_cluster_version", "Cluster version in this proxy's map.",
+              group.cluster_version);
+  page.single("quorate_member_known_cluster_version",
+              "Newest cluster version that this proxy knows.", group.known_cluster_version);
+  page.single("quorate_cluster_version_held",
+              "1 on the leader while a proxy holds the cluster version back.",
+              group.version_held ? 1 : 0);
+  page.single("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
+              group.outdated ? 1 : 0);
 }
 
 using Rebalances = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
@@ -246,7 +227,7 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
   std::vector<PoolSum> pools(plan.pools.size());
   for (size_t id = 0; id < pools.size(); ++id) {
     if (plan.pools[id] == nullptr) continue;
-    pools[id].labels = fmt::format("pool=\"{}\"", escaped(plan.pools[id]->name));
+    pools[id].labels = pool_label(plan.pools[id]->name);
     pools[id].epoch = plan.pools[id]->epoch;
     pools[id].rebalance = find_rebalance(rebalances, *plan.pools[id]);
   }
@@ -308,7 +289,7 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
 void render_backend_counters(Page& page, const std::vector<PoolSum>& pools,
                              const std::vector<BackendSum>& backends) {
   for (const auto& row : kBackendMetrics) {
-    if (!row.name.empty()) page.family(row.name, row.type, row.help);
+    if (!row.name.empty()) page.family(row.name, row.help);
     if (page.is_compact() && std::ranges::count(kSummedByPool, row.counter) != 0) {
       for (const PoolSum& pool : pools) page.sample(pool.labels, pool.of_backends.*row.counter);
       continue;
@@ -325,15 +306,11 @@ void render_backend_counters(Page& page, const std::vector<PoolSum>& pools,
 }
 
 void render_commands(Page& page, const std::vector<PoolSum>& pools) {
-  page.family("quorate_commands_failed_total", "counter",
+  page.family("quorate_commands_failed_total",
               "Commands of clients that failed, each counted once. The kinds client_* are the "
               "client's own fault. After the kinds unknown* the command may have had an effect.");
-  for (const PoolSum& pool : pools) {
-    for (size_t i = 0; i < link::kFailureNames.size(); ++i) {
-      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, link::kFailureNames[i]),
-                  pool.counters.failures[i]);
-    }
-  }
+  for (const PoolSum& pool : pools)
+    page.samples(pool.labels, "kind", link::kFailureNames, pool.counters.failures);
   page.family("quorate_command_latency_seconds", "histogram",
               "Time from a command's arrival to its reply, as the client sees it. Estimated from "
               "samples under load; a client's pause of 50 ms or more is always recorded.");
@@ -347,7 +324,7 @@ void render_commands(Page& page, const std::vector<PoolSum>& pools) {
 }
 
 void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
-  page.family("quorate_backend_error_replies_total", "counter",
+  page.family("quorate_backend_error_replies_total",
               "Error replies of the backend, by their code. A code other than OOM, READONLY, "
               "LOADING and MISCONF is listed from its first reply on.");
   for (const BackendSum& one : backends) {
@@ -361,18 +338,14 @@ void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
 
 void render_pools(Page& page, const std::vector<PoolSum>& pools) {
   for (const auto& row : kPoolMetrics) {
-    page.family(row.name, row.type, row.help);
+    page.family(row.name, row.help);
     for (const PoolSum& pool : pools) page.sample(pool.labels, pool.counters.*row.counter);
   }
-  page.family("quorate_client_limits_reached_total", "counter",
+  page.family("quorate_client_limits_reached_total",
               "Clients that were closed or refused, by the configuration key of the limit.");
-  for (const PoolSum& pool : pools) {
-    for (size_t i = 0; i < link::kClientLimitKeys.size(); ++i) {
-      page.sample(fmt::format("{},limit=\"{}\"", pool.labels, link::kClientLimitKeys[i]),
-                  pool.counters.limits_reached[i]);
-    }
-  }
-  page.family("quorate_client_memory_bytes", "gauge",
+  for (const PoolSum& pool : pools)
+    page.samples(pool.labels, "limit", link::kClientLimitKeys, pool.counters.limits_reached);
+  page.family("quorate_client_memory_bytes",
               "Memory that is held or reserved for the pool's clients, by its purpose.");
   for (const PoolSum& pool : pools) {
     for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds) {
@@ -380,21 +353,20 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
                   pool.client_memory.*kind.bytes);
     }
   }
-  page.family("quorate_largest_client_memory_bytes", "gauge",
+  page.family("quorate_largest_client_memory_bytes",
               "Memory of the client that holds most; `quorate status` names the client.");
   for (const PoolSum& pool : pools) page.sample(pool.labels, pool.largest_client);
-  page.family("quorate_ring_epoch", "gauge",
-              "Version of the pool's ring; grows with every change.");
+  page.family("quorate_ring_epoch", "Version of the pool's ring; grows with every change.");
   for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);
 }
 
 void render_backends(Page& page, const std::vector<PoolSum>& pools,
                      const std::vector<BackendSum>& backends) {
-  page.family("quorate_backend_up", "gauge", "1 if the backend is neither ejected nor down.");
+  page.family("quorate_backend_up", "1 if the backend is neither ejected nor down.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
-  page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
+  page.family("quorate_backend_ejected", "1 if the backend is ejected.");
   for (const BackendSum& one : backends) page.detail(one.labels, one.ejected ? 1 : 0);
-  page.family("quorate_backend_draining", "gauge", "1 if the backend is draining or drained.");
+  page.family("quorate_backend_draining", "1 if the backend is draining or drained.");
   for (const BackendSum& one : backends) page.detail(one.labels, one.draining ? 1 : 0);
   render_backend_counters(page, pools, backends);
   page.family("quorate_backend_latency_seconds", "histogram",
@@ -409,15 +381,14 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
                         const std::vector<BackendSum>& backends) {
   const auto is_quorum_pool = [](const PoolSum& pool) { return pool.rebalance != nullptr; };
   if (std::ranges::none_of(pools, is_quorum_pool)) return;
-  const auto each = [&](std::string_view name, std::string_view type, std::string_view help,
-                        auto sample) {
-    page.family(name, type, help);
+  const auto each = [&](std::string_view name, std::string_view help, auto sample) {
+    page.family(name, help);
     for (const PoolSum& pool : pools) {
       if (is_quorum_pool(pool)) sample(pool);
     }
   };
-  each("quorate_replication_slots", "gauge",
-       "Slots of the pool, by their state in the cluster map.", [&](const PoolSum& pool) {
+  each("quorate_replication_slots", "Slots of the pool, by their state in the cluster map.",
+       [&](const PoolSum& pool) {
          const cluster::SlotCounts& slots = pool.rebalance->slots;
          page.sample(pool.labels + ",state=\"in_place\"", slots.in_place);
          page.sample(pool.labels + ",state=\"moving\"", slots.moving);
@@ -425,33 +396,33 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
          page.sample(pool.labels + ",state=\"held\"", slots.held);
          page.sample(pool.labels + ",state=\"frozen\"", slots.frozen);
        });
-  each("quorate_replication_unserved_slots", "gauge",
+  each("quorate_replication_unserved_slots",
        "Slots without an owner, or without a majority of live replicas.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.rebalance->unserved); });
-  each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
+  each("quorate_replication_owned_slots", "Slots that this proxy owns.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
-  each("quorate_replication_unowned_slots", "gauge",
+  each("quorate_replication_unowned_slots",
        "Slots that this proxy should own and does not, or for which the cluster has no owner.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.unowned_slots); });
-  each("quorate_replication_slots_in_sync", "gauge",
+  each("quorate_replication_slots_in_sync",
        "Slots of this proxy whose replicas were all in sync at the last sweep.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
-  each("quorate_replication_gc_lag_seconds", "gauge",
+  each("quorate_replication_gc_lag_seconds",
        "The longest time for which an expired key or a tombstone of this proxy's slots is overdue.",
        [&](const PoolSum& pool) {
          page.sample(pool.labels, std::chrono::duration<double>(pool.gc_lag).count());
        });
   for (const QuorumCounter& metric : kQuorumCounters) {
     const std::string name = fmt::format("quorate_replication_{}_total", metric.name);
-    each(name, "counter", metric.help,
+    each(name, metric.help,
          [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*metric.counter); });
   }
-  page.family("quorate_backend_damaged", "gauge",
+  page.family("quorate_backend_damaged",
               "1 if the backend recently sent a reply that shows damaged data, or is faulty.");
   for (const BackendSum& backend : backends) {
     if (backend.slots != nullptr) page.detail(backend.labels, backend.damaged ? 1 : 0);
   }
-  page.family("quorate_backend_slots", "gauge",
+  page.family("quorate_backend_slots",
               "Slots of a quorum pool that the backend holds (held), is receiving (arriving), "
               "or should hold (wanted).");
   for (const BackendSum& backend : backends) {
@@ -472,7 +443,7 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
                             const std::map<std::string_view, uint64_t>& peer) {
   Page page;
   const auto family = [&page](std::string_view name, std::string_view help, const auto& counts) {
-    if (!counts.empty()) page.family(name, "counter", help);
+    if (!counts.empty()) page.family(name, help);
     for (const auto& [reason, count] : counts) {
       page.sample(fmt::format("reason=\"{}\"", reason), count);
     }
@@ -508,7 +479,7 @@ std::string render_metrics(
   render_backends(page, pools, backends);
   render_error_replies(page, backends);
   render_replication(page, pools, backends);
-  page.family("quorate_worker_buffered_bytes", "gauge",
+  page.family("quorate_worker_buffered_bytes",
               "Buffered bytes of unsent replies and unanswered requests.");
   for (const relay::WorkerReport& report : reports) {
     page.sample(fmt::format("worker=\"{}\"", report.worker), report.buffered_bytes);

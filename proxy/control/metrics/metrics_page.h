@@ -24,6 +24,8 @@ inline std::string escaped(std::string_view text) {
   return out;
 }
 
+inline std::string pool_label(std::string_view pool) { return "pool=\"" + escaped(pool) + '"'; }
+
 class MetricsPage {
  public:
   /// A compact page leaves out details, to stay small with many backends.
@@ -34,6 +36,16 @@ class MetricsPage {
     name_ = name;
     fmt::format_to(out(), "# HELP {} {}\n# TYPE {} {}\n", name, help, name, type);
   }
+  /// Begins a counter if the name ends in _total, and otherwise a gauge.
+  void family(std::string_view name, std::string_view help) {
+    family(name, name.ends_with("_total") ? "counter" : "gauge", help);
+  }
+  /// Writes a family that has one sample, without labels.
+  template <class Value>
+  void single(std::string_view name, std::string_view help, Value value) {
+    family(name, help);
+    sample({}, value);
+  }
   template <class Value>
   void sample(std::string_view labels, Value value, std::string_view suffix = {}) {
     if (labels.empty()) {
@@ -41,6 +53,12 @@ class MetricsPage {
     } else {
       fmt::format_to(out(), "{}{}{{{}}} {}\n", name_, suffix, labels, value);
     }
+  }
+  /// Writes a sample for each of `values`. The further label `key` has the name at the same place.
+  void samples(std::string_view labels, std::string_view key, const auto& names,
+               const auto& values) {
+    for (size_t i = 0; i < names.size(); ++i)
+      sample(fmt::format("{},{}=\"{}\"", labels, key, names[i]), values[i]);
   }
   /// Writes a sample that a compact page leaves out while it is 0.
   template <class Value>

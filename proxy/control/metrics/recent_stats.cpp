@@ -55,9 +55,8 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
     if (planned == nullptr) continue;
     Pool& pool = kept[planned->name] = std::move(pools_[planned->name]);
     keep_reading(pool.readings, sums[planned->id]);
-    if (planned->has_codec()) pool.values = value_counts_of(reports, planned->id);
-    if (planned->has_policies()) pool.caches = cache_counts_of(reports, planned->id);
-    keep_reading(pool.near_cache_readings, pool.caches.near_cache);
+    if (planned->has_policies()) pool.policies = policy_counts_of(reports, planned->id);
+    keep_reading(pool.near_cache_readings, pool.policies.near_cache);
   }
   pools_ = std::move(kept);
 }
@@ -113,14 +112,9 @@ Traffic RecentStats::traffic(const relay::ServingPlan& plan) const {
   return all;
 }
 
-ValueCounts RecentStats::values_of(const std::string& pool) const {
+PolicyCounts RecentStats::counts_of(const std::string& pool) const {
   const auto found = pools_.find(pool);
-  return found != pools_.end() ? found->second.values : ValueCounts();
-}
-
-CacheCounts RecentStats::cache_counts_of_pool(const std::string& pool) const {
-  const auto found = pools_.find(pool);
-  return found != pools_.end() ? found->second.caches : CacheCounts();
+  return found != pools_.end() ? found->second.policies : PolicyCounts();
 }
 
 std::optional<double> RecentStats::hit_rate_of(const std::string& pool) const {

@@ -12,9 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/metrics/cache_counts.h"
+#include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/metrics/traffic.h"
-#include "proxy/control/metrics/value_counts.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
@@ -31,9 +30,8 @@ class RecentStats {
 
   /// Returns the pools and the backends. They have no commands until two reports have come.
   Traffic traffic(const relay::ServingPlan& plan) const;
-  /// These two return the counts of the last report.
-  ValueCounts values_of(const std::string& pool) const;
-  CacheCounts cache_counts_of_pool(const std::string& pool) const;
+  /// Returns the counts of the last report.
+  PolicyCounts counts_of(const std::string& pool) const;
   /// Returns the near cache's share of the reads of listed keys, or nullopt without such reads.
   std::optional<double> hit_rate_of(const std::string& pool) const;
   /// Drops the stats of a pool, because a later pool with its name counts from zero.
@@ -55,8 +53,7 @@ class RecentStats {
 
   struct Pool {
     std::vector<PoolReading> readings;  ///< the oldest first
-    ValueCounts values;
-    CacheCounts caches;
+    PolicyCounts policies;
     std::vector<link::NearCacheCounters> near_cache_readings;  ///< the oldest first
   };
   struct Backend {

@@ -16,6 +16,10 @@ bool is_servers_fault(link::ErrorCode code) {
          code != link::ErrorCode::kAsk;
 }
 
+void add_each(std::span<uint64_t> sum, std::span<const uint64_t> more) {
+  for (size_t i = 0; i < sum.size(); ++i) sum[i] += more[i];
+}
+
 double rounded_rate(double rate) { return std::round(rate * 100) / 100; }
 
 admin::StatsReply reply_of(const Stats& stats) {

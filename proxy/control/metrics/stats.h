@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "backends/link/counters.h"
 #include "proxy/admin/traffic_replies.h"
@@ -15,20 +16,15 @@ struct Stats {
   double client_error_rate = 0;    ///< the client's own fault
   std::optional<uint64_t> p50_us;  ///< nullopt if nothing was answered
   std::optional<uint64_t> p99_us;
-
-  /// Sets the two latencies from a link::Histogram.
-  template <class Histogram>
-  void set_latency(const Histogram& histogram) {
-    if (histogram.count() == 0) return;
-    p50_us = histogram.quantile_us(0.5);
-    p99_us = histogram.quantile_us(0.99);
-  }
 };
 
 /// Returns true for an error that is about the request, such as WRONGTYPE.
 bool is_clients_fault(link::ErrorCode code);
 /// Returns false for these errors, and for redirections.
 bool is_servers_fault(link::ErrorCode code);
+
+/// Adds each count of `more` to the count at the same place in `sum`, which has the same size.
+void add_each(std::span<uint64_t> sum, std::span<const uint64_t> more);
 
 /// Returns `rate` with at most two decimals.
 double rounded_rate(double rate);

@@ -29,7 +29,7 @@ std::string render_tls_metrics(const config::Settings& settings, const tls::Tall
   if (settings.tls.empty()) return {};
   MetricsPage page;
   page.family(
-      "quorate_tls_certificate_expiry_seconds", "gauge",
+      "quorate_tls_certificate_expiry_seconds",
       "Seconds left until the first loaded certificate of the file expires; negative afterwards.");
   for (const config::TlsSettings& profile : settings.tls) {
     for (const config::Expiry& expiry : config::expiries_of(profile, now)) {
@@ -37,14 +37,14 @@ std::string render_tls_metrics(const config::Settings& settings, const tls::Tall
                   (expiry.not_after - now).count());
     }
   }
-  page.family("quorate_tls_handshakes_total", "counter", "TLS handshakes that have succeeded.");
+  page.family("quorate_tls_handshakes_total", "TLS handshakes that have succeeded.");
   for (size_t party = 0; party < counts.size(); ++party) {
     page.sample(fmt::format(R"(party="{}",kind="full")", tls::kPartyNames[party]),
                 counts[party].full);
     page.sample(fmt::format(R"(party="{}",kind="resumed")", tls::kPartyNames[party]),
                 counts[party].resumed);
   }
-  page.family("quorate_tls_handshake_failures_total", "counter",
+  page.family("quorate_tls_handshake_failures_total",
               "TLS handshakes that have failed, and connections that a TLS error has ended.");
   for (size_t party = 0; party < counts.size(); ++party) {
     for (size_t reason = 0; reason < tls::kReasonNames.size(); ++reason) {

@@ -155,9 +155,7 @@ std::vector<admin::TopPoolReply> top_pools(const relay::ServingPlan& plan, const
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
     admin::TopPoolReply& reply = pools.emplace_back(top_pool(plan, pool->name, traffic, with_keys));
-    if (pool->has_codec()) reply.counts.values = reply_of(recent.values_of(pool->name));
-    add_cache_counts(*pool, recent.cache_counts_of_pool(pool->name), recent.hit_rate_of(pool->name),
-                     reply.counts);
+    reply.counts = reply_of(*pool, recent.counts_of(pool->name), recent.hit_rate_of(pool->name));
     if (with_keys)
       reply.near_cache_advice = advise_on_near_cache(plan, *pool, top.hot_keys(pool->id));
   }

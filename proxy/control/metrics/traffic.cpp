@@ -50,7 +50,10 @@ void TrafficCounts::add(const TrafficCounts& more, int sign) {
 
 Stats TrafficCounts::stats() const {
   Stats result = rates_of(*this);
-  result.set_latency(histogram_of<link::FineHistogram>(*this));
+  const auto histogram = histogram_of<link::FineHistogram>(*this);
+  if (histogram.count() == 0) return result;
+  result.p50_us = histogram.quantile_us(0.5);
+  result.p99_us = histogram.quantile_us(0.99);
   return result;
 }
 

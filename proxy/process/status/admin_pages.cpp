@@ -12,12 +12,11 @@
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/io/process_usage.h"
-#include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
+#include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/metrics/slowlog_page.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
-#include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
@@ -169,8 +168,7 @@ void AdminPages::metrics(bool is_full, Answer answer) {
                                              from_.progress, is_compact) +
                control::render_migration_metrics(from_.topology.map()) +
                control::render_faulty_metrics(from_.topology.map(), is_compact) +
-               incident_metrics() + control::render_value_metrics(from_.topology.plan(), reports) +
-               control::render_cache_metrics(from_.topology.plan(), reports) +
+               incident_metrics() + control::render_policy_metrics(from_.topology.plan(), reports) +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
                                            common::calendar_now()) +
                control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));

@@ -12,9 +12,8 @@
 #include "proxy/config/expiry.h"
 #include "proxy/config/policies.h"
 #include "proxy/control/health/backend_tracker.h"
-#include "proxy/control/metrics/cache_counts.h"
 #include "proxy/control/metrics/metrics.h"
-#include "proxy/control/metrics/value_counts.h"
+#include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
@@ -276,10 +275,8 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
     }
   }
   describe_timeouts(page, pool, reply);
-  if (pool.has_codec())
-    reply.counts.values = control::reply_of(control::value_counts_of(page.reports, pool.id));
-  control::add_cache_counts(pool, control::cache_counts_of(page.reports, pool.id),
-                            page.recent.hit_rate_of(pool.name), reply.counts);
+  reply.counts = control::reply_of(pool, control::policy_counts_of(page.reports, pool.id),
+                                   page.recent.hit_rate_of(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) reply.prefixes.push_back(prefix_reply(rule));
   if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
     reply.policies = policies_reply(pool);

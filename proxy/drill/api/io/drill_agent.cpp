@@ -229,10 +229,10 @@ void DrillAgent::describe(admin::StatusReply& status) const {
 
 std::string DrillAgent::metrics() const {
   control::MetricsPage page;
-  page.family("quorate_drill_active", "gauge", "1 while a drill runs. Failures may be injected.");
-  page.sample({}, drill_state_.running() ? 1 : 0);
-  page.family("quorate_drill_faults", "gauge", "Faults of a drill that are active at this proxy.");
-  page.sample({}, faults_.active().all().size());
+  page.single("quorate_drill_active", "1 while a drill runs. Failures may be injected.",
+              drill_state_.running() ? 1 : 0);
+  page.single("quorate_drill_faults", "Faults of a drill that are active at this proxy.",
+              faults_.active().all().size());
   return page.take();
 }
 

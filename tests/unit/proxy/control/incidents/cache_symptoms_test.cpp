@@ -10,7 +10,7 @@ namespace {
 /// The reports about one prefix, one each second.
 struct FillReports {
   CacheSymptoms symptoms;
-  CacheCounts counts;
+  PolicyCounts counts;
   uint64_t now_ms = 1'000'000;
 
   void add(link::FillOutcome outcome, uint64_t count) {
