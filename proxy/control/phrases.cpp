@@ -37,6 +37,11 @@ std::string listed(const std::vector<std::string>& names) {
   return shown == names.size() ? text : fmt::format("{} and {} more", text, names.size() - shown);
 }
 
+std::string quoted_prefix(std::string_view prefix) {
+  constexpr size_t kMaxBytes = 64;
+  return "'" + base::printable(prefix, kMaxBytes) + "'";
+}
+
 std::string share_text(double share) {
   const double percent = std::round(share * 100);
   if (percent < 1) return "less than 1 % of the keys";

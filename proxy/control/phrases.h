@@ -1,9 +1,9 @@
 // Small phrases that the incident list, the log and the command line share.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace quorate::control {
@@ -21,6 +21,8 @@ std::string rate_text(double per_second);
 std::string latency_text(double microseconds);
 /// Returns "a, b and c", or "a, b, c and 5 more".
 std::string listed(const std::vector<std::string>& names);
+/// Returns the prefix in single quotes, printable and of a bounded length.
+std::string quoted_prefix(std::string_view prefix);
 
 inline constexpr const char* kAllKeysText = "all keys";
 /// Returns "about 34 % of the keys" for a share from 0 to 1.

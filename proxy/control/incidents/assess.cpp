@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "backends/link/error_replies.h"
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/pool_access.h"
@@ -21,7 +22,6 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kMaxUnreached = 7;
-constexpr size_t kPrefixBytes = 64;
 
 /// Returns nullptr if the pool serves every command.
 const Finding* refusal_of(const std::vector<Finding>& findings, const std::string& pool) {
@@ -36,7 +36,7 @@ void assess_untrusted_rules(const Situation& situation, const relay::PoolPlan& p
                             std::vector<Finding>& findings) {
   std::vector<std::string> prefixes;
   for (const relay::RoutedPrefix& one : pool.routed_prefixes) {
-    if (one.is_untrusted) prefixes.push_back("'" + base::printable(one.prefix, kPrefixBytes) + "'");
+    if (one.is_untrusted) prefixes.push_back(quoted_prefix(one.prefix));
   }
   if (prefixes.empty()) return;
   findings.push_back(
@@ -61,7 +61,7 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
     if (rule.pool.empty()) continue;
     const Finding* holder = rule.refuser ? nullptr : refusal_of(findings, rule.pool);
     if (holder == nullptr && !rule.refuser) continue;
-    prefixes.push_back("'" + base::printable(rule.prefix, kPrefixBytes) + "'");
+    prefixes.push_back(quoted_prefix(rule.prefix));
     if (prefixes.size() > 1) continue;
     Incident& incident = finding.incident;
     if (holder != nullptr) {
@@ -97,6 +97,44 @@ void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
         .advice = "remove the reason at the servers; the transaction is then finished",
         .hits_all_proxies = true,
         .client_data = locked->second.client_data}});
+}
+
+/// Servers have missed deletes, and have not got them yet.
+std::optional<Finding> assess_kept_deletes(const Situation& situation,
+                                           const relay::PoolPlan& pool) {
+  constexpr size_t kFurtherServers = 4;
+  constexpr size_t kShownErrorBytes = 200;
+  Incident incident{
+      .kind = IncidentKind::kDeletesKept,
+      .pool = pool.name,
+      .what = "keeps deletes that a server has missed",
+      .advice =
+          "let the server answer and accept writes; until then, do not stop or upgrade this "
+          "proxy, because it would forget the deletes"};
+  for (const relay::KeptDeletes::Summary& kept : situation.kept_deletes) {
+    if (kept.pool != pool.id) continue;
+    std::string line =
+        fmt::format("{} has missed {}", kept.server, base::counted(kept.keys, "delete"));
+    if (kept.needs_purge) {
+      line = fmt::format("{} has missed too many, so {}", kept.server,
+                         pool.has_leases() ? "all its keys under lease_prefixes will be deleted"
+                                           : "it will get flush_all");
+    }
+    if (!kept.error.empty()) {
+      line += fmt::format("; the last attempt failed with {}", link::public_part_of(kept.error));
+      if (incident.client_data.empty())
+        incident.client_data = base::printable(kept.error, kShownErrorBytes);
+    }
+    if (incident.why.empty()) {
+      incident.why = std::move(line);
+      incident.backend = kept.server;
+    } else if (incident.details.size() < kFurtherServers) {
+      incident.details.push_back(std::move(line));
+      incident.backend.clear();
+    }
+  }
+  if (incident.why.empty()) return std::nullopt;
+  return Finding{std::move(incident)};
 }
 
 /// The names of functions and users are client data, and so go into that field.
@@ -137,8 +175,7 @@ void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
       incident.why =
           fmt::format("script {}{} has kept {} busy", shown,
                       pattern.arguments == 0 ? "" : ", or one sent with it,", record.backend);
-      incident.command =
-          fmt::format("quorate script allow {} -p {}{}", shown, pool.name, situation.admin_option);
+      incident.command = "quorate script allow " + shown + situation.pool_options(pool.name);
     }
   }
   if (names.empty()) return;
@@ -369,7 +406,7 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
       .what = fmt::format("does not connect to the servers of pool {}", fmt::join(lacking, ", ")),
       .why = "they need TLS, and its file lacks the pool",
       .advice = "add the pool to that file and reload; if no file has the pool any more",
-      .command = "quorate pool remove -p " + lacking.front() + situation.admin_option,
+      .command = "quorate pool remove" + situation.pool_options(lacking.front()),
       .details = {"only the other voters check these servers and own slots"}};
   if (voter.name == situation.cluster.leader) {
     incident.details.emplace_back(

@@ -13,9 +13,6 @@ namespace quorate::control {
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
                      std::vector<Finding>& findings);
 
-// delete_assessment.cpp
-std::optional<Finding> assess_kept_deletes(const Situation& situation, const relay::PoolPlan& pool);
-
 // ring_assessment.cpp
 std::optional<Finding> assess_migration(const Situation& situation, const cluster::Pool& pool);
 std::optional<Finding> assess_orphans(const Situation& situation, const cluster::Pool& pool);

@@ -73,9 +73,9 @@ std::vector<std::string> grouped_details(const Causes& causes) {
 /// Returns nullopt if the backend is not in service, or is not the map's.
 std::optional<std::string> refusal_for_ejection(const Situation& situation,
                                                 const BackendCondition& backend) {
-  const auto agreed = situation.map.backends.find(backend.serial);
-  if (agreed == situation.map.backends.end() || backend.reach != Reachability::kFails ||
-      !is_in_service(situation.map, agreed->second)) {
+  const cluster::Backend* agreed = agreed_backend(situation, backend);
+  if (agreed == nullptr || backend.reach != Reachability::kFails ||
+      !is_in_service(situation.map, *agreed)) {
     return std::nullopt;
   }
   if (!situation.cluster.has_leader) return "that needs a leader of the cluster";
@@ -94,8 +94,7 @@ void advise_of_script(const BackendCondition& backend, Incident& incident) {
   if (backend.failure.starts_with("UNKILLABLE")) {
     incident.advice = fmt::format(
         "wait for the script to end, or send SHUTDOWN NOSAVE to {} and start it again, which loses "
-        "what "
-        "only this server has; quorate never shuts a server down",
+        "what only this server has; quorate never shuts a server down",
         backend.address);
   } else {
     const bool is_function = backend.failure.find("FUNCTION KILL") != std::string::npos;
@@ -114,28 +113,27 @@ bool lacks_password(const Situation& situation, const BackendCondition& backend)
 /// Returns true if a voter gets answers from the backend, long after it has failed here. Within one
 /// interval and deadline, each voter would have missed a dead server at least once.
 bool answers_a_voter(const Situation& situation, const BackendCondition& backend) {
-  const auto agreed = situation.map.backends.find(backend.serial);
-  if (agreed == situation.map.backends.end()) return false;
-  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->second.pool).spec.detection;
-  return !situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {})
-              .empty() &&
+  const cluster::Backend* agreed = agreed_backend(situation, backend);
+  if (agreed == nullptr) return false;
+  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->pool).spec.detection;
+  return !situation.cluster.connectivity.voters_answered_by(situation.map, *agreed, {}).empty() &&
          elapsed_ms(backend.unusable_since_ms, situation.now_ms) >
              uint64_t{spec.interval_ms} + spec.deadline_ms;
 }
 
 /// Returns true if a migration keeps the backend from being replaced, or will remove it.
 bool waits_for_migration(const Situation& situation, const BackendCondition& backend) {
-  const auto agreed = situation.map.backends.find(backend.serial);
-  if (agreed == situation.map.backends.end()) return false;
-  const cluster::Pool& pool = situation.map.pools.at(agreed->second.pool);
-  return pool.migration && (pool.shards.empty() || is_off_ring(situation.map, agreed->second));
+  const cluster::Backend* agreed = agreed_backend(situation, backend);
+  if (agreed == nullptr) return false;
+  const cluster::Pool& pool = situation.map.pools.at(agreed->pool);
+  return pool.migration && (pool.shards.empty() || is_off_ring(situation.map, *agreed));
 }
 
 /// A replica gets in sync only when it shows the true mark.
 bool waits_for_mark(const Situation& situation, const BackendCondition& backend) {
-  const auto agreed = situation.map.backends.find(backend.serial);
-  if (agreed == situation.map.backends.end()) return false;
-  const cluster::Shard* shard = shard_of(situation.map, agreed->second);
+  const cluster::Backend* agreed = agreed_backend(situation, backend);
+  if (agreed == nullptr) return false;
+  const cluster::Shard* shard = shard_of(situation.map, *agreed);
   if (shard == nullptr) return false;
   const auto primary = situation.map.backends.find(shard->primary.backend);
   return primary != situation.map.backends.end() && primary->second.join_refusal.is_mark_changed;
@@ -179,20 +177,24 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "start the server again, or let Sentinel or the Redis Cluster fail over";
   } else if (waits_for_migration(situation, backend)) {
     incident.advice = "start the server again; if it is lost for good, first end the migration";
-    incident.command =
-        fmt::format("quorate pool migration --cancel -p {}{}", pool.name, situation.admin_option);
+    incident.command = "quorate pool migration --cancel" + situation.pool_options(pool.name);
   } else {
     incident.advice = is_one ? "start the server again; if it is lost for good"
                              : "start the servers again; for each that is lost for good";
-    incident.command =
-        base::text_of(base::ErrorKind::kNeedsReplacement,
-                      {backend.address, " -p " + pool.name + situation.admin_option});
+    incident.command = base::text_of(base::ErrorKind::kNeedsReplacement,
+                                     {backend.address, situation.pool_options(pool.name)});
     if (!pool.migration.fence_name.empty() && pool.shards.empty() && !pool.is_quorum())
       incident.command += " --no-migrate";
   }
 }
 
 }  // namespace
+
+const cluster::Backend* agreed_backend(const Situation& situation,
+                                       const BackendCondition& backend) {
+  const auto found = situation.map.backends.find(backend.serial);
+  return found != situation.map.backends.end() ? &found->second : nullptr;
+}
 
 std::string summary_of(const Causes& causes, size_t of) {
   const Cause& first = causes.front();
@@ -236,6 +238,7 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     const auto found = std::ranges::find_if(causes, holds);
     return found != causes.end() ? found->backend : nullptr;
   };
+  const auto has = [&](auto holds) { return std::ranges::any_of(causes, holds); };
   if (const auto* busy =
           first([](const Cause& one) { return is_about_script(one.backend->failure); })) {
     return advise_of_script(*busy, incident);
@@ -258,16 +261,14 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     if (situation.map.backends.at(out->serial).is_faulty()) {
       incident.advice = "replace the server, because it is faulty";
       incident.command = base::text_of(base::ErrorKind::kNeedsReplacement,
-                                       {out->address, " -p " + pool.name + situation.admin_option});
+                                       {out->address, situation.pool_options(pool.name)});
       return;
     }
     incident.advice = "put the server back into service";
-    incident.command = fmt::format("quorate backend ready {} -p {}{}", out->address, pool.name,
-                                   situation.admin_option);
+    incident.command = "quorate backend ready " + out->address + situation.pool_options(pool.name);
     return;
   }
-  if (first([](const Cause& one) { return one.backend->reach == Reachability::kSilent; }) !=
-      nullptr) {
+  if (has([](const Cause& one) { return one.backend->reach == Reachability::kSilent; })) {
     incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
     return;
   }
@@ -277,9 +278,9 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  if (first([](const Cause& one) {
+  if (has([](const Cause& one) {
         return base::tells_of(one.backend->refusal, base::ErrorKind::kCouldNotJoin);
-      }) != nullptr) {
+      })) {
     incident.advice =
         "check the server, its primary and the network between them; to see all reasons";
     incident.command = "quorate backend list" + situation.admin_option;
@@ -300,11 +301,9 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  const bool needs_help = first([](const Cause& one) {
-                            return one.backend->in_use || !one.backend->refusal.empty();
-                          }) != nullptr;
-  if (!needs_help &&
-      first([&](const Cause& one) { return waits_for_mark(situation, *one.backend); }) != nullptr)
+  const bool needs_help =
+      has([](const Cause& one) { return one.backend->in_use || !one.backend->refusal.empty(); });
+  if (!needs_help && has([&](const Cause& one) { return waits_for_mark(situation, *one.backend); }))
     return advise_of_forger(situation, pool, incident);
   incident.advice = needs_help ? "remove the reason at the server; to see all reasons"
                                : base::text_of(base::ErrorKind::kEndsByItself);
@@ -321,25 +320,24 @@ void advise_of_forger(const Situation& situation, const relay::PoolPlan& pool, I
       "find the client whose scripts change or delete the keys ~q:, and stop it or restrict it "
       "with `users`{}; to see the busiest clients",
       pool.has_shard_replicas() ? ", because it can keep replicas from getting in sync" : "");
-  incident.command = fmt::format("quorate top -p {}{}", pool.name, situation.admin_option);
+  incident.command = "quorate top" + situation.pool_options(pool.name);
 }
 
 bool fails_only_here(const Situation& situation, const BackendCondition& backend) {
-  const auto agreed = situation.map.backends.find(backend.serial);
-  if (situation.cluster.is_alone || backend.reach != Reachability::kFails ||
-      agreed == situation.map.backends.end() || !is_in_service(situation.map, agreed->second)) {
+  const cluster::Backend* agreed = agreed_backend(situation, backend);
+  if (situation.cluster.is_alone || backend.reach != Reachability::kFails || agreed == nullptr ||
+      !is_in_service(situation.map, *agreed)) {
     return false;
   }
-  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->second.pool).spec.detection;
+  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->pool).spec.detection;
   const uint64_t failing_ms = elapsed_ms(backend.unusable_since_ms, situation.now_ms);
   const auto voters = std::ranges::count_if(situation.map.members, [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   });
   const group::Connectivity& table = situation.cluster.connectivity;
-  const size_t answered = table.voters_answered_by(situation.map, agreed->second, {}).size();
+  const size_t answered = table.voters_answered_by(situation.map, *agreed, {}).size();
   const auto accusers = std::ranges::count_if(table.members, [&](const auto& one) {
-    return group::checks_servers(situation.map, one.first,
-                                 situation.map.pools.at(agreed->second.pool)) &&
+    return group::checks_servers(situation.map, one.first, situation.map.pools.at(agreed->pool)) &&
            std::ranges::binary_search(one.second.silent_backends, backend.serial);
   });
   if (2 * accusers <= voters && answers_a_voter(situation, backend)) return true;

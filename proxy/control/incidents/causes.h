@@ -20,6 +20,9 @@ struct Cause {
 };
 using Causes = std::vector<Cause>;
 
+/// Returns nullptr if the map lacks the backend, such as one that discovery has found.
+const cluster::Backend* agreed_backend(const Situation& situation, const BackendCondition& backend);
+
 /// Returns "10.0.0.1:6379: connection refused", or "3 of 5 servers are gone (…)". `of` is the
 /// number of the pool's backends. REQUIRES: !causes.empty().
 std::string summary_of(const Causes& causes, size_t of);

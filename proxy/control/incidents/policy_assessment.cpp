@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <string>
 #include <utility>
 
@@ -19,7 +20,6 @@ namespace quorate::control {
 
 namespace {
 
-constexpr size_t kListedPrefixBytes = 64;
 /// A rollout needs a few seconds, also if a proxy dies meanwhile.
 constexpr uint64_t kLongRolloutMs = 10'000;
 
@@ -46,8 +46,7 @@ void assess_keys(const Situation& situation, const relay::PoolPlan& pool,
   if (pool.keyring.missing.empty()) return;
   std::vector<std::string> prefixes;
   for (const cluster::ListedPrefix& one : pool.policies.prefixes) {
-    if (one.feature != cluster::Feature::kEncrypt) continue;
-    prefixes.push_back("'" + base::printable(one.prefix, kListedPrefixBytes) + "'");
+    if (one.feature == cluster::Feature::kEncrypt) prefixes.push_back(quoted_prefix(one.prefix));
   }
   if (prefixes.empty()) return;
   std::vector<std::string> ids;
@@ -70,14 +69,12 @@ void assess_keys(const Situation& situation, const relay::PoolPlan& pool,
 void assess_minimum_stages(const Situation& situation, const relay::PoolPlan& pool,
                            std::vector<Finding>& findings) {
   std::vector<std::string> prefixes;
-  const auto add = [&prefixes](const std::string& prefix) {
-    prefixes.push_back("'" + base::printable(prefix, kListedPrefixBytes) + "'");
-  };
   for (const relay::UnencryptedPrefix& one : pool.unencrypted_prefixes) {
-    if (one.refuses_writes) add(one.prefix);
+    if (one.refuses_writes) prefixes.push_back(quoted_prefix(one.prefix));
   }
   const bool refuses = !prefixes.empty();
-  if (!refuses) std::ranges::for_each(pool.kept_prefixes, add);
+  if (!refuses)
+    std::ranges::transform(pool.kept_prefixes, std::back_inserter(prefixes), quoted_prefix);
   if (prefixes.empty()) return;
   const std::string keys =
       prefixes.front() == "''" ? kAllKeysText : "keys that begin with " + listed(prefixes);
@@ -141,7 +138,7 @@ void assess_rollout(const Situation& situation, const relay::PoolPlan& pool,
                     .since_ms = seen->second};
   if (situation.cluster.has_leader) {
     incident.advice = "remove the reason, and the rollout goes on; to wait for its end";
-    incident.command = "quorate pool rollout -p " + pool.name + situation.admin_option;
+    incident.command = "quorate pool rollout" + situation.pool_options(pool.name);
   }
   findings.push_back({std::move(incident)});
 }

@@ -7,9 +7,9 @@
 
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
+#include "consensus/base/random.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/control/phrases.h"
-#include "proxy/control/shards/forgery.h"
 
 namespace quorate::control {
 
@@ -30,6 +30,18 @@ const char* advice_on_write_error(std::string_view code, cluster::Protocol proto
   if (code == "MISCONF") return "repair the server's disk, so that it can save again";
   if (code == "NOREPLICAS") return "bring the server's replicas back, which it needs for writes";
   return "wait until the server has loaded its data";
+}
+
+/// Returns a share for each of `pool.nodes`. Samples the ring only if `sampled` is of another one.
+const std::vector<double>& sampled_shares(const relay::PoolPlan& pool, SampledRing& sampled) {
+  constexpr uint32_t kSamples = 10'000;
+  if (sampled.epoch == pool.epoch && sampled.shares.size() == pool.nodes.size())
+    return sampled.shares;
+  sampled = {pool.epoch, std::vector<double>(pool.nodes.size())};
+  base::Random random(1);
+  for (uint32_t i = 0; i < kSamples; ++i)
+    sampled.shares.at(pool.placement.owner("key:" + std::to_string(i), random)) += 1.0 / kSamples;
+  return sampled.shares;
 }
 
 }  // namespace
@@ -71,10 +83,8 @@ bool PoolAssessment::is_served() {
       dns != situation_.dns_problems.end()) {
     const bool serves = !backends_.empty();
     Incident& incident =
-        add(IncidentKind::kDiscovery, serves ? Severity::kDegraded : Severity::kDown,
-            serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeysText),
-            Ids())
-            .incident;
+        report(IncidentKind::kDiscovery, serves ? Severity::kDegraded : Severity::kDown,
+               serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeysText));
     incident.why = dns->second;
     incident.advice = "repair the DNS records; to test them";
     incident.command = "quorate check --online " + situation_.config_file;
@@ -86,7 +96,7 @@ bool PoolAssessment::is_served() {
   Finding& finding =
       add(pool_.follows_servers ? IncidentKind::kDiscovery : IncidentKind::kNotServed,
           has_servers ? Severity::kDegraded : Severity::kDown,
-          has_servers ? "would not notice a failover" : refusal_text(kAllKeysText), Ids());
+          has_servers ? "would not notice a failover" : refusal_text(kAllKeysText));
   Incident& incident = finding.incident;
   incident.why = problem->second;
   if (pool_.follows_servers) {
@@ -165,7 +175,7 @@ std::string PoolAssessment::keys_text(const std::set<size_t>& nodes) {
   Ids servers;
   for (const size_t node : nodes) servers.insert(pool_.nodes[node]);
   if (std::ranges::includes(servers, pool_.holders)) return kAllKeysText;
-  const std::vector<double>& shares = shares_.of(pool_);
+  const std::vector<double>& shares = sampled_shares(pool_, shares_[pool_.id]);
   double share = 0;
   for (const size_t node : nodes) share += shares[node];
   return share_text(share);
@@ -190,15 +200,13 @@ void PoolAssessment::assess_members() {
     }
     const std::string keys = keys_text(refusing);
     Incident& incident =
-        add(IncidentKind::kUnavailable, Severity::kDown,
-            lacks_primary ? refusal_text(keys) : "cannot confirm writes of " + keys, blockers)
-            .incident;
+        report(IncidentKind::kUnavailable, Severity::kDown,
+               lacks_primary ? refusal_text(keys) : "cannot confirm writes of " + keys, blockers);
     if (blockers.empty()) {
       incident.why = pool_.by_slot ? "no node of the Redis Cluster serves their slots"
                                    : "no backend is on the ring";
       incident.advice = "give these keys a server; to see the ring";
-      incident.command =
-          fmt::format("quorate ring show -p {}{}", pool_.name, situation_.admin_option);
+      incident.command = "quorate ring show" + situation_.pool_options(pool_.name);
     } else if (std::ranges::all_of(blockers, [this](auto id) {
                  return fails_only_here(situation_, *backends_.at(id));
                })) {
@@ -213,7 +221,7 @@ void PoolAssessment::assess_members() {
   if (refusing.empty() && !situation_.cluster.has_leader &&
       situation_.unacked_pools.contains(pool_.id)) {
     Incident& incident =
-        add(IncidentKind::kUnavailable, Severity::kDown, "cannot confirm writes", Ids()).incident;
+        report(IncidentKind::kUnavailable, Severity::kDown, "cannot confirm writes");
     incident.why = "replies wait in vain for their replicas, and this proxy's map may be old";
     incident.advice = kRestoreLeader;
   }
@@ -254,7 +262,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   }
   if (lacking.empty()) {
     if (refusing.empty()) return;
-    add(IncidentKind::kOneCopy, Severity::kDegraded, {}, Ids()).is_covered = true;
+    add(IncidentKind::kOneCopy, Severity::kDegraded, {}).is_covered = true;
     return;
   }
   Ids ids;
@@ -264,19 +272,18 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
     if (lacking.contains(shard_name_of(spec))) ids.insert(id);
   }
   Incident& incident =
-      add(IncidentKind::kOneCopy, Severity::kDegraded,
-          "has only one copy of " +
-              (lacking.size() == 1
-                   ? "shard " + cluster::shown_shard_name(pool_.shards[last].name)
-                   : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
-          ids)
-          .incident;
+      report(IncidentKind::kOneCopy, Severity::kDegraded,
+             "has only one copy of " +
+                 (lacking.size() == 1
+                      ? "shard " + cluster::shown_shard_name(pool_.shards[last].name)
+                      : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
+             ids);
   if (!ids.empty()) return;
   incident.why = "no second server is in service";
   incident.advice = "add a replica";
-  incident.command = fmt::format("quorate backend add NEW-ADDRESS --shard {} -p {}{}",
-                                 backends_.at(pool_.shards[last].primary)->address, pool_.name,
-                                 situation_.admin_option);
+  incident.command = "quorate backend add NEW-ADDRESS --shard " +
+                     backends_.at(pool_.shards[last].primary)->address +
+                     situation_.pool_options(pool_.name);
 }
 
 // ---- All pools.
@@ -287,12 +294,12 @@ void PoolAssessment::assess_write_errors() {
   uint64_t first_ms = situation_.now_ms;
   uint64_t last_ms = 0;
   for (const auto& [id, backend] : backends_) {
-    const auto code = situation_.workers.write_error(id);
-    if (!code || !backend->in_use) continue;
-    causes.push_back({backend, fmt::format("answers writes with {}", *code)});
+    const WriteRefusal* refusal = situation_.workers.write_refusal(id);
+    if (refusal == nullptr || !backend->in_use) continue;
+    causes.push_back({backend, fmt::format("answers writes with {}", refusal->code)});
     refusers.insert(id);
-    first_ms = std::min(first_ms, situation_.workers.write_error_since_ms(id));
-    last_ms = std::max(last_ms, situation_.workers.last_write_error_ms(id));
+    first_ms = std::min(first_ms, refusal->first_ms);
+    last_ms = std::max(last_ms, refusal->last_ms);
   }
   if (causes.empty()) return;
   std::string keys;
@@ -323,8 +330,8 @@ void PoolAssessment::assess_write_errors() {
   Incident& incident = finding.incident;
   incident.since_ms = first_ms;
   incident.hits_all_proxies = true;
-  incident.advice = advice_on_write_error(
-      situation_.workers.write_error(*refusers.begin()).value_or(""), pool_.protocol);
+  incident.advice = advice_on_write_error(situation_.workers.write_refusal(*refusers.begin())->code,
+                                          pool_.protocol);
   incident.command.clear();
 }
 
@@ -332,11 +339,11 @@ void PoolAssessment::assess_release() {
   const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
   if (agreed == nullptr || agreed->release != cluster::ReleaseStage::kReleasing) return;
   Finding& finding = add(IncidentKind::kServerSetup, Severity::kDegraded,
-                         "does not fail over, and may have no replica", Ids());
+                         "does not fail over, and may have no replica");
   finding.certainty = Certainty::kPassing;
   finding.incident.why = "its release is not finished";
   finding.incident.advice = "finish the release";
-  finding.incident.command = "quorate pool release -p " + pool_.name + situation_.admin_option;
+  finding.incident.command = "quorate pool release" + situation_.pool_options(pool_.name);
 }
 
 void PoolAssessment::assess_setup() {
@@ -368,9 +375,9 @@ void PoolAssessment::assess_marks() {
   Causes changed;
   Causes unrepaired;
   for (const auto& [id, backend] : backends_) {
-    const auto agreed = situation_.map.backends.find(backend->serial);
-    if (agreed == situation_.map.backends.end()) continue;
-    const cluster::JoinRefusal& noted = agreed->second.join_refusal;
+    const cluster::Backend* agreed = agreed_backend(situation_, *backend);
+    if (agreed == nullptr) continue;
+    const cluster::JoinRefusal& noted = agreed->join_refusal;
     if (base::tells_of(noted.warning, base::ErrorKind::kUnrepaired))
       unrepaired.push_back({backend, noted.warning});
     if (noted.is_mark_changed)
@@ -429,7 +436,7 @@ void PoolAssessment::assess_failed_commands() {
     return one.incident.pool == pool_.name && one.incident.severity == Severity::kDown;
   };
   if (std::ranges::any_of(findings_, is_refusal)) {
-    add(IncidentKind::kCommandsFail, Severity::kDegraded, {}, Ids()).is_covered = true;
+    add(IncidentKind::kCommandsFail, Severity::kDegraded, {}).is_covered = true;
     return;
   }
   if (streak == nullptr) return;
@@ -454,7 +461,7 @@ void PoolAssessment::assess_failed_commands() {
   incident.since_ms = streak->since_ms;
   incident.drill = streak->drill;
   incident.advice = "look for a slow or failing backend, and for slow commands";
-  incident.command = fmt::format("quorate top -p {}{}", pool_.name, situation_.admin_option);
+  incident.command = "quorate top" + situation_.pool_options(pool_.name);
 }
 
 Causes PoolAssessment::causes_of(const Ids& ids) const {
@@ -473,10 +480,8 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
   }
   // The advice is about the first cause. A replica cannot be replaced while its primary is gone.
   std::stable_partition(causes.begin(), causes.end(), [this](const Cause& one) {
-    const auto agreed = situation_.map.backends.find(one.backend->serial);
-    const cluster::Shard* shard = agreed != situation_.map.backends.end()
-                                      ? shard_of(situation_.map, agreed->second)
-                                      : nullptr;
+    const cluster::Backend* agreed = agreed_backend(situation_, *one.backend);
+    const cluster::Shard* shard = agreed != nullptr ? shard_of(situation_.map, *agreed) : nullptr;
     return shard != nullptr && shard->primary.backend == one.backend->serial;
   });
   return causes;
@@ -486,6 +491,11 @@ Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string w
                              const Ids& ids) {
   explained_.insert(ids.begin(), ids.end());
   return add(kind, severity, std::move(what), causes_of(ids));
+}
+
+Incident& PoolAssessment::report(IncidentKind kind, Severity severity, std::string what,
+                                 const Ids& ids) {
+  return add(kind, severity, std::move(what), ids).incident;
 }
 
 Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string what,

@@ -51,8 +51,10 @@ class PoolAssessment {
   std::string keys_text(const std::set<size_t>& nodes);
   Causes causes_of(const Ids& ids) const;
   /// Returns the new finding, which has the summary of its causes and their advice.
-  Finding& add(IncidentKind kind, Severity severity, std::string what, const Ids& ids);
+  Finding& add(IncidentKind kind, Severity severity, std::string what, const Ids& ids = {});
   Finding& add(IncidentKind kind, Severity severity, std::string what, const Causes& causes);
+  /// Like add(), for a caller that sets only the incident.
+  Incident& report(IncidentKind kind, Severity severity, std::string what, const Ids& ids = {});
 
   const Situation& situation_;
   const relay::PoolPlan& pool_;

@@ -22,11 +22,6 @@ constexpr uint64_t kRunnerChangeMs = 2000;
 constexpr uint64_t kMaxMsWithoutRunner = 5000;
 constexpr uint32_t kMaxMigrationAttempts = 3;
 
-std::string command_for_pool(const Situation& situation, const cluster::Pool& pool,
-                             std::string_view words) {
-  return fmt::format("quorate {} -p {}{}", words, pool.spec.name, situation.admin_option);
-}
-
 /// Returns why the migration does not advance, or "". Its epoch is `age_ms` old.
 std::string why_stuck(const cluster::Migration& migration, uint64_t age_ms) {
   const cluster::MigrationProgress& progress = migration.progress;
@@ -43,20 +38,20 @@ std::string why_stuck(const cluster::Migration& migration, uint64_t age_ms) {
 
 void advise_of_migration(const Situation& situation, const cluster::Pool& pool,
                          Incident& incident) {
+  const std::string options = situation.pool_options(pool.spec.name);
   if (!situation.cluster.has_leader) {
     incident.advice = kRestoreLeader;
   } else if (pool.migration->is_before_cutover()) {
     incident.advice = "remove the reason, and it goes on; or keep the old ring, which loses no key";
-    incident.command = command_for_pool(situation, pool, "pool migration --cancel");
+    incident.command = "quorate pool migration --cancel" + options;
   } else if (pool.migration->state == cluster::MigrationState::kCancelling) {
     incident.advice = "remove the reason, and the copies are deleted; or leave them at the targets";
-    incident.command = command_for_pool(situation, pool, "pool migration --cancel --force");
+    incident.command = "quorate pool migration --cancel --force" + options;
   } else {
     incident.advice =
         "remove the reason, and it goes on; if a server or its data is lost, read the runbook page "
         "QuorateMigrationStuck, and see the plan of";
-    incident.command =
-        command_for_pool(situation, pool, "pool migration --cancel --force --dry-run");
+    incident.command = "quorate pool migration --cancel --force --dry-run" + options;
   }
 }
 
@@ -99,7 +94,7 @@ std::optional<Finding> assess_orphans(const Situation& situation, const cluster:
                                base::counted(count, "orphaned key"),
       .why = "its ring has changed, and the keys have not moved",
       .advice = "if the pool can do without these keys, delete them with --delete; to count them",
-      .command = command_for_pool(situation, pool, "backend orphans"),
+      .command = "quorate backend orphans" + situation.pool_options(pool.spec.name),
       .details = {"clients do not find such keys, which may be the only copies",
                   "their old values come back if the ring changes back"}};
   if (count == 0) {
@@ -108,7 +103,7 @@ std::optional<Finding> assess_orphans(const Situation& situation, const cluster:
   }
   if (pool.migration) {
     incident.advice = "deal with them after the pool's migration; to see its progress";
-    incident.command = command_for_pool(situation, pool, "pool migration");
+    incident.command = "quorate pool migration" + situation.pool_options(pool.spec.name);
   }
   return Finding{std::move(incident), count == 0 ? Certainty::kPassing : Certainty::kAgreed};
 }

@@ -16,7 +16,6 @@
 #include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/incident.h"
-#include "proxy/control/incidents/key_shares.h"
 #include "proxy/control/incidents/worker_symptoms.h"
 #include "proxy/relay/shared/kept_deletes.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -71,6 +70,9 @@ struct Situation {
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"
   uint64_t now_ms = 0;
+
+  /// Returns what a command needs to reach a pool at this proxy: " -p cache --admin …".
+  std::string pool_options(const std::string& pool) const { return " -p " + pool + admin_option; }
 };
 
 /// How soon a finding may go into the log.
@@ -88,6 +90,14 @@ struct Finding {
   /// The last failed command, if the finding is kept for a while after it; otherwise 0.
   uint64_t last_sign_ms = 0;
 };
+
+/// The share of a pool's keys that each node of its ring has, from 0 to 1.
+struct SampledRing {
+  uint64_t epoch = 0;
+  std::vector<double> shares;
+};
+/// The caller of assess() keeps these, so that a ring is sampled only once.
+using KeyShares = std::map<cluster::PoolId, SampledRing>;
 
 /// Returns everything that is wrong now.
 std::vector<Finding> assess(const Situation& situation, KeyShares& shares);

@@ -18,12 +18,6 @@
 
 namespace quorate::control {
 
-namespace {
-
-constexpr base::Duration kLongestGcLag = std::chrono::minutes(1);
-
-}  // namespace
-
 /// Returns false also for a server that should serve and is not in use, such as a silent one. A
 /// server that is being filled is a copy of the slots that it has got.
 bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
@@ -90,7 +84,7 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
   finding.incident.why = "the copies of a former backend have no new server yet";
   finding.incident.advice = "wait for the resync; if the pool has too few backends";
   finding.incident.command =
-      fmt::format("quorate backend add NEW-ADDRESS -p {}{}", pool_.name, situation_.admin_option);
+      "quorate backend add NEW-ADDRESS" + situation_.pool_options(pool_.name);
 }
 
 void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking,
@@ -158,9 +152,8 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
     unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
   }
   if (unowned == 0) return assess_owner_links(agreed);
-  Incident& incident = add(IncidentKind::kUnavailable, Severity::kDown,
-                           "refuses writes of " + slots_text(unowned), Ids())
-                           .incident;
+  Incident& incident = report(IncidentKind::kUnavailable, Severity::kDown,
+                              "refuses writes of " + slots_text(unowned));
   incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
   incident.advice = "wait until a member has taken the slots over; to see the members";
   incident.hits_all_proxies = situation_.cluster.has_leader;
@@ -195,11 +188,9 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
   }
   if (slots == 0) return;
   // Without a leader, a voter takes the slots of its clients' keys, unless another one competes.
-  Incident& incident = add(IncidentKind::kOwnerUnreachable, Severity::kDown,
-                           (condition.has_leader ? "refuses writes of " : "may refuse writes of ") +
-                               slots_text(slots),
-                           Ids())
-                           .incident;
+  Incident& incident = report(
+      IncidentKind::kOwnerUnreachable, Severity::kDown,
+      (condition.has_leader ? "refuses writes of " : "may refuse writes of ") + slots_text(slots));
   incident.why =
       "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
   incident.advice = condition.has_leader
@@ -208,11 +199,10 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
 }
 
 void PoolAssessment::assess_gc() {
-  const base::Duration lag = situation_.workers.gc_lag(pool_.id);
-  if (lag < kLongestGcLag) return;
-  Incident& incident = add(IncidentKind::kGcLags, Severity::kDegraded,
-                           "does not free expired and deleted keys in time", Ids())
-                           .incident;
+  constexpr base::Duration kLongestGcLag = std::chrono::minutes(1);
+  if (situation_.workers.gc_lag(pool_.id) < kLongestGcLag) return;
+  Incident& incident = report(IncidentKind::kGcLags, Severity::kDegraded,
+                              "does not free expired and deleted keys in time");
   incident.why = "they have been waiting for over a minute, and fill the servers' memory";
   incident.advice =
       "if all servers answer, raise the pool's sweep_rate or this proxy's max_memory in the file";
@@ -237,9 +227,9 @@ void PoolAssessment::assess_damage() {
       damaged_key_text(situation_.workers.damage_at(causes.front().backend->serial)->key);
   // A restart would load the damage again, and emptying several servers would lose keys.
   incident.advice = "stop other writers and evictions at the server; then replace it";
-  incident.command = base::text_of(
-      base::ErrorKind::kNeedsReplacement,
-      {causes.front().backend->address, " -p " + pool_.name + situation_.admin_option});
+  incident.command =
+      base::text_of(base::ErrorKind::kNeedsReplacement,
+                    {causes.front().backend->address, situation_.pool_options(pool_.name)});
 }
 
 bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
@@ -269,7 +259,7 @@ bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
   const auto takers = std::ranges::count_if(map.backends, [&](const auto& one) {
     return one.second.pool == agreed.serial && can_take_slots(one.second);
   });
-  const std::string options = " -p " + pool_.name + situation_.admin_option;
+  const std::string options = situation_.pool_options(pool_.name);
   if (!has_slots(&first) || (drains ? takers >= agreed.spec.replicas : !refusal)) {
     incident.advice =
         has_slots(&first)
@@ -286,8 +276,7 @@ bool PoolAssessment::assess_faulty_servers(const cluster::Pool& agreed) {
 }
 
 void PoolAssessment::refuse_for_mac_key() {
-  Finding& finding =
-      add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeysText), Ids());
+  Finding& finding = add(IncidentKind::kNotServed, Severity::kDown, refusal_text(kAllKeysText));
   finding.certainty = Certainty::kAgreed;
   Incident& incident = finding.incident;
   incident.why = "the proxy's file lacks the pool's mac_key, whose id is " +

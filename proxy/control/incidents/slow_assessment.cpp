@@ -32,7 +32,7 @@ void assess_slow_pools(const Situation& situation, std::vector<Finding>& finding
                       .what = "has a slow server",
                       .why = fmt::format("its {}", kSlowP99Text),
                       .advice = "find the slow proxy, backend or command",
-                      .command = "quorate top -p " + slow.pool + situation.admin_option};
+                      .command = "quorate top" + situation.pool_options(slow.pool)};
     if (slow.p99_us >= kSlowP99Us) {
       incident.what = kAnswersSlowly;
       incident.details.push_back(p99_line("this proxy", slow.p99_us));

@@ -6,21 +6,16 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {
 
 namespace {
 
-struct WriteError {
-  link::ErrorCode code;
-  std::string_view word;
-};
-constexpr WriteError kWriteErrorCodes[] = {{link::ErrorCode::kOom, "OOM"},
-                                           {link::ErrorCode::kReadonly, "READONLY"},
-                                           {link::ErrorCode::kMisconf, "MISCONF"},
-                                           {link::ErrorCode::kNoreplicas, "NOREPLICAS"},
-                                           {link::ErrorCode::kLoading, "LOADING"}};
+constexpr link::ErrorCode kWriteErrorCodes[] = {
+    link::ErrorCode::kOom, link::ErrorCode::kReadonly, link::ErrorCode::kMisconf,
+    link::ErrorCode::kNoreplicas, link::ErrorCode::kLoading};
 
 /// READONLY, NOREPLICAS and LOADING are part of a failover, and the proxy retries them for a while.
 constexpr uint64_t kRetriedMs = 2000;
@@ -37,8 +32,7 @@ std::string damage_text(const quorum::ServerDamage& damage) {
 void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
                                 const relay::ServingPlan& plan, const BackendTracker& tracker,
                                 uint64_t now_ms) {
-  note_decode_errors(reports, plan, now_ms);
-  note_cache_counts(reports, plan, now_ms);
+  note_policy_counts(reports, plan, now_ms);
   damage_.clear();
   gc_lags_.clear();
   for (auto& [pool, unowned] : unowned_) unowned.slots = 0;
@@ -56,7 +50,7 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
       Counts& sum = sums[backend.id];
       for (size_t i = 0; i < kWriteErrors; ++i) {
         sum.write_errors[i] +=
-            backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i].code)];
+            backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i])];
       }
       sum.failures += backend.counters.unavailable + backend.counters.connect_failures;
       sum.is_down = sum.is_down || backend.down;
@@ -75,13 +69,18 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
   }
 }
 
-void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& reports,
+void WorkerSymptoms::note_policy_counts(const std::vector<relay::WorkerReport>& reports,
                                         const relay::ServingPlan& plan, uint64_t now_ms) {
-  std::erase_if(decode_errors_, [&](const auto& one) {
+  const auto has_left = [&](const auto& one) {
     return one.first >= plan.pools.size() || plan.pools[one.first] == nullptr;
-  });
+  };
+  std::erase_if(decode_errors_, has_left);
+  std::erase_if(caches_, has_left);
   for (const auto& pool : plan.pools) {
-    if (pool == nullptr || !(pool->has_codec() || decode_errors_.contains(pool->id))) continue;
+    if (pool == nullptr) continue;
+    if (pool->has_leases() || pool->has_near_cache() || caches_.contains(pool->id))
+      caches_[pool->id].on_counts(policy_counts_of(reports, pool->id), now_ms);
+    if (!pool->has_codec() && !decode_errors_.contains(pool->id)) continue;
     const auto counts = policy_counts_of(reports, pool->id).decode_errors;
     for (size_t reason = 0; reason < counts.size(); ++reason) {
       DecodeErrors& errors = decode_errors_[pool->id][reason];
@@ -89,18 +88,6 @@ void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& 
       if (elapsed_ms(errors.last_ms, now_ms) > kKeptMs) errors.last_ms = 0;
       errors.count = counts[reason];
     }
-  }
-}
-
-void WorkerSymptoms::note_cache_counts(const std::vector<relay::WorkerReport>& reports,
-                                       const relay::ServingPlan& plan, uint64_t now_ms) {
-  std::erase_if(caches_, [&](const auto& one) {
-    return one.first >= plan.pools.size() || plan.pools[one.first] == nullptr;
-  });
-  for (const auto& pool : plan.pools) {
-    if (pool == nullptr) continue;
-    if (pool->has_leases() || pool->has_near_cache() || caches_.contains(pool->id))
-      caches_[pool->id].on_counts(policy_counts_of(reports, pool->id), now_ms);
   }
 }
 
@@ -118,20 +105,17 @@ void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bo
     backend = {.counts = now, .was_out = !is_in_use};
     return;
   }
-  if (elapsed_ms(backend.write_error_ms, now_ms) > kKeptMs) {
-    backend.write_error = {};
-    backend.first_write_error_ms = 0;
-  }
+  if (elapsed_ms(backend.writes.last_ms, now_ms) > kKeptMs) backend.writes = {};
   for (size_t i = 0; i < kWriteErrors; ++i) {
     if (now.write_errors[i] <= before.write_errors[i]) continue;
-    const link::ErrorCode code = kWriteErrorCodes[i].code;
+    const link::ErrorCode code = kWriteErrorCodes[i];
     const bool may_pass = code == link::ErrorCode::kLoading ||
                           (may_fail_over && (code == link::ErrorCode::kReadonly ||
                                              code == link::ErrorCode::kNoreplicas));
-    backend.write_error_ms = now_ms;
-    if (backend.first_write_error_ms == 0) backend.first_write_error_ms = now_ms;
-    if (may_pass && elapsed_ms(backend.first_write_error_ms, now_ms) < kRetriedMs) continue;
-    backend.write_error = kWriteErrorCodes[i].word;
+    backend.writes.last_ms = now_ms;
+    if (backend.writes.first_ms == 0) backend.writes.first_ms = now_ms;
+    if (may_pass && elapsed_ms(backend.writes.first_ms, now_ms) < kRetriedMs) continue;
+    backend.writes.code = link::kErrorCodeNames[static_cast<size_t>(code)];
     break;
   }
   if (!now.is_down) {
@@ -146,10 +130,10 @@ void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bo
   }
 }
 
-std::optional<std::string_view> WorkerSymptoms::write_error(cluster::BackendId id) const {
+const WriteRefusal* WorkerSymptoms::write_refusal(cluster::BackendId id) const {
   const auto found = backends_.find(id);
-  if (found == backends_.end() || found->second.write_error.empty()) return std::nullopt;
-  return found->second.write_error;
+  if (found == backends_.end() || found->second.writes.code.empty()) return nullptr;
+  return &found->second.writes;
 }
 
 std::optional<std::string> WorkerSymptoms::connection_problem(cluster::BackendId id) const {

@@ -24,6 +24,12 @@ namespace quorate::control {
 /// Returns "slot 12: …", and names the key if that is known.
 std::string damage_text(const quorum::ServerDamage& damage);
 
+struct WriteRefusal {
+  std::string_view code;  ///< such as "OOM"
+  uint64_t first_ms = 0;
+  uint64_t last_ms = 0;
+};
+
 class WorkerSymptoms {
  public:
   static constexpr uint64_t kKeptMs = 10'000;
@@ -31,15 +37,8 @@ class WorkerSymptoms {
   void on_reports(const std::vector<relay::WorkerReport>& reports, const relay::ServingPlan& plan,
                   const BackendTracker& tracker, uint64_t now_ms);
 
-  /// Returns the code with which the server has lately refused writes, such as "OOM", or nullopt.
-  std::optional<std::string_view> write_error(cluster::BackendId id) const;
-  /// Return the times of the first and last refusal. REQUIRES: write_error().
-  uint64_t write_error_since_ms(cluster::BackendId id) const {
-    return backends_.at(id).first_write_error_ms;
-  }
-  uint64_t last_write_error_ms(cluster::BackendId id) const {
-    return backends_.at(id).write_error_ms;
-  }
+  /// Returns nullptr unless the server has lately refused writes.
+  const WriteRefusal* write_refusal(cluster::BackendId id) const;
   /// Returns why commands fail for lack of a connection, although the health checks pass, or
   /// nullopt.
   std::optional<std::string> connection_problem(cluster::BackendId id) const;
@@ -66,9 +65,7 @@ class WorkerSymptoms {
   struct Backend {
     Counts counts;
     bool was_out = false;  ///< true if the backend was not in use at the last report
-    std::string_view write_error;
-    uint64_t write_error_ms = 0;
-    uint64_t first_write_error_ms = 0;
+    WriteRefusal writes;   ///< its code is empty while the refusals may pass
     std::string connection_problem;
     uint64_t connection_problem_ms = 0;
   };
@@ -83,10 +80,8 @@ class WorkerSymptoms {
     uint64_t last_ms = 0;
   };
 
-  void note_decode_errors(const std::vector<relay::WorkerReport>& reports,
+  void note_policy_counts(const std::vector<relay::WorkerReport>& reports,
                           const relay::ServingPlan& plan, uint64_t now_ms);
-  void note_cache_counts(const std::vector<relay::WorkerReport>& reports,
-                         const relay::ServingPlan& plan, uint64_t now_ms);
   static void compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,
                       uint64_t now_ms);
 

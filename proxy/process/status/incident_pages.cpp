@@ -90,9 +90,9 @@ void IncidentPages::describe(cluster::BackendId backend, admin::BackendReply& re
   if (const auto* damage = workers.damage_at(condition->serial);
       reason.empty() && damage != nullptr)
     reason = control::damage_text(*damage);
-  if (const auto code = workers.write_error(backend); reason.empty() && code) {
-    reason = "answers writes with " + std::string(*code);
-    since_ms = workers.write_error_since_ms(backend);
+  if (const auto* refusal = workers.write_refusal(backend); reason.empty() && refusal != nullptr) {
+    reason = "answers writes with " + std::string(refusal->code);
+    since_ms = refusal->first_ms;
   }
   const auto* streak = failures.streak_of(condition->pool_id);
   if (reason.empty() && streak != nullptr && streak->backends.contains(backend)) {

@@ -353,12 +353,10 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .admin_option = admin_option_,
       .now_ms = now_ms()};
   for (const auto& pool : situation.plan.pools) {
-    auto problem = pool != nullptr ? problem_of(*pool, member_status) : std::nullopt;
-    if (problem) situation.pool_problems[pool->name] = std::move(*problem);
-  }
-  for (const auto& pool : from_.topology.plan().pools) {
-    if (pool != nullptr && from_.facts.pool_unacked[pool->id] != 0)
-      situation.unacked_pools.insert(pool->id);
+    if (pool == nullptr) continue;
+    if (auto problem = problem_of(*pool, member_status))
+      situation.pool_problems[pool->name] = std::move(*problem);
+    if (from_.facts.pool_unacked[pool->id] != 0) situation.unacked_pools.insert(pool->id);
   }
   for (const auto& [serial, pool] : situation.map.pools) {
     base::Problem failure = from_.quorum_controller.copy_alarms().failure_in(situation.map, serial);
