@@ -422,13 +422,6 @@ bool is_in_scope(const ApplyContext& context, const std::string& pool) {
   return context.only_pool.empty() || context.only_pool == pool;
 }
 
-std::vector<std::string> other_members_with(const cluster::ClusterMap& map,
-                                            const ApplyContext& context, const std::string& pool) {
-  std::vector<std::string> members = members_with_pool(map, pool);
-  std::erase(members, context.member);
-  return members;
-}
-
 /// Returns the pools that the file lacks. Proxies may serve different pools, so a pool that only
 /// other members have in their files does not count.
 std::set<std::string> surplus_pools(const config::Settings& file, const cluster::ClusterMap& map,
@@ -437,7 +430,7 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
   for (const auto& [serial, pool] : map.pools) {
     const std::string& name = pool.spec.name;
     if (is_in_scope(context, name) && file.find_pool(name) == nullptr &&
-        (context.served.contains(name) || other_members_with(map, context, name).empty())) {
+        (context.served.contains(name) || other_members_with(map, context.member, name).empty())) {
       names.insert(name);
     }
   }
@@ -508,7 +501,7 @@ void add_new_pool(PlanSimulator& simulator, const config::Settings& file,
 }
 
 void remove_pool(PlanSimulator& simulator, const std::string& name, const ApplyContext& context) {
-  std::vector<std::string> members = other_members_with(simulator.map(), context, name);
+  std::vector<std::string> members = other_members_with(simulator.map(), context.member, name);
   if (context.served.contains(name) && context.reload_lines.empty())
     members.insert(members.begin(), context.member);
   if (members.empty()) return simulator.add({.action = "pool remove", .pool = name}, {});

@@ -302,11 +302,12 @@ std::vector<Difference> differences_in(const PoolComparison& pool) {
   return DifferenceList(pool).take();
 }
 
-std::vector<std::string> members_with_pool(const cluster::ClusterMap& map,
-                                           const std::string& pool) {
+std::vector<std::string> other_members_with(const cluster::ClusterMap& map, const std::string& self,
+                                            const std::string& pool) {
   std::vector<std::string> names;
   for (const auto& [id, member] : map.members) {
-    if (std::ranges::count(member.pools, pool, &cluster::FilePool::name) != 0)
+    if (member.name != self &&
+        std::ranges::count(member.pools, pool, &cluster::FilePool::name) != 0)
       names.push_back(member.name);
   }
   return names;
@@ -319,8 +320,7 @@ std::vector<Difference> drift_of(const config::Settings& settings, const cluster
     const std::string& name = agreed.spec.name;
     const config::PoolSettings* pool = settings.find_pool(name);
     if (pool == nullptr) {
-      std::vector<std::string> members = members_with_pool(map, name);
-      std::erase(members, settings.cluster.member);
+      const auto members = other_members_with(map, settings.cluster.member, name);
       if (settings.cluster.grouped() && members.empty() && knows_all_files(map))
         found.push_back({name, "", "- the pool"});
     } else if (!agreed.is_released() &&

@@ -64,8 +64,9 @@ std::vector<Difference> differences_in(const PoolComparison& pool);
 /// files of other members have.
 std::vector<Difference> drift_of(const config::Settings& settings, const cluster::ClusterMap& map);
 
-/// Returns the names of the members whose files have the pool.
-std::vector<std::string> members_with_pool(const cluster::ClusterMap& map, const std::string& pool);
+/// Returns the names of the members other than `self` whose files have the pool.
+std::vector<std::string> other_members_with(const cluster::ClusterMap& map, const std::string& self,
+                                            const std::string& pool);
 
 /// Returns one warning for each difference, each pool that the map lacks, and each server that gets
 /// no password.

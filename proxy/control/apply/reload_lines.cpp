@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "proxy/config/address.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/dns_names.h"

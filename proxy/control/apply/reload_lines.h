@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "consensus/base/error.h"
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
 

@@ -24,11 +24,7 @@ constexpr int64_t kSlots = ring::kRedisClusterSlots;
 /// A replica gets no reads after it has been cut off from a healthy primary for this long.
 constexpr int64_t kSurelyBehindMs = 30'000;
 
-DiscoveryAnswer failed(std::string problem) {
-  DiscoveryAnswer answer;
-  answer.problem = std::move(problem);
-  return answer;
-}
+DiscoveryAnswer failed(std::string problem) { return {.problem = std::move(problem)}; }
 
 /// Returns `answer`, or a failure if it names more servers than any real installation has. Each
 /// server costs connections, probes and memory in every worker.
@@ -57,10 +53,6 @@ std::optional<ServerAddress> address_in(std::string_view host, std::string_view 
   return ServerAddress{.host = std::string(host), .port = *port};
 }
 
-std::optional<ServerAddress> address_of(const RespTree& list) {
-  return address_in(list.text_of("ip"), list.text_of("port"));
-}
-
 bool has_flag(std::string_view flags, std::string_view flag) {
   return ("," + std::string(flags) + ",").find("," + std::string(flag) + ",") != std::string::npos;
 }
@@ -68,9 +60,8 @@ bool has_flag(std::string_view flags, std::string_view flag) {
 std::vector<std::string_view> split(std::string_view text, char by) {
   std::vector<std::string_view> parts;
   while (!text.empty()) {
-    const std::string_view part = text.substr(0, text.find(by));
+    const std::string_view part = base::cut_at(text, by);
     if (!part.empty()) parts.push_back(part);
-    text.remove_prefix(std::min(part.size() + 1, text.size()));
   }
   return parts;
 }
@@ -200,7 +191,7 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   const bool is_alone = is_down(about.value().text_of("flags"));
   std::vector<ServerAddress> cut_off;
   for (const RespTree& one : list.value().elements) {
-    const auto replica = address_of(one);
+    const auto replica = address_in(one.text_of("ip"), one.text_of("port"));
     if (!replica || is_down(one.text_of("flags")) || *replica == *address) continue;
     const bool is_linked = one.text_of("master-link-status") == "ok";
     const auto ms = base::parse_integer<int64_t>(one.text_of("master-link-down-time"));

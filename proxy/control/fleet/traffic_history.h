@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "proxy/common/json_fields.h"
 #include "proxy/control/fleet/fleet_stats.h"
 
 namespace quorate::control {
@@ -27,13 +28,17 @@ class TrafficHistory {
   std::string json(base::Instant now, uint64_t now_ms) const;
 
  private:
-  struct Point {
-    double rate;
-    double error_rate;
-    std::optional<uint64_t> p99_us;
-  };
+  /// Each list has one value for each step, the oldest first.
+  struct Pool {
+    std::deque<double> requests;
+    std::deque<double> errors;
+    std::deque<std::optional<uint64_t>> p99_us;
 
-  std::map<std::string, std::deque<Point>> pools_;
+    JSON_FIELDS(requests, errors, p99_us)
+  };
+  struct Reply;
+
+  std::map<std::string, Pool> pools_;
   std::deque<size_t> missing_;  ///< how many proxies each step lacks
   std::optional<base::Instant> end_;
 };

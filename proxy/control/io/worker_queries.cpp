@@ -76,17 +76,11 @@ void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathe
                                      {"to_end_it", "quorate pool unpause"}});
   }
   note_pause(question);
-  auto answers = std::make_shared<std::vector<session::ClientAnswer>>();
-  for (auto& worker : workers_) {
-    worker->answer(
-        gathering.question, [this, asker, gathering, answers](session::ClientAnswer answer) {
-          mailbox_.post([this, asker, gathering, answers, answer = std::move(answer)]() mutable {
-            answers->push_back(std::move(answer));
-            if (answers->size() < workers_.size()) return;
-            workers_[asker]->gathered(gathering, std::move(*answers));
-          });
-        });
-  }
+  gather<session::ClientAnswer>(
+      [&question](worker::Worker& worker, auto then) { worker.answer(question, std::move(then)); },
+      [this, asker, gathering](std::vector<session::ClientAnswer> answers) {
+        workers_[asker]->gathered(gathering, std::move(answers));
+      });
 }
 
 void WorkerQueries::note_pause(const session::ClientQuestion& question) {
@@ -105,20 +99,19 @@ std::optional<WorkerQueries::Pause> WorkerQueries::pause_of(cluster::PoolId pool
 }
 
 void WorkerQueries::pause(cluster::PoolId pool, int64_t milliseconds, bool writes_only) {
-  const session::ClientQuestion question{.kind = session::ClientQuestion::Kind::kPause,
-                                         .filter = {.pool = pool},
-                                         .pause_ms = milliseconds,
-                                         .pause_writes_only = writes_only};
-  note_pause(question);
-  for (auto& worker : workers_) worker->answer(question, [](const session::ClientAnswer&) {});
+  tell_all({.kind = session::ClientQuestion::Kind::kPause,
+            .filter = {.pool = pool},
+            .pause_ms = milliseconds,
+            .pause_writes_only = writes_only});
 }
 
 void WorkerQueries::unpause(cluster::PoolId pool) {
-  pauses_.erase(pool);
-  for (auto& worker : workers_) {
-    worker->answer({.kind = session::ClientQuestion::Kind::kUnpause, .filter = {.pool = pool}},
-                   [](const session::ClientAnswer&) {});
-  }
+  tell_all({.kind = session::ClientQuestion::Kind::kUnpause, .filter = {.pool = pool}});
+}
+
+void WorkerQueries::tell_all(const session::ClientQuestion& question) {
+  note_pause(question);
+  for (auto& worker : workers_) worker->answer(question, [](const session::ClientAnswer&) {});
 }
 
 }  // namespace quorate::control

@@ -55,6 +55,7 @@ class WorkerQueries {
   template <class Reply, class Ask>
   void gather(Ask ask, std::function<void(std::vector<Reply>)> answer);
   void note_pause(const session::ClientQuestion& question);
+  void tell_all(const session::ClientQuestion& question);
 
   const Workers& workers_;
   common::Mailbox& mailbox_;

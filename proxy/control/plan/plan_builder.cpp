@@ -281,8 +281,7 @@ void PlanBuilder::add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan
                                        const config::PoolSettings& from) {
   pool.nodes = {add(plan, placeholder(pool.id, "of pool " + from.name), "nobody")};
   pool.holders = {pool.nodes.front()};
-  ring::RingNode node;
-  node.name = "nobody";
+  const ring::RingNode node{.name = "nobody"};
   pool.placement = ring::Placement::build(from.placement_spec(), std::vector{node});
 }
 
@@ -324,8 +323,7 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.epoch = placed.epoch;
   if (!pool.by_slot) {
     if (is_new) {
-      ring::RingNode node;
-      node.name = found.primaries.front().address.text();
+      const ring::RingNode node{.name = found.primaries.front().address.text()};
       placed.placement = ring::Placement::build({}, std::vector{node});
     }
     pool.placement = placed.placement;

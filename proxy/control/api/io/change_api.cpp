@@ -88,11 +88,8 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   if (const std::string why = membership_->member_status().outdated; !why.empty()) {
     return answer(409, invalid_json(why));
   }
-  if (busy_scripts_.allows_locally(body)) {
-    OperatorCommand allowed;
-    allowed.text = "allow the script at this proxy";
-    return steps_->carry_out(std::move(allowed), std::move(answer));
-  }
+  if (busy_scripts_.allows_locally(body))
+    return steps_->carry_out({.text = "allow the script at this proxy"}, std::move(answer));
   const auto planned = command_of(body);
   if (!planned.ok()) return answer(409, invalid_json(planned.error()));
   // An adoption exchanges the addresses of servers that the pool has already.
@@ -167,18 +164,16 @@ OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
 
 base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::string& body) const {
   if (auto why = refusal_()) return base::Failure{std::move(*why)};
-  const std::string expected = parse_operator_request(body).value_or(OperatorRequest{}).fingerprint;
-  if (!expected.empty() && expected != fingerprint_of(topology_.map()))
+  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (!request.fingerprint.empty() && request.fingerprint != fingerprint_of(topology_.map()))
     return base::Failure{std::string("the cluster has changed since the plan was made")};
   auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()),
                                        &settings_);
   if (!parsed.ok()) return parsed;
   const OperatorCommand& command = parsed.value();
-  const uint32_t max_pause_ms =
-      parse_operator_request(body).value_or(OperatorRequest{}).number_or("max_pause_ms", 0);
   for (const auto& why :
        {resolver_.refusal_for(command), refusal_for_removal(command),
-        max_pause_refusal(settings_, command.pool, max_pause_ms),
+        max_pause_refusal(settings_, command.pool, request.number_or("max_pause_ms", 0)),
         refusal_for_voters(command, topology_.map(), *membership_->connectivity()),
         refusal_for_logins(command, settings_, topology_.map())}) {
     if (why) return base::Failure{*why};

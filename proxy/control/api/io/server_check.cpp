@@ -25,8 +25,10 @@ struct CheckResults {
   size_t parts_left = 1;
   std::vector<ServerCheck::Failure> failures{};
 
-  void end_part(ServerCheck::Failure failure = {}) {
-    if (!failure.text.empty()) failures.push_back(std::move(failure));
+  void end_part(const std::vector<ServerCheck::Failure>& found = {}) {
+    for (const ServerCheck::Failure& failure : found) {
+      if (!failure.text.empty()) failures.push_back(failure);
+    }
     if (--parts_left != 0 || *is_closed) return;
     // The inspection of a server tells its fault better than the survey does.
     std::stable_partition(failures.begin(), failures.end(),
@@ -49,74 +51,60 @@ config::BackendSettings settings_of_server(const config::PoolSettings& pool,
   return server;
 }
 
-/// The inspection of one new server. run() blocks, and uses only this object.
-struct InspectionJob {
-  std::shared_ptr<const cluster::ClusterMap> map;
-  const cluster::Backend* backend = nullptr;  ///< in `map`
-  config::PoolSettings file;
-  ServerCheck::Failure failure{};
+/// A server that has just left its shard refuses writes until the leader has released it.
+bool is_being_released(const cluster::Pool& pool, const std::string& address) {
+  return std::ranges::any_of(pool.shards, [&](const cluster::Shard& shard) {
+    return std::ranges::count(shard.managed, address, &cluster::ManagedServer::address) > 0;
+  });
+}
 
-  void run() {
-    const cluster::Pool& agreed = map->pools.at(backend->pool);
-    config::PoolSettings pool = file;
-    pool.consistency = agreed.spec.consistency;
-    pool.lease_prefixes = agreed.spec.policies.lease_prefixes;
-    pool.near_cache_prefixes = agreed.spec.policies.near_cache_prefixes;
-    pool.backends.clear();
-    for (const auto& [serial, one] : map->backends) {
-      if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.spec));
-    }
-    const config::BackendSettings server = settings_of_server(file, backend->spec);
-    Inspection found = inspect_server(pool, server);
-    if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
-    if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
-      auto twin = failover::refusal_for_twin(*map, backend->serial, {.run_id = found.run_id});
-      if (twin) found.problem = std::move(*twin);
-    }
-    if (const auto warning = found.warning(); found.ok() && warning) {
-      failure = {.text = backend->spec.address + " " + *warning, .is_warning = true};
-    }
-    if (found.ok() || (base::tells_of(found.problem, base::ErrorKind::kNeedsReplicas) &&
-                       is_being_released(agreed)))
-      return;
-    const std::string why = failure_text(found.problem);
-    failure.is_absent =
-        !is_mismatch(why) && (base::tells_of(found.problem, base::ErrorKind::kCannotConnect) ||
-                              why.find("LOADING") != std::string::npos ||
-                              base::tells_of(why, base::ErrorKind::kNoAnswerWithin));
-    add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
-    failure.text = backend->spec.address + " fails its check: " + failure_text(found.problem);
+/// Blocks. Returns a failure without a text if the server fits. `backend` belongs to `map`.
+ServerCheck::Failure inspect_new_server(const cluster::ClusterMap& map,
+                                        const cluster::Backend& backend,
+                                        const config::PoolSettings& file) {
+  const cluster::Pool& agreed = map.pools.at(backend.pool);
+  const std::string& address = backend.spec.address;
+  config::PoolSettings pool = file;
+  pool.consistency = agreed.spec.consistency;
+  pool.lease_prefixes = agreed.spec.policies.lease_prefixes;
+  pool.near_cache_prefixes = agreed.spec.policies.near_cache_prefixes;
+  pool.backends.clear();
+  for (const auto& [serial, one] : map.backends) {
+    if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.spec));
   }
-
-  /// A server that has just left its shard refuses writes until the leader has released it.
-  bool is_being_released(const cluster::Pool& pool) const {
-    return std::ranges::any_of(pool.shards, [this](const cluster::Shard& shard) {
-      return std::ranges::count(shard.managed, backend->spec.address,
-                                &cluster::ManagedServer::address) > 0;
-    });
-  }
-
-  void compare_with_primary(const config::PoolSettings& pool, Inspection& found) const {
-    const cluster::Shard* shard = shard_of(*map, *backend);
-    if (shard == nullptr || shard->primary.backend == backend->serial) return;
+  const config::BackendSettings server = settings_of_server(file, backend.spec);
+  Inspection found = inspect_server(pool, server);
+  const cluster::Shard* shard = found.ok() && found.shard.seen ? shard_of(map, backend) : nullptr;
+  if (shard != nullptr && shard->primary.backend != backend.serial) {
     Inspection primary = inspect_server(
-        pool, settings_of_server(file, map->backends.at(shard->primary.backend).spec));
-    if (!primary.ok()) return;
-    compare_servers_of_shard(std::array{&primary, &found}, &primary);
+        pool, settings_of_server(file, map.backends.at(shard->primary.backend).spec));
+    if (primary.ok()) compare_servers_of_shard(std::array{&primary, &found}, &primary);
   }
-};
+  if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
+    auto twin = failover::refusal_for_twin(map, backend.serial, {.run_id = found.run_id});
+    if (twin) found.problem = std::move(*twin);
+  }
+  if (const auto warning = found.warning(); found.ok() && warning)
+    return {.text = address + " " + *warning, .is_warning = true};
+  if (found.ok() || (base::tells_of(found.problem, base::ErrorKind::kNeedsReplicas) &&
+                     is_being_released(agreed, address)))
+    return {};
+  const std::string why = failure_text(found.problem);
+  const bool is_absent =
+      !is_mismatch(why) && (base::tells_of(found.problem, base::ErrorKind::kCannotConnect) ||
+                            why.find("LOADING") != std::string::npos ||
+                            base::tells_of(why, base::ErrorKind::kNoAnswerWithin));
+  add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
+  return {address + " fails its check: " + failure_text(found.problem), is_absent};
+}
 
 /// Runs one part of a check on a thread.
 void run_part(uv_loop_t* loop, const std::shared_ptr<CheckResults>& results,
               ServerCheck::Survey find) {
   using Failures = std::vector<ServerCheck::Failure>;
   ++results->parts_left;
-  common::run_in_background<Failures>(loop, std::move(find), [results](Failures failures) {
-    for (ServerCheck::Failure& failure : failures) {
-      if (!failure.text.empty()) results->failures.push_back(std::move(failure));
-    }
-    results->end_part();
-  });
+  common::run_in_background<Failures>(
+      loop, std::move(find), [results](const Failures& found) { results->end_part(found); });
 }
 
 /// Asks the members that this proxy reaches. The others report `proxy_impaired` later.
@@ -131,11 +119,11 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
       continue;
     }
     ++results->parts_left;
-    membership.check_login(member.address, server,
-                           [results, name = member.name](const auto& refusal) {
-                             if (!refusal) return results->end_part();
-                             results->end_part({fmt::format("at proxy {}, {}", name, *refusal)});
-                           });
+    membership.check_login(
+        member.address, server, [results, name = member.name](const auto& refusal) {
+          if (!refusal) return results->end_part();
+          results->end_part({{.text = fmt::format("at proxy {}, {}", name, *refusal)}});
+        });
   }
 }
 
@@ -155,11 +143,9 @@ void ServerCheck::check(const config::Settings& settings, member::Membership& me
     if (!settings_of_server(*pool, spec).password.empty()) {
       ask_members_for_login(membership, *map, {pool->name, spec.name, spec.address}, results);
     }
-    run_part(loop_, results,
-             [job = InspectionJob{.map = map, .backend = &backend, .file = *pool}]() mutable {
-               job.run();
-               return std::vector{std::move(job.failure)};
-             });
+    run_part(loop_, results, [map, added = &backend, file = *pool] {
+      return std::vector{inspect_new_server(*map, *added, file)};
+    });
   }
   if (survey) run_part(loop_, results, std::move(survey));
   results->end_part();

@@ -174,9 +174,7 @@ client::ConnectionId Discoverer::open(Pool& pool, const ServerAddress& address,
   }
   const client::ConnectionId id =
       client_.open_redis(server, timeout, [this, &pool, address](const base::Error& why) {
-        DiscoveryAnswer answer;
-        answer.problem = why.text;
-        finish(pool, address, std::move(answer));
+        finish(pool, address, {.problem = why.text});
       });
   client_.set_max_bytes(id, kQuestions * limits::kDiscoveryAnswerBytes);
   return id;

@@ -24,8 +24,6 @@ class FaultTracker final : public Component {
   /// The arguments must outlive this object. The loop need not be initialized yet.
   FaultTracker(uv_loop_t* loop, const config::Settings& settings, const relay::ProcessFacts& facts)
       : settings_(settings), facts_(facts), timer_(loop) {}
-  FaultTracker(const FaultTracker&) = delete;
-  FaultTracker& operator=(const FaultTracker&) = delete;
 
   /// `listener` is called after each beginning and end, when active() has the new state. The call
   /// comes from a timer, never from within a method of this class.

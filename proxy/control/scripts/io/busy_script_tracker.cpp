@@ -7,13 +7,8 @@
 
 namespace quorate::control {
 
-namespace {
-
-constexpr base::Duration kShareAgain = std::chrono::milliseconds(200);
-
-}  // namespace
-
 void BusyScriptTracker::share(member::Membership& membership, base::Instant now) {
+  static constexpr base::Duration kShareAgain = std::chrono::milliseconds(200);
   const cluster::ClusterMap& map = topology_.map();
   const relay::BusyScriptList::Records local = list_.local();
   std::erase_if(proposals_, [&](const auto& one) {
