@@ -2,12 +2,12 @@
 // are hostile. Pure.
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <variant>
 
 #include "consensus/cluster/cluster_map.h"
@@ -41,9 +41,7 @@ struct StatsQuestion {
   std::string pool{};
   std::string backend{};
 
-  bool operator<(const StatsQuestion& other) const {
-    return std::tie(topic, pool, backend) < std::tie(other.topic, other.pool, other.backend);
-  }
+  auto operator<=>(const StatsQuestion&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 struct StatsAnswer {

@@ -167,50 +167,6 @@ void render_histogram(Page& page, const std::string& labels,
   page.sample(labels, count, "_count");
 }
 
-void render_process(Page& page, const ProcessUsage& usage, std::string_view version) {
-  page.family("quorate_build_info", "Always 1; the version is a label.");
-  page.sample(fmt::format("version=\"{}\"", version), 1);
-  page.single("process_cpu_seconds_total", "User and system CPU time spent.", usage.cpu_seconds);
-  page.single("process_start_time_seconds", "Start time since the Unix epoch.",
-              usage.start_time_seconds);
-  page.single("quorate_clock_skew_seconds",
-              "How far this machine's clock is ahead of the cluster's time.",
-              usage.clock_skew_seconds);
-  page.single("process_resident_memory_bytes", "Resident memory size.", usage.resident_bytes);
-  page.single("quorate_memory_limit_bytes", "max_memory: the bound of the resident memory.",
-              usage.max_memory);
-  page.single("quorate_memory_reserved_bytes",
-              "Memory that is set aside for large commands and replies that are not complete.",
-              usage.reserved_bytes);
-  page.single("process_open_fds", "Open file descriptors.", usage.open_descriptors);
-  page.single("process_max_fds", "File descriptors the process may open.", usage.max_descriptors);
-}
-
-void render_group(Page& page, const GroupReport& group) {
-  page.family("quorate_member_role", "Always 1; the role in the cluster is a label.");
-  page.sample(fmt::format("role=\"{}\"", escaped(group.role)), 1);
-  page.single("quorate_raft_term", "Current Raft term.", group.term);
-  page.single("quorate_raft_is_leader", "1 if this member is the leader.", group.leads ? 1 : 0);
-  page.single("quorate_cluster_has_leader", "1 if the leader, or an observer's voter, responds.",
-              group.has_leader ? 1 : 0);
-  page.single("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
-              group.stopped ? 1 : 0);
-  page.single("quorate_cluster_applied_index", "Index of the last applied log entry.",
-              group.applied);
-  page.single("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
-              group.behind);
-  page.single("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
-  page.single("quorate_cluster_version", "Cluster version in this proxy's map.",
-              group.cluster_version);
-  page.single("quorate_member_known_cluster_version",
-              "Newest cluster version that this proxy knows.", group.known_cluster_version);
-  page.single("quorate_cluster_version_held",
-              "1 on the leader while a proxy holds the cluster version back.",
-              group.version_held ? 1 : 0);
-  page.single("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
-              group.outdated ? 1 : 0);
-}
-
 using Rebalances = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
 /// Returns nullptr unless the pool is a quorum pool.
@@ -234,15 +190,16 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
   for (const relay::WorkerReport& report : reports) {
     for (const auto& pool : report.pools) {
       if (pool.id >= pools.size()) continue;
-      add(pools[pool.id].counters, pool.counters);
-      pools[pool.id].client_memory += pool.client_memory;
-      pools[pool.id].largest_client = std::max(pools[pool.id].largest_client, pool.largest_client);
-      pools[pool.id].owned_slots += pool.owned_slots;
-      pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
-      pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
-      pools[pool.id].gc_lag = std::max(pools[pool.id].gc_lag, pool.alarms.gc_lag);
+      PoolSum& sum = pools[pool.id];
+      add(sum.counters, pool.counters);
+      sum.client_memory += pool.client_memory;
+      sum.largest_client = std::max(sum.largest_client, pool.largest_client);
+      sum.owned_slots += pool.owned_slots;
+      sum.unowned_slots += pool.alarms.unowned_slots;
+      sum.slots_in_sync += pool.sweep.slots_in_sync;
+      sum.gc_lag = std::max(sum.gc_lag, pool.alarms.gc_lag);
       for (const QuorumCounter& metric : kQuorumCounters) {
-        pools[pool.id].replication.*metric.counter += pool.replication.*metric.counter;
+        sum.replication.*metric.counter += pool.replication.*metric.counter;
       }
     }
     for (const auto& backend : report.backends) {
@@ -439,6 +396,27 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
 
 }  // namespace
 
+std::string render_process_metrics(const ProcessUsage& usage, std::string_view version) {
+  Page page;
+  page.family("quorate_build_info", "Always 1; the version is a label.");
+  page.sample(fmt::format("version=\"{}\"", version), 1);
+  page.single("process_cpu_seconds_total", "User and system CPU time spent.", usage.cpu_seconds);
+  page.single("process_start_time_seconds", "Start time since the Unix epoch.",
+              usage.start_time_seconds);
+  page.single("quorate_clock_skew_seconds",
+              "How far this machine's clock is ahead of the cluster's time.",
+              usage.clock_skew_seconds);
+  page.single("process_resident_memory_bytes", "Resident memory size.", usage.resident_bytes);
+  page.single("quorate_memory_limit_bytes", "max_memory: the bound of the resident memory.",
+              usage.max_memory);
+  page.single("quorate_memory_reserved_bytes",
+              "Memory that is set aside for large commands and replies that are not complete.",
+              usage.reserved_bytes);
+  page.single("process_open_fds", "Open file descriptors.", usage.open_descriptors);
+  page.single("process_max_fds", "File descriptors the process may open.", usage.max_descriptors);
+  return page.take();
+}
+
 std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
                             const std::map<std::string_view, uint64_t>& peer) {
   Page page;
@@ -464,16 +442,12 @@ bool needs_compact_metrics(const relay::ServingPlan& plan) {
   return backends + kBackendsForPool * pools > kMaxBackendsInFull;
 }
 
-std::string render_metrics(
-    const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
-    const GroupReport& group,
-    const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& rebalances,
-    const ProcessUsage& usage, std::string_view version, bool is_compact) {
+std::string render_metrics(const relay::ServingPlan& plan,
+                           const std::vector<relay::WorkerReport>& reports,
+                           const Rebalances& rebalances, bool is_compact) {
   const std::vector<PoolSum> pools = sum_pools(plan, reports, rebalances);
   const std::vector<BackendSum> backends = sum_backends(plan, reports, rebalances);
   Page page(is_compact);
-  render_process(page, usage, version);
-  render_group(page, group);
   render_pools(page, pools);
   render_commands(page, pools);
   render_backends(page, pools, backends);

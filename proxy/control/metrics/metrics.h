@@ -12,22 +12,6 @@
 
 namespace quorate::control {
 
-/// The state of this process in its group (proxy/member/membership.h).
-struct GroupReport {
-  std::string role;
-  bool leads = false;
-  bool has_leader = false;
-  bool stopped = false;
-  uint64_t term = 0;
-  uint64_t applied = 0;
-  uint64_t behind = 0;
-  uint64_t epoch = 0;  ///< the latest epoch of any pool
-  uint64_t cluster_version = 0;
-  uint64_t known_cluster_version = 0;
-  bool version_held = false;
-  bool outdated = false;
-};
-
 /// A counter of the coordinator, with its name in /metrics and on the status page.
 struct QuorumCounter {
   const char* name;  ///< the middle part of quorate_replication_…_total
@@ -92,6 +76,8 @@ inline constexpr QuorumCounter kQuorumCounters[] = {
      &quorum::Counters::failed_outcomes},
 };
 
+std::string render_process_metrics(const ProcessUsage& usage, std::string_view version);
+
 /// Returns the metrics of refusals on the admin port and the peer port, by reason.
 std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
                             const std::map<std::string_view, uint64_t>& peer);
@@ -99,11 +85,10 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
 /// Returns true if the full page would have about 1 MiB or more.
 bool needs_compact_metrics(const relay::ServingPlan& plan);
 
-/// Returns all other metrics. A backend is up unless it is ejected, or down on every worker.
+/// Returns the metrics of the workers. A backend is up unless it is ejected, or down on every
+/// worker.
 std::string render_metrics(
     const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
-    const GroupReport& group,
-    const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& rebalances,
-    const ProcessUsage& usage, std::string_view version, bool is_compact);
+    const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& rebalances, bool is_compact);
 
 }  // namespace quorate::control

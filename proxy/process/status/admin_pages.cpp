@@ -1,5 +1,7 @@
 #include "proxy/process/status/admin_pages.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "backends/tls/tally.h"
@@ -13,6 +15,7 @@
 #include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/metrics/metrics.h"
+#include "proxy/control/metrics/metrics_page.h"
 #include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/metrics/slowlog_page.h"
 #include "proxy/control/metrics/tls_report.h"
@@ -24,6 +27,39 @@
 #include "proxy/version.h"
 
 namespace quorate::process {
+
+namespace {
+
+/// Returns the metrics of this proxy's place in its cluster.
+std::string render_member_metrics(const member::MemberStatus& status,
+                                  const cluster::ClusterMap& map) {
+  control::MetricsPage page;
+  page.family("quorate_member_role", "Always 1; the role in the cluster is a label.");
+  page.sample(fmt::format("role=\"{}\"", common::json_name(status.role)), 1);
+  page.single("quorate_raft_term", "Current Raft term.", status.term);
+  page.single("quorate_raft_is_leader", "1 if this member is the leader.", status.leads ? 1 : 0);
+  page.single("quorate_cluster_has_leader", "1 if the leader, or an observer's voter, responds.",
+              status.has_leader ? 1 : 0);
+  page.single("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
+              status.stopped.empty() ? 0 : 1);
+  page.single("quorate_cluster_applied_index", "Index of the last applied log entry.",
+              status.applied);
+  page.single("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
+              status.behind.value_or(0));
+  page.single("quorate_cluster_epoch", "Latest epoch of any pool.", map.epoch);
+  page.single("quorate_cluster_version", "Cluster version in this proxy's map.",
+              map.cluster_version);
+  page.single("quorate_member_known_cluster_version",
+              "Newest cluster version that this proxy knows.", status.known_cluster_version);
+  page.single("quorate_cluster_version_held",
+              "1 on the leader while a proxy holds the cluster version back.",
+              status.version_waits_for.empty() ? 0 : 1);
+  page.single("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
+              status.outdated.empty() ? 0 : 1);
+  return page.take();
+}
+
+}  // namespace
 
 void AdminPages::on_plan() {
   listen_addresses_.clear();
@@ -146,22 +182,11 @@ void AdminPages::metrics(bool is_full, Answer answer) {
         usage.reserved_bytes = from_.facts.memory.reserved;
         usage.max_memory = from_.facts.memory.limit;
         if (from_.clock_sync) usage.clock_skew_seconds = from_.clock_sync->skew_seconds();
-        const member::MemberStatus now = member_status();
-        const control::GroupReport group{.role = std::string(common::json_name(now.role)),
-                                         .leads = now.leads,
-                                         .has_leader = now.has_leader,
-                                         .stopped = !now.stopped.empty(),
-                                         .term = now.term,
-                                         .applied = now.applied,
-                                         .behind = now.behind.value_or(0),
-                                         .epoch = from_.topology.map().epoch,
-                                         .cluster_version = from_.topology.map().cluster_version,
-                                         .known_cluster_version = now.known_cluster_version,
-                                         .version_held = !now.version_waits_for.empty(),
-                                         .outdated = !now.outdated.empty()};
         const bool is_compact = !is_full && control::needs_compact_metrics(from_.topology.plan());
-        const std::string page = control::render_metrics(from_.topology.plan(), reports, group,
-                                                         rebalances(), usage, kVersion, is_compact);
+        const std::string page =
+            control::render_process_metrics(usage, kVersion) +
+            render_member_metrics(member_status(), from_.topology.map()) +
+            control::render_metrics(from_.topology.plan(), reports, rebalances(), is_compact);
         answer(page + from_.drills.metrics() +
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),

@@ -5,6 +5,7 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/control/timeline/io/cluster_time.h"
 
 namespace quorate::control {
 
@@ -56,12 +57,6 @@ ProxyName FaultTracker::self() const {
           .zone = settings_.cluster.zone};
 }
 
-int64_t FaultTracker::cluster_ms() const {
-  const base::Duration time = settings_.cluster.grouped()
-                                  ? common::monotonic_now().time_since_epoch() +
-                                        base::WallTime(facts_.cluster_offset_us.load())
-                                  : base::Duration(common::wall_now());
-  return time / std::chrono::milliseconds(1);
-}
+int64_t FaultTracker::cluster_ms() const { return static_cast<int64_t>(cluster_time_ms(facts_)); }
 
 }  // namespace quorate::control
