@@ -86,6 +86,12 @@ DispatchResult OwnReplies::refuse_unavailable(Session& session, const link::Back
   return kDone;
 }
 
+DispatchResult OwnReplies::refuse_for_pool(Session& session, std::string_view error) {
+  if (!error.empty()) return refuse(session, error);
+  return refuse_unavailable(session,
+                            relay_.backends[relay_.pools[session.pool].plan->nodes.front()]);
+}
+
 Stop OwnReplies::check(Session& session, const link::Backend& backend, OrWait<PinResult> pin) {
   switch (pin.result) {
     case PinResult::kWait: return pin.wait;

@@ -41,6 +41,9 @@ class OwnReplies {
   /// command `blocks`.
   DispatchResult refuse_unavailable(Session& session, const link::Backend& backend,
                                     bool blocks = false);
+  /// Refuses a command that has asked all backends of the pool. `error` is empty if none of them
+  /// was available.
+  DispatchResult refuse_for_pool(Session& session, std::string_view error);
 
   /// Returns nothing if `pick` is a link. Otherwise the command waits, or is refused.
   Stop check(Session& session, const link::Backend& backend, OrWait<Pick> pick) {

@@ -143,10 +143,8 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
     return kDone;
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
-  switch (subscriptions_.prepare(session, kind, names)) {
-    case Subscriptions::Verdict::kWait: return Wait::kQuestion;
-    case Subscriptions::Verdict::kFull: return Wait::kBackend;
-    case Subscriptions::Verdict::kNoPrimary: return Wait::kPrimary;
+  switch (const auto verdict = subscriptions_.prepare(session, kind, names); verdict.result) {
+    case Subscriptions::Verdict::kWait: return verdict.wait;
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:

@@ -155,8 +155,7 @@ DispatchResult TrackingCommands::monitor(const Command& command) {
   if (session.monitor != nullptr && session.monitor->has_begun) {
     return kDone;  // a server does not reply to a second MONITOR
   }
-  const auto verdict = monitors_.begin(session);
-  return finish(session, verdict, monitors_.refusal());
+  return monitors_.begin(session);
 }
 
 void TrackingCommands::on_located(const Session& session,
@@ -198,20 +197,7 @@ DispatchResult TrackingCommands::turn_on(Session& session, TrackingOptions optio
     return replies_.refuse(session,
                            "ERR the prefixes of CLIENT TRACKING are too long, or too many");
   }
-  const auto verdict = invalidations_.turn_on(session, std::move(options), prefixes);
-  return finish(session, verdict, invalidations_.refusal());
-}
-
-DispatchResult TrackingCommands::finish(Session& session, OrWait<Invalidations::Verdict> verdict,
-                                        std::string_view refusal) {
-  switch (verdict.result) {
-    case Invalidations::Verdict::kReady: return replies_.ok(session);
-    case Invalidations::Verdict::kWait: return verdict.wait;
-    case Invalidations::Verdict::kRefused: return replies_.refuse(session, refusal);
-    case Invalidations::Verdict::kUnavailable: break;
-  }
-  return replies_.refuse_unavailable(
-      session, relay_.backends[relay_.pools[session.pool].plan->nodes.front()]);
+  return invalidations_.turn_on(session, std::move(options), prefixes);
 }
 
 void TrackingCommands::locate(Session& session, uint64_t client_id) {

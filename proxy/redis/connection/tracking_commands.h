@@ -47,8 +47,6 @@ class TrackingCommands {
 
   DispatchResult turn_on(Session& session, session::TrackingOptions options,
                          const std::vector<std::string>& prefixes);
-  DispatchResult finish(Session& session, OrWait<Invalidations::Verdict> verdict,
-                        std::string_view refusal);
   /// Asks all workers for the client with this ID.
   void locate(Session& session, uint64_t client_id);
 

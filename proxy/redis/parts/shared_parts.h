@@ -38,6 +38,8 @@ struct SharedParts {
                       std::move(on_tried), std::move(on_checked)) {}
 
   Core& relay;
+  FailedQuestions failed;
+  OwnReplies replies{relay, failed};
 
   UrgentRequests urgent{relay};
   ScriptCalls script_calls{relay.facts.ended_scripts};
@@ -57,12 +59,10 @@ struct SharedParts {
   Topics topics;
   Feeds feeds{relay, topics};
   Subscriptions subscriptions{relay, topics, feeds};
-  Invalidations invalidations{relay, invalidation_queue, tracked_keys, replica_broadcasts};
-  Monitors monitors{relay};
+  Invalidations invalidations{relay, replies, invalidation_queue, tracked_keys, replica_broadcasts};
+  Monitors monitors{relay, replies};
 
   ScriptGuards guards{relay};
-  FailedQuestions failed;
-  OwnReplies replies{relay, failed};
   PoolServer server{relay, failed};
   Databases databases{relay, invalidations, failed, replies};
   Forwarder forwarder{relay, replies, databases, script_gate};

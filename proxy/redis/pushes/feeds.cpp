@@ -28,11 +28,11 @@ constexpr base::Duration kSilentFeed = std::chrono::milliseconds(500);
 
 // --- the commands of clients ---
 
-Feeds::Verdict Feeds::subscribe(Session& session, std::string& refusal) {
+OrWait<Feeds::Verdict> Feeds::subscribe(Session& session, std::string& refusal) {
   const PoolPlan& pool = *relay_.pools[session.listener_pool].plan;
   if (moves_.any_in(session.listener_pool)) {
     relay_.primaries.resume_soon();
-    return Verdict::kNoPrimary;
+    return Wait::kPrimary;
   }
   // In a quorum pool, a majority of the feeds is enough.
   const auto opens = [this](auto node) { return open_feed(relay_.backends[node]); };
@@ -46,8 +46,9 @@ Feeds::Verdict Feeds::subscribe(Session& session, std::string& refusal) {
     for (const uint32_t number : session.subscriber->wanted) {
       const Topic& topic = topics_[number];
       if (!is_open) {
-        const Verdict verdict = has_enough ? Verdict::kReady : judge_closed_feed(topic, backend);
-        if (verdict == Verdict::kReady) continue;
+        if (has_enough) continue;
+        const OrWait<Verdict> verdict = judge_closed_feed(topic, backend);
+        if (verdict.result == Verdict::kReady) continue;
         return verdict;
       }
       if (!belongs(topic, backend)) continue;
@@ -61,18 +62,19 @@ Feeds::Verdict Feeds::subscribe(Session& session, std::string& refusal) {
   for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
     for (const uint32_t number : session.subscriber->wanted) {
       if (await_confirmation(session, relay_.backends[node], topics_[number])) {
-        return Verdict::kWait;
+        return Wait::kQuestion;
       }
     }
   }
-  return shards_.await_joiners(session) ? Verdict::kWait : Verdict::kReady;
+  if (shards_.await_joiners(session)) return Wait::kQuestion;
+  return Verdict::kReady;
 }
 
-Feeds::Verdict Feeds::judge_closed_feed(const Topic& topic, const Backend& backend) {
+OrWait<Feeds::Verdict> Feeds::judge_closed_feed(const Topic& topic, const Backend& backend) {
   const bool is_home = has_home(relay_, topic, backend);
   if ((is_home || shards_.merges(backend)) && !relay_.primaries.has_other_primary(backend) &&
       relay_.primaries.waits_after_failure(backend)) {
-    return Verdict::kNoPrimary;
+    return Wait::kPrimary;
   }
   return is_home && !shards_.has_source(backend) ? Verdict::kLost : Verdict::kReady;
 }

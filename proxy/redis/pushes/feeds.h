@@ -40,15 +40,13 @@ class Feeds final : public Receiver {
   Feeds(Core& relay, Topics& topics) : Receiver(relay.receivers), relay_(relay), topics_(topics) {}
 
   enum class Verdict : uint8_t {
-    kReady,      ///< the backends send messages of all topics
-    kWait,       ///< the command must return Wait::kQuestion
-    kFull,       ///< the command must return Wait::kBackend
-    kNoPrimary,  ///< the command must return Wait::kPrimary
-    kRefused,    ///< the refusal has the error, without its "-"
-    kLost,       ///< a backend is unavailable
+    kReady,    ///< the backends send messages of all topics
+    kWait,     ///< the command is dispatched again later
+    kRefused,  ///< the refusal has the error, without its "-"
+    kLost,     ///< a backend is unavailable
   };
   /// Subscribes to the topics that the session's subscriber wants.
-  Verdict subscribe(Session& session, std::string& refusal);
+  OrWait<Verdict> subscribe(Session& session, std::string& refusal);
   /// Ends the subscriptions to a topic. Its `last` subscriber gets the requests to wait for.
   void unsubscribe(const Topic& topic, Subscriber& last);
   /// Frees the tables that are indexed by topic number, as far as their ends are unused.
@@ -126,7 +124,7 @@ class Feeds final : public Receiver {
   bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;
   bool belongs(const Topic& topic, const link::Backend& backend) const;
   /// Returns kReady if a SUBSCRIBE of the topic can do without this backend, whose feed is closed.
-  Verdict judge_closed_feed(const Topic& topic, const link::Backend& backend);
+  OrWait<Verdict> judge_closed_feed(const Topic& topic, const link::Backend& backend);
 
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
   /// Subscribes to the topics that the feed lacks, as far as its queue has room.

@@ -34,8 +34,8 @@ bool tracks_in_resp3(const Session& session) { return is_resp3(session) || sessi
 
 // --- on and off ---
 
-OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, TrackingOptions options,
-                                                      const std::vector<std::string>& prefixes) {
+DispatchResult Invalidations::turn_on(Session& session, TrackingOptions options,
+                                      const std::vector<std::string>& prefixes) {
   if (session.tracking == nullptr) {
     session.tracking = std::make_unique<Tracking>();
     session.note_lent();
@@ -67,7 +67,7 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
   refusal_ = std::exchange(tracking.refusal, {});
   if (!refusal_.empty() || !is_any_ready) {
     undo(session);
-    return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
+    return replies_.refuse_for_pool(session, refusal_);
   }
   tracking.options = std::move(tracking.change->options);
   tracking.change.reset();
@@ -77,7 +77,7 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
     const Connection& connection = tracks_in_resp3(session) ? source.resp3 : source.resp2;
     if (connection.confirmed != tracking.version) mark_untracked(session, source);
   }
-  return Verdict::kReady;
+  return replies_.ok(session);
 }
 
 /// Restores the previous options, and closes the connections that have accepted the new options.

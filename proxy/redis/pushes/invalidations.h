@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
@@ -41,22 +42,18 @@ class Invalidations final : public QuestionReceiver {
  public:
   using Tracking = session::Tracking;
 
-  Invalidations(Core& relay, InvalidationQueue& queue, TrackedKeys& tracked,
+  Invalidations(Core& relay, OwnReplies& replies, InvalidationQueue& queue, TrackedKeys& tracked,
                 ReplicaBroadcasts& broadcasts)
-      : QuestionReceiver(relay), queue_(queue), tracked_(tracked), broadcasts_(broadcasts) {}
+      : QuestionReceiver(relay),
+        replies_(replies),
+        queue_(queue),
+        tracked_(tracked),
+        broadcasts_(broadcasts) {}
 
-  enum class Verdict : uint8_t {
-    kReady,
-    kWait,         ///< dispatch the command again later
-    kUnavailable,  ///< the backend is down
-    kRefused,      ///< refusal() has the error, without its "-"
-  };
-  /// Runs CLIENT TRACKING ON. Returns kReady once all available backends have confirmed. After
-  /// kRefused or kUnavailable, the previous options still apply. `prefixes` are added to the
-  /// client's prefixes.
-  OrWait<Verdict> turn_on(Session& session, session::TrackingOptions options,
-                          const std::vector<std::string>& prefixes);
-  const std::string& refusal() const { return refusal_; }
+  /// Runs CLIENT TRACKING ON. Replies once all available backends have confirmed. After an error,
+  /// the previous options still apply. `prefixes` are added to the client's prefixes.
+  DispatchResult turn_on(Session& session, session::TrackingOptions options,
+                         const std::vector<std::string>& prefixes);
   /// Ends tracking after CLIENT TRACKING OFF or RESET, or when the session closes.
   void turn_off(Session& session);
 
@@ -110,6 +107,7 @@ class Invalidations final : public QuestionReceiver {
 
   std::optional<uint32_t> slot_behind(const Source& source) const;
 
+  OwnReplies& replies_;
   InvalidationQueue& queue_;
   TrackedKeys& tracked_;
   ReplicaBroadcasts& broadcasts_;

@@ -55,7 +55,7 @@ Monitors::Feed* Monitors::feed_of(Session& session, const Backend& backend) {
   return nullptr;
 }
 
-OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
+DispatchResult Monitors::begin(Session& session) {
   if (session.monitor == nullptr) {
     session.monitor = std::make_unique<Monitor>();
     session.note_lent();
@@ -68,10 +68,10 @@ OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
   if (wait != Wait::kNone && refusal_.empty()) return wait;
   if (refusal_.empty() && !monitor.feeds.empty()) {
     monitor.has_begun = true;
-    return Verdict::kReady;
+    return replies_.ok(session);
   }
   end(session);
-  return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
+  return replies_.refuse_for_pool(session, refusal_);
 }
 
 /// Returns a wait if a backend has not confirmed MONITOR yet, or too many links are connecting.

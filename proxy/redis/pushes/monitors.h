@@ -13,21 +13,19 @@
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/pushes/invalidations.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {
 
 class Monitors final : public QuestionReceiver {
  public:
-  explicit Monitors(Core& relay) : QuestionReceiver(relay) {}
+  Monitors(Core& relay, OwnReplies& replies) : QuestionReceiver(relay), replies_(replies) {}
 
-  using Verdict = Invalidations::Verdict;
-  /// Runs MONITOR. Returns kReady once all available backends have confirmed.
-  OrWait<Verdict> begin(Session& session);
-  const std::string& refusal() const { return refusal_; }
+  /// Runs MONITOR. Replies once all available backends have confirmed.
+  DispatchResult begin(Session& session);
   /// Ends monitoring after RESET, or when the session closes.
   void end(Session& session);
 
@@ -49,6 +47,7 @@ class Monitors final : public QuestionReceiver {
   static Feed* feed_of(Session& session, const link::Backend& backend);
   Wait listen_to_all(Session& session);
 
+  OwnReplies& replies_;
   std::vector<base::SlabId> sessions_;
   std::string refusal_;
 };

@@ -30,12 +30,12 @@ void Subscriptions::drop_if_unused(const Topic& topic, Subscriber& last) {
   topics_.erase(topic);
 }
 
-Subscriptions::Verdict Subscriptions::prepare(Session& session, TopicKind kind,
-                                              std::span<const std::string_view> names) {
+OrWait<Subscriptions::Verdict> Subscriptions::prepare(Session& session, TopicKind kind,
+                                                      std::span<const std::string_view> names) {
   Subscriber& subscriber = session.own_subscriber();
   PoolRuntime& pool = relay_.pools[session.listener_pool];
   if (subscriber.wanted.empty()) {
-    if (feeds_.await_room(session)) return Verdict::kFull;
+    if (feeds_.await_room(session)) return Wait::kBackend;
     size_t work = 0;
     for (const std::string_view name : names) work += work_of(name);
     remove_orphans(2 * work);
@@ -56,8 +56,9 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, TopicKind kind,
       return Verdict::kRefused;
     }
   }
-  const Verdict verdict = feeds_.subscribe(session, refusal_);
-  if (verdict == Verdict::kRefused || verdict == Verdict::kLost) release_wanted(subscriber);
+  const OrWait<Verdict> verdict = feeds_.subscribe(session, refusal_);
+  if (verdict.result == Verdict::kRefused || verdict.result == Verdict::kLost)
+    release_wanted(subscriber);
   return verdict;
 }
 
@@ -74,7 +75,7 @@ void Subscriptions::release_wanted(Subscriber& subscriber) {
   subscriber.unconfirmed.clear();  // the client never subscribed, so it need not wait
 }
 
-bool Subscriptions::add(Session& session, TopicKind kind, std::string_view name) {
+void Subscriptions::add(Session& session, TopicKind kind, std::string_view name) {
   const Topic& topic = topics_.find_or_add(session.listener_pool, kind, name);
   Subscriber& subscriber = *session.subscriber;
   const bool is_new =
@@ -90,7 +91,6 @@ bool Subscriptions::add(Session& session, TopicKind kind, std::string_view name)
     topic.candidates.remove(subscriber);
     subscriber.topic_bytes -= subscription_bytes(name);
   }
-  return is_new;
 }
 
 void Subscriptions::send_early_messages(Session& session) {
@@ -99,13 +99,12 @@ void Subscriptions::send_early_messages(Session& session) {
   for (const std::string& message : early) relay_.output.push(session.id, message);
 }
 
-bool Subscriptions::remove(Session& session, TopicKind kind, std::string_view name) {
+void Subscriptions::remove(Session& session, TopicKind kind, std::string_view name) {
   const Topic* topic = topics_.find(session.listener_pool, kind, name);
-  if (topic == nullptr || session.subscriber == nullptr) return false;
-  if (!session.subscriber->topics[index_of(kind)].contains(topic->number)) return false;
+  if (topic == nullptr || session.subscriber == nullptr) return;
+  if (!session.subscriber->topics[index_of(kind)].contains(topic->number)) return;
   remove(*session.subscriber, *topic);
   if (!session.is_subscribed()) feeds_.shrink_tables();
-  return true;
 }
 
 void Subscriptions::remove(Subscriber& subscriber, const Topic& topic) {

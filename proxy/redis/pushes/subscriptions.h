@@ -30,14 +30,14 @@ class Subscriptions final : public Receiver {
       : Receiver(relay.receivers), relay_(relay), topics_(topics), feeds_(feeds) {}
 
   /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
-  Verdict prepare(Session& session, TopicKind kind, std::span<const std::string_view> names);
+  OrWait<Verdict> prepare(Session& session, TopicKind kind,
+                          std::span<const std::string_view> names);
   /// Returns the error after kRefused.
   const std::string& refusal() const { return refusal_; }
 
-  /// Returns false if the session was subscribed already.
-  bool add(Session& session, TopicKind kind, std::string_view name);
-  /// Returns false if the session was not subscribed.
-  bool remove(Session& session, TopicKind kind, std::string_view name);
+  // These two do nothing if the session has the topic already, or lacks it.
+  void add(Session& session, TopicKind kind, std::string_view name);
+  void remove(Session& session, TopicKind kind, std::string_view name);
   /// Sends the messages that arrived while SUBSCRIBE waited. Call this after the reply.
   void send_early_messages(Session& session);
   /// Returns up to `max` of the session's topics, sorted. A view is valid until the session loses
