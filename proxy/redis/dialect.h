@@ -50,7 +50,6 @@
 #include "proxy/redis/redirects.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/shard_retries.h"
-#include "proxy/redis/slowlog/command_text.h"
 
 namespace quorate::redis {
 

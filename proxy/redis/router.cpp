@@ -1,10 +1,16 @@
 #include "proxy/redis/router.h"
 
+#include <algorithm>
 #include <string>
+#include <string_view>
 
+#include "backends/wire/key_walk.h"
 #include "backends/wire/route_class.h"
+#include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/slowlog/slowlog_commands.h"
 
 namespace quorate::redis {
 
@@ -13,6 +19,22 @@ using wire::CommandFlag;
 using wire::CommandSpec;
 using wire::RedisCommand;
 using wire::RouteClass;
+
+namespace {
+
+/// Returns the position of the key in a DEBUG command, or 0 if the command has no key.
+size_t key_of_debug(Arguments arguments) {
+  if (arguments.size() < 3) return 0;
+  constexpr std::string_view kOfKeys[] = {"object",       "listpack",         "ziplist",
+                                          "quicklist",    "sdslen",           "htstats-key",
+                                          "digest-value", "quicklist-packed", "stringmatch-len"};
+  const auto is_it = [&](std::string_view word) {
+    return base::equal_ignoring_case(word, arguments[1]);
+  };
+  return std::ranges::any_of(kOfKeys, is_it) ? 2 : 0;
+}
+
+}  // namespace
 
 DispatchResult Router::route(const Command& command) {
   Session& session = command.session;
@@ -51,7 +73,7 @@ DispatchResult Router::route(const Command& command) {
       if (spec.id == RedisCommand::kConfigResetstat) relay_.facts.reset_statistics();
       return kDone;
     case RouteClass::kConnectionBound: return route_connection_bound(command);
-    case RouteClass::kAdminDenied: return data_.admin.send(command);
+    case RouteClass::kAdminDenied: return route_admin(command);
   }
   return kDone;
 }
@@ -87,6 +109,44 @@ DispatchResult Router::route_connection_bound(const Command& command) {
                                 "ERR '" + std::string(spec.name) +
                                     "' needs a backend connection of its own, which quorate "
                                     "does not lend for it");
+}
+
+DispatchResult Router::route_admin(const Command& command) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  const Arguments arguments = command.arguments;
+  if (session.user == nullptr) return shared_.replies.refuse(session, no_permission(spec));
+  if (wire::is_denied_to_all(spec)) {
+    return shared_.replies.refuse(
+        session, "ERR '" + std::string(spec.name) + "' is not possible through quorate");
+  }
+  for (size_t i = 2; spec.id == RedisCommand::kConfigSet && i < arguments.size(); i += 2) {
+    // A new password would lock the proxy out of its backends.
+    if (!base::equal_ignoring_case(arguments[i], "requirepass")) continue;
+    return shared_.replies.refuse(session,
+                                  "ERR CONFIG SET requirepass is not possible through quorate");
+  }
+  if (spec.id == RedisCommand::kConfigSet) {
+    if (const auto reply = configure_slowlog(relay_.facts.slow_log, command)) {
+      return reply->starts_with('-')
+                 ? shared_.replies.refuse(session, reply->substr(1, reply->size() - 3))
+                 : shared_.replies.send(session, *reply);
+    }
+  }
+  PoolRuntime& pool = relay_.pools[session.pool];
+  const wire::KeyWalk keys(spec, arguments);
+  size_t key = keys.empty() ? 0 : keys.front();
+  if (spec.id == RedisCommand::kDebug) key = key_of_debug(arguments);
+  if (key != 0)
+    return shared_.forwarder.send(command, relay_.backends.for_key(pool, arguments[key]));
+  const DispatchResult progress = data_.broadcasts.send(
+      command, spec.join != wire::ReplyJoin::kNone ? spec.join : wire::ReplyJoin::kAllOk);
+  // The question about a module's command uses another link, and must not overtake MODULE LOAD.
+  if (progress.is_done() && spec.container == RedisCommand::kModule &&
+      session.slots.in_flight() != 0) {
+    session.hold_later_commands(Wait::kAnswered);
+  }
+  return progress;
 }
 
 }  // namespace quorate::redis

@@ -24,6 +24,9 @@ class Router : RouterDependencies {
  private:
   /// Routes a command that keeps state on its backend connection.
   DispatchResult route_connection_bound(const Command& command);
+  /// Routes SHUTDOWN, DEBUG, CONFIG SET and other commands that operate a server: to the backend of
+  /// their key, or else to all backends. Only configured users may run these commands.
+  DispatchResult route_admin(const Command& command);
 };
 
 }  // namespace quorate::redis

@@ -5,7 +5,6 @@
 #include "backends/link/error_replies.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/script_loads.h"
 #include "proxy/redis/common/script_probes.h"
 #include "proxy/redis/connection/transactions.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {

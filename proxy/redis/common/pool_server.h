@@ -12,7 +12,7 @@
 #include "backends/link/server_description.h"
 #include "backends/redis/server_release.h"
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {

@@ -23,6 +23,14 @@ std::string_view probe_without_keys(bool writes) {
 
 }  // namespace
 
+void load_script_quietly(Core& relay, Session& session, link::Link& link, std::string_view body) {
+  const std::string request = wire::encode_command({"SCRIPT", "LOAD", body});
+  // A server may copy the script's first line into its error, with line ends. So the request needs
+  // sync markers, as the client's own does.
+  const relay::SyncScope checked(relay.sync_markers, link, true);
+  relay.requests.forward_quietly(session, link, request, link.redis.database);
+}
+
 void probe_before_script(Core& relay, link::Link& link, const wire::CommandSpec& spec,
                          Arguments arguments, size_t distance) {
   const PoolPlan& pool = *relay.backends.pool_of(link).plan;

@@ -9,9 +9,9 @@
 
 #include "backends/link/selection.h"
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"
+#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {

@@ -1,7 +1,7 @@
 // Users: the user of each session, its permissions, and the ACL commands.
 //
 // Without `users` in the configuration, the only user is "default", who may run every command
-// except admin commands (admin_commands.h). A configured user may run what its rules allow.
+// except admin commands (Router::route_admin()). A configured user may run what its rules allow.
 #pragma once
 
 #include <memory>

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/per_command.h"
+#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/scripts.h"

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "proxy/redis/common/command.h"
-#include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/per_command.h"
+#include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {

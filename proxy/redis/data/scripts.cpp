@@ -7,7 +7,6 @@
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
 #include "proxy/redis/busy/script_calls.h"
-#include "proxy/redis/common/script_loads.h"
 #include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {

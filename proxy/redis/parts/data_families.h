@@ -1,7 +1,6 @@
 // DataFamilies: the families of the commands that backends execute at once, and of scripts.
 #pragma once
 
-#include "proxy/redis/data/admin_commands.h"
 #include "proxy/redis/data/broadcasts.h"
 #include "proxy/redis/data/keyed_commands.h"
 #include "proxy/redis/data/learned_commands.h"
@@ -40,7 +39,6 @@ struct DataFamilies {
   ReplicaReads replica_reads{relay, shared.replies, shared.forwarder};
   SplitCommands split{relay, shared.invalidations, shared.databases, shared.forwarder};
   Broadcasts broadcasts{relay, shared.replies, shared.databases, scripts};
-  AdminCommands admin{relay, shared.replies, shared.forwarder, broadcasts};
   Scans scans{relay, shared.replies, shared.databases, shared.forwarder};
   Rerouter rerouter{relay, learned, script_key_filter};
 };
