@@ -83,9 +83,9 @@ void BinaryBroadcasts::render(const relay::Join& join, std::string& out) const {
       replies, [](std::string_view reply) { return status_of(reply) != BinaryStatusCode::kOk; });
   const relay::Fragment* failed = join.first_without_reply();
   if (failed != nullptr && (replies.empty() || failed->end == relay::FragmentEnd::kUnknown)) {
-    BinaryReplies::append_end(out, relay_.backends[failed->backend],
-                              {.detail = join.opaque, .opcode = join.opcode},
-                              failed->request_end());
+    relay_.dialects.of(link::Flavor::kMemcachedBinary)
+        .append_end(out, relay_.backends[failed->backend],
+                    {.detail = join.opaque, .opcode = join.opcode}, failed->request_end());
   } else if (join.is_too_large()) {
     wire::append_binary_reply(opcode, join.opaque, BinaryStatusCode::kInternal,
                               join.lacks_memory ? "no room for the reply within max_memory"

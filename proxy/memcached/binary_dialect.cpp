@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <memory>
 
+#include "backends/wire/memcached/memcached_login.h"
+#include "consensus/base/text.h"
 #include "proxy/memcached/binary_request.h"
 #include "proxy/relay/clients/command_audit.h"
 
@@ -101,7 +103,7 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
 
 [[gnu::always_inline]] inline DispatchResult BinaryDialect::dispatch(Session& session,
                                                                      const char* frame) {
-  if (!session.authenticated && logins_.refuse_anonymous(session, request_)) [[unlikely]]
+  if (!session.authenticated && refuse_anonymous(session)) [[unlikely]]
     return kDone;
   relay::PoolRuntime& pool = relay_.pools[session.pool];
   switch (request_.loud) {
@@ -115,10 +117,7 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
     case BinaryOpcode::kFlush: return to_all(session, frame);
     case BinaryOpcode::kSaslList:
     case BinaryOpcode::kSaslAuth:
-    case BinaryOpcode::kSaslStep:
-      return logins_.log_in(
-          session, request_,
-          {frame + request_.value_offset, static_cast<size_t>(request_.value_size)});
+    case BinaryOpcode::kSaslStep: return log_in(session, frame);
     case BinaryOpcode::kVerbosity:
       replies_.error(session, request_, BinaryStatusCode::kUnknownCommand);
       return kDone;
@@ -159,6 +158,51 @@ relay::RequestTraits BinaryDialect::traits() const {
           .detail = request_.opaque};
 }
 
+// --- logins ---
+
+bool BinaryDialect::refuse_anonymous(Session& session) {
+  switch (request_.loud) {
+    case BinaryOpcode::kSaslList:
+    case BinaryOpcode::kSaslAuth:
+    case BinaryOpcode::kSaslStep:
+    case BinaryOpcode::kVersion: return false;
+    default: break;
+  }
+  replies_.error(session, request_, BinaryStatusCode::kAuthError);
+  session.closing = true;
+  return true;
+}
+
+DispatchResult BinaryDialect::log_in(Session& session, const char* frame) {
+  constexpr size_t kLongestMechanism = 32;
+  const auto& users = relay_.pools[session.pool].plan->users;
+  const auto fail = [&](BinaryStatusCode status) {
+    replies_.error(session, request_, status);
+    return kDone;
+  };
+  if (users == nullptr) return fail(BinaryStatusCode::kUnknownCommand);
+  if (request_.loud == BinaryOpcode::kSaslList) {
+    replies_.ok(session, request_, "PLAIN");
+    return kDone;
+  }
+  if (request_.key.size() > kLongestMechanism) return fail(BinaryStatusCode::kInvalid);
+  const auto login = wire::read_sasl_plain(
+      {frame + request_.value_offset, static_cast<size_t>(request_.value_size)});
+  const bool is_plain =
+      request_.loud == BinaryOpcode::kSaslAuth && base::equal_ignoring_case(request_.key, "PLAIN");
+  const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
+  const std::string_view name = login ? login->user : std::string_view();
+  const std::string_view password = login ? login->password : std::string_view();
+  switch (const auto checked = authenticate(session, user, name, password); checked.result) {
+    case Login::kWait: return checked.wait;
+    case Login::kTooManyFailures: return fail(BinaryStatusCode::kTemporary);
+    case Login::kWrong: return fail(BinaryStatusCode::kAuthError);
+    case Login::kAccepted: break;
+  }
+  replies_.ok(session, request_, "Authenticated");
+  return kDone;
+}
+
 // --- replies ---
 
 bool BinaryDialect::shape(const link::Pending& pending, char* bytes, size_t) {
@@ -171,7 +215,12 @@ bool BinaryDialect::shape(const link::Pending& pending, char* bytes, size_t) {
 
 void BinaryDialect::append_end(std::string& out, const link::Backend& backend,
                                const link::Pending& pending, relay::RequestEnd end) {
-  BinaryReplies::append_end(out, backend, pending, end);
+  const auto opcode = static_cast<BinaryOpcode>(pending.opcode);
+  if (end == relay::RequestEnd::kUnknown) {
+    wire::append_binary_indeterminate(opcode, pending.detail, backend.label(), out);
+  } else {
+    wire::append_binary_unavailable(opcode, pending.detail, backend.label(), out);
+  }
 }
 
 void BinaryDialect::render_join(const Session&, const relay::Join& join, base::ByteChain& out) {

@@ -13,7 +13,6 @@
 #include "proxy/memcached/binary_replies.h"
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/request_facts.h"
-#include "proxy/memcached/sasl_logins.h"
 
 namespace quorate::memcached {
 
@@ -65,9 +64,14 @@ class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequ
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;
 
+  /// Returns true if the request needs a login; the client then gets an error and is closed.
+  /// REQUIRES: the session is not authenticated.
+  bool refuse_anonymous(Session& session);
+  /// Answers a SASL request. The only mechanism is PLAIN.
+  DispatchResult log_in(Session& session, const char* frame);
+
   uint32_t last_opaque_ = 0;
   BinaryReplies replies_{relay_};
-  SaslLogins logins_{relay_, replies_};
   BinaryBroadcasts broadcasts_{relay_, replies_, replicas_};
 };
 

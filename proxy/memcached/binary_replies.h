@@ -30,9 +30,6 @@ class BinaryReplies {
   /// Replies that the backend is unavailable. Returns kDone.
   DispatchResult refuse(Session& session, const wire::BinaryRequest& request,
                         const link::Backend& backend);
-  /// Appends the error for a request that ended without a reply.
-  static void append_end(std::string& out, const link::Backend& backend,
-                         const link::Pending& pending, relay::RequestEnd end);
 
  private:
   void send(Session& session, const wire::BinaryRequest& request, wire::BinaryStatusCode status,

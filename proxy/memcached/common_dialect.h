@@ -46,6 +46,23 @@ class CommonDialect : public relay::Dialect {
 
  protected:
   using LargeInput = session::LargeInput;
+  enum class Login : uint8_t { kAccepted, kWait, kTooManyFailures, kWrong };
+
+  /// Checks the password of `user`, which is nullptr if no user can log in as `name`.
+  relay::OrWait<Login> authenticate(Session& session, const wire::AclUser* user,
+                                    std::string_view name, std::string_view password) {
+    if (session.has_commands_of_other_user(name)) return session::Wait::kAnswered;
+    const relay::Logins::Verdict verdict = relay_.logins.admit(session, name, password);
+    if (verdict == relay::Logins::Verdict::kWait) return session::Wait::kLogin;
+    if (verdict == relay::Logins::Verdict::kRefuse) return Login::kTooManyFailures;
+    session.authenticated = user != nullptr && user->accepts(password);
+    if (!session.authenticated) {
+      relay_.logins.on_failure(session, name, password);
+      return Login::kWrong;
+    }
+    session.own_details().user = name;
+    return Login::kAccepted;
+  }
 
   /// Returns true if the codec or the DeleteFilter must see the session's requests.
   [[gnu::always_inline]] bool needs_filters(const Session& session) const {

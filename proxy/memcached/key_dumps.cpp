@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "backends/wire/memcached/memcached_reply.h"
-#include "proxy/memcached/canary_keys.h"
 #include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::memcached {
@@ -122,7 +121,7 @@ void KeyDumps::on_no_reply(link::Backend& backend, const link::Pending& pending,
   Session* session = relay_.clients.find_live(pending.owner);
   if (session == nullptr || session->dump == nullptr) return;
   std::string error;
-  TextReplies::append_end(error, backend, end);
+  relay_.dialects.of(*session).append_end(error, backend, pending, end);
   fail(*session, error);
 }
 

@@ -9,7 +9,6 @@
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/memcached/broadcast.h"
-#include "proxy/memcached/canary_keys.h"
 #include "proxy/memcached/text_request.h"
 #include "proxy/relay/clients/command_audit.h"
 
@@ -46,33 +45,43 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   const wire::TextLogin login = wire::read_text_login(begin, end);
   if (login.closes) session.closing = true;
   if (login.size == 0 || login.closes) return login.size;
-  if (log_in_to_drill(relay_, replies_, session, {begin, login.size})) return login.size;
+  if (log_in_to_drill(session, {begin, login.size})) return login.size;
   if (!login.answer.empty()) {
     replies_.send(session, login.answer);
     return login.size;
   }
   const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
-  if (session.has_commands_of_other_user(login.user)) return {session::Wait::kAnswered, 0};
-  const relay::Logins::Verdict verdict = relay_.logins.admit(session, login.user, login.password);
-  if (verdict == relay::Logins::Verdict::kWait) return {session::Wait::kLogin, 0};
-  if (verdict == relay::Logins::Verdict::kRefuse) {
-    replies_.send(session, "SERVER_ERROR " + std::string(relay::Logins::kTooManyFailures));
-    return login.size;
+  switch (const auto checked = authenticate(session, user, login.user, login.password);
+          checked.result) {
+    case Login::kWait: return {checked.wait, 0};
+    case Login::kAccepted: replies_.send(session, "STORED"); break;
+    case Login::kWrong: replies_.send(session, "CLIENT_ERROR authentication failure"); break;
+    case Login::kTooManyFailures:
+      replies_.send(session, "SERVER_ERROR " + std::string(relay::Logins::kTooManyFailures));
+      break;
   }
-  session.authenticated = user != nullptr && user->accepts(login.password);
-  if (session.authenticated) {
-    session.own_details().user = login.user;
-  } else {
-    relay_.logins.on_failure(session, login.user, login.password);
-  }
-  replies_.send(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   return login.size;
 }
 
+bool TextDialect::log_in_to_drill(Session& session, std::string_view line) {
+  constexpr std::string_view kLogin = "quorate drill ";
+  if (!line.starts_with(kLogin)) return false;
+  line.remove_prefix(kLogin.size());
+  // A canary may come before the proxy has heard of its drill. That is no real client's error.
+  session.is_canary = true;
+  if (relay_.pools.plan().drill.accepts(line.substr(0, line.find_first_of("\r\n")))) {
+    session.authenticated = true;
+    replies_.send(session, "OK");
+  } else {
+    session.closing = true;
+    replies_.send(session, "CLIENT_ERROR " + std::string(relay::kWrongDrillSecret));
+  }
+  return true;
+}
+
 size_t TextDialect::reject(Session& session, const char* frame) {
-  if (request_.verb == TextVerb::kUnknown &&
-      log_in_to_drill(relay_, replies_, session, {frame, request_.size})) {
+  if (request_.verb == TextVerb::kUnknown && log_in_to_drill(session, {frame, request_.size})) {
     return request_.size;
   }
   if (base::equal_ignoring_case({frame, request_.size}, "QUORATE RAW\r\n")) {
@@ -324,7 +333,14 @@ bool TextDialect::shape(const link::Pending& pending, char* bytes, size_t size) 
 
 void TextDialect::append_end(std::string& out, const link::Backend& backend, const link::Pending&,
                              relay::RequestEnd end) {
-  TextReplies::append_end(out, backend, end);
+  switch (end) {
+    case relay::RequestEnd::kNotExecuted:
+      return wire::append_text_unavailable(backend.label(), out);
+    case relay::RequestEnd::kTimedOut:
+      out.append("SERVER_ERROR backend ").append(backend.label()).append(" timed out\r\n");
+      return;
+    case relay::RequestEnd::kUnknown: return wire::append_text_indeterminate(backend.label(), out);
+  }
 }
 
 void TextDialect::render_join(const Session&, const relay::Join& join, base::ByteChain& out) {

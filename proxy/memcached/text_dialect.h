@@ -44,6 +44,11 @@ class TextDialect final : public CommonDialect<TextDialect, wire::TextRequest> {
 
   /// Returns the number of bytes consumed. Replaces step() until the client has logged in.
   relay::Consumed log_in(Session& session, const char* begin, const char* end);
+  /// Returns false unless `line`, with its line end, is "quorate drill SECRET". That makes the
+  /// connection the drill's own, and a wrong secret closes it. The connection then needs no
+  /// password, and may use only keys that begin with "~q:d:". While a drill runs, no other
+  /// connection may name such a key (relay::Backends::for_client_key).
+  bool log_in_to_drill(Session& session, std::string_view line);
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session, const char* frame);
   DispatchResult begin_large(Session& session, const char* frame);

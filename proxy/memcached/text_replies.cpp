@@ -20,16 +20,4 @@ DispatchResult TextReplies::refuse(Session& session, const link::Backend& backen
   return kDone;
 }
 
-void TextReplies::append_end(std::string& out, const link::Backend& backend,
-                             relay::RequestEnd end) {
-  switch (end) {
-    case relay::RequestEnd::kNotExecuted:
-      return wire::append_text_unavailable(backend.label(), out);
-    case relay::RequestEnd::kTimedOut:
-      out.append("SERVER_ERROR backend ").append(backend.label()).append(" timed out\r\n");
-      return;
-    case relay::RequestEnd::kUnknown: return wire::append_text_indeterminate(backend.label(), out);
-  }
-}
-
 }  // namespace quorate::memcached

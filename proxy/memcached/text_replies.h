@@ -13,6 +13,9 @@ using relay::DispatchResult;
 using relay::kDone;
 using session::Session;
 
+inline constexpr std::string_view kOnlyKeysOfDrill =
+    "CLIENT_ERROR a drill's connection may only use the keys of the drill";
+
 class TextReplies {
  public:
   explicit TextReplies(relay::Core& relay) : relay_(relay) {}
@@ -26,8 +29,6 @@ class TextReplies {
   }
   /// Replies that the backend is unavailable, unless `silently` is set. Returns kDone.
   DispatchResult refuse(Session& session, const link::Backend& backend, bool silently);
-  /// Appends the error for a request that ended without a reply.
-  static void append_end(std::string& out, const link::Backend& backend, relay::RequestEnd end);
 
  private:
   relay::Core& relay_;
