@@ -6,6 +6,8 @@
 #include "backends/wire/memcached/memcached_login.h"
 #include "consensus/base/text.h"
 #include "proxy/memcached/binary_request.h"
+#include "proxy/memcached/broadcast.h"
+#include "proxy/memcached/stats_sum.h"
 #include "proxy/relay/clients/command_audit.h"
 
 namespace quorate::memcached {
@@ -39,7 +41,7 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
 
 size_t BinaryDialect::reject(Session& session) {
   if (request_.answer != BinaryStatusCode::kOk) {
-    replies_.error(session, request_, request_.answer);
+    reply_error(session, request_.answer);
   }
   if (request_.swallow > 0) {
     session.large = std::make_unique<LargeInput>(session::CountedBytes{request_.swallow},
@@ -53,7 +55,7 @@ DispatchResult BinaryDialect::begin_large(Session& session, const char* frame) {
   const session::CountedBytes value{request_.value_size};
   if (!session.authenticated) [[unlikely]] {
     session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
-    replies_.error(session, request_, BinaryStatusCode::kAuthError);
+    reply_error(session, BinaryStatusCode::kAuthError);
     session.closing = true;
     return kDone;
   }
@@ -107,9 +109,9 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
     return kDone;
   relay::PoolRuntime& pool = relay_.pools[session.pool];
   switch (request_.loud) {
-    case BinaryOpcode::kNoop: replies_.ok(session, request_); return kDone;
+    case BinaryOpcode::kNoop: reply(session, BinaryStatusCode::kOk); return kDone;
     case BinaryOpcode::kQuit:
-      if (!request_.quiet) replies_.ok(session, request_);
+      if (!request_.quiet) reply(session, BinaryStatusCode::kOk);
       session.closing = true;
       return kDone;
     case BinaryOpcode::kVersion: return to_one(session, relay_.backends.any(pool, session), frame);
@@ -119,7 +121,7 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
     case BinaryOpcode::kSaslAuth:
     case BinaryOpcode::kSaslStep: return log_in(session, frame);
     case BinaryOpcode::kVerbosity:
-      replies_.error(session, request_, BinaryStatusCode::kUnknownCommand);
+      reply_error(session, BinaryStatusCode::kUnknownCommand);
       return kDone;
     default: return to_one(session, relay_.backends.for_client_key(session, request_.key), frame);
   }
@@ -138,6 +140,35 @@ DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, c
   if (replicas_.wants(request_.loud == BinaryOpcode::kGet || request_.loud == BinaryOpcode::kGetK))
       [[unlikely]]
     replicas_.on_request(*link, request_);
+  return kDone;
+}
+
+[[gnu::noinline]] DispatchResult BinaryDialect::to_all(Session& session, const char* frame) {
+  const relay::CommandAudit audit(relay_, session);
+  const auto& nodes = relay_.pools[session.pool].plan->nodes;
+  const DispatchResult progress = nodes.size() == 1
+                                      ? to_one(session, relay_.backends[nodes.front()], frame)
+                                      : relay_.tracer.trace(session, {frame, request_.size}, [&] {
+                                          return to_several(session, forwarded_form(frame));
+                                        });
+  if (progress.is_done() && request_.loud == BinaryOpcode::kFlush) audit.record("flush_all");
+  return progress;
+}
+
+DispatchResult BinaryDialect::to_several(Session& session, std::string_view bytes) {
+  const relay::JoinKind kind = request_.loud == BinaryOpcode::kStat ? relay::JoinKind::kBinaryStats
+                                                                    : relay::JoinKind::kBinaryFirst;
+  Broadcast broadcast(relay_);
+  const bool is_write = !only_reads(request_.loud);
+  const auto pick = broadcast.pick(session, is_write);
+  if (pick.result == relay::Pick::kWait) return pick.wait;
+  if (pick.result == relay::Pick::kUnavailable) return refuse(session, broadcast.first());
+  relay::Join& join = broadcast.open(session, kind, is_write, false);
+  join.opcode = static_cast<uint16_t>(request_.opcode);
+  join.opaque = request_.opaque;
+  join.memory.keys = request_.key;
+  broadcast.send(session, join, bytes, has_odd_topic(request_));
+  broadcast.notify_replicas(replicas_, request_);
   return kDone;
 }
 
@@ -168,7 +199,7 @@ bool BinaryDialect::refuse_anonymous(Session& session) {
     case BinaryOpcode::kVersion: return false;
     default: break;
   }
-  replies_.error(session, request_, BinaryStatusCode::kAuthError);
+  reply_error(session, BinaryStatusCode::kAuthError);
   session.closing = true;
   return true;
 }
@@ -177,12 +208,12 @@ DispatchResult BinaryDialect::log_in(Session& session, const char* frame) {
   constexpr size_t kLongestMechanism = 32;
   const auto& users = relay_.pools[session.pool].plan->users;
   const auto fail = [&](BinaryStatusCode status) {
-    replies_.error(session, request_, status);
+    reply_error(session, status);
     return kDone;
   };
   if (users == nullptr) return fail(BinaryStatusCode::kUnknownCommand);
   if (request_.loud == BinaryOpcode::kSaslList) {
-    replies_.ok(session, request_, "PLAIN");
+    reply(session, BinaryStatusCode::kOk, "PLAIN");
     return kDone;
   }
   if (request_.key.size() > kLongestMechanism) return fail(BinaryStatusCode::kInvalid);
@@ -199,11 +230,24 @@ DispatchResult BinaryDialect::log_in(Session& session, const char* frame) {
     case Login::kWrong: return fail(BinaryStatusCode::kAuthError);
     case Login::kAccepted: break;
   }
-  replies_.ok(session, request_, "Authenticated");
+  reply(session, BinaryStatusCode::kOk, "Authenticated");
   return kDone;
 }
 
 // --- replies ---
+
+void BinaryDialect::reply(Session& session, BinaryStatusCode status, std::string_view value) {
+  text_.clear();
+  wire::append_binary_reply(request_.opcode, request_.opaque, status, value, text_);
+  relay_.output.reply(session, text_);
+}
+
+DispatchResult BinaryDialect::refuse(Session& session, const link::Backend& backend) {
+  text_.clear();
+  wire::append_binary_unavailable(request_.opcode, request_.opaque, backend.label(), text_);
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
 
 bool BinaryDialect::shape(const link::Pending& pending, char* bytes, size_t) {
   const auto opcode = static_cast<BinaryOpcode>(pending.opcode);
@@ -225,20 +269,32 @@ void BinaryDialect::append_end(std::string& out, const link::Backend& backend,
 
 void BinaryDialect::render_join(const Session&, const relay::Join& join, base::ByteChain& out) {
   text_.clear();
-  broadcasts_.render(join, text_);
+  const auto opcode = static_cast<BinaryOpcode>(join.opcode);
+  const auto replies = replies_of(join);
+  const auto error = std::ranges::find_if(replies, [](std::string_view reply) {
+    return wire::read_binary_reply_header(reply.data()).status != BinaryStatusCode::kOk;
+  });
+  const relay::Fragment* failed = join.first_without_reply();
+  if (failed != nullptr && (replies.empty() || failed->end == relay::FragmentEnd::kUnknown)) {
+    append_end(text_, relay_.backends[failed->backend],
+               {.detail = join.opaque, .opcode = join.opcode}, failed->request_end());
+  } else if (join.is_too_large()) {
+    wire::append_binary_reply(opcode, join.opaque, BinaryStatusCode::kInternal,
+                              join.lacks_memory ? "no room for the reply within max_memory"
+                                                : "reply is larger than max_split",
+                              text_);
+  } else if (error != replies.end()) {
+    text_ = *error;
+    wire::set_reply_opcode(text_.data(), opcode);
+  } else if (join.kind == relay::JoinKind::kBinaryStats) {
+    append_binary_stats(join.memory.keys, join.opaque, replies, text_);
+  } else if (failed != nullptr) {
+    wire::append_binary_in_part(opcode, join.opaque, relay_.backends[failed->backend].label(),
+                                text_);
+  } else if (!wire::hides_reply(opcode, BinaryStatusCode::kOk)) {
+    text_ = replies.front();
+  }
   out.append(relay_.chunks, text_);
-}
-
-[[gnu::noinline]] DispatchResult BinaryDialect::to_all(Session& session, const char* frame) {
-  const relay::CommandAudit audit(relay_, session);
-  const auto& nodes = relay_.pools[session.pool].plan->nodes;
-  const DispatchResult progress =
-      nodes.size() == 1 ? to_one(session, relay_.backends[nodes.front()], frame)
-                        : relay_.tracer.trace(session, {frame, request_.size}, [&] {
-                            return broadcasts_.send(session, request_, forwarded_form(frame));
-                          });
-  if (progress.is_done() && request_.loud == BinaryOpcode::kFlush) audit.record("flush_all");
-  return progress;
 }
 
 }  // namespace quorate::memcached

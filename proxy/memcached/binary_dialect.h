@@ -9,12 +9,14 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/memcached/binary_broadcasts.h"
-#include "proxy/memcached/binary_replies.h"
+#include "backends/wire/memcached/memcached_binary.h"
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/request_facts.h"
 
 namespace quorate::memcached {
+
+using relay::DispatchResult;
+using relay::kDone;
 
 class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequest> {
  public:
@@ -54,12 +56,12 @@ class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequ
   DispatchResult filter(Session& session, const char* frame,
                         std::optional<link::ClientLimit> exceeded = {});
   std::span<const std::string_view> keys() const { return {&request_.key, 1}; }
-  DispatchResult refuse(Session& session, const link::Backend& backend) {
-    return replies_.refuse(session, request_, backend);
-  }
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
+  /// Sends STAT, whose numbers are added up, or FLUSH.
   DispatchResult to_all(Session& session, const char* frame);
+  /// `bytes` is the forwarded form of the request.
+  DispatchResult to_several(Session& session, std::string_view bytes);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;
@@ -70,9 +72,16 @@ class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequ
   /// Answers a SASL request. The only mechanism is PLAIN.
   DispatchResult log_in(Session& session, const char* frame);
 
+  // The proxy's own replies have the opcode and the opaque of the request.
+  void reply(Session& session, wire::BinaryStatusCode status, std::string_view value = {});
+  /// Replies with `status` and memcached's text for that status.
+  void reply_error(Session& session, wire::BinaryStatusCode status) {
+    reply(session, status, wire::binary_status_text(status));
+  }
+  /// Replies that the backend is unavailable. Returns kDone.
+  DispatchResult refuse(Session& session, const link::Backend& backend);
+
   uint32_t last_opaque_ = 0;
-  BinaryReplies replies_{relay_};
-  BinaryBroadcasts broadcasts_{relay_, replies_, replicas_};
 };
 
 }  // namespace quorate::memcached

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/memcached/memcached_binary.h"
 #include "consensus/base/text.h"
 
 namespace quorate::memcached {
@@ -82,6 +83,43 @@ void PrefixSum::append(std::string& out) const {
     }
     out.append("\r\n");
   }
+}
+
+void append_binary_stats(std::string_view topic, uint32_t opaque,
+                         const std::vector<std::string_view>& replies, std::string& out) {
+  constexpr std::string_view kDetailed = "detailed";  // one value with all lines of "detail dump"
+  StatsSum sum(topic);
+  PrefixSum prefixes;
+  bool is_detailed = false;
+  for (std::string_view rest : replies) {
+    while (rest.size() >= wire::kBinaryHeaderBytes) {
+      const auto header = wire::read_binary_reply_header(rest.data());
+      const std::string_view body = rest.substr(wire::kBinaryHeaderBytes, header.body_size);
+      rest.remove_prefix(wire::kBinaryHeaderBytes + header.body_size);
+      if (header.key_size == 0) break;  // the terminating packet
+      const std::string_view name = body.substr(0, header.key_size);
+      std::string_view value = body.substr(header.key_size);
+      if (name != kDetailed) {
+        sum.add(name, value);
+        continue;
+      }
+      is_detailed = true;
+      while (!value.empty()) {
+        const std::string_view line = value.substr(0, value.find("\r\n"));
+        value.remove_prefix(std::min(line.size() + 2, value.size()));
+        prefixes.add(line);
+      }
+    }
+  }
+  if (is_detailed) {
+    std::string lines;
+    prefixes.append(lines);
+    wire::append_binary_stat(opaque, kDetailed, lines + "END\r\n", out);
+  }
+  for (const auto& line : sum.lines()) {
+    wire::append_binary_stat(opaque, line.name, line.value, out);
+  }
+  wire::append_binary_stat(opaque, {}, {}, out);
 }
 
 }  // namespace quorate::memcached

@@ -50,4 +50,8 @@ class PrefixSum {
   std::map<std::string, size_t> places_;
 };
 
+/// Appends the merge of the servers' whole replies to a binary STAT.
+void append_binary_stats(std::string_view topic, uint32_t opaque,
+                         const std::vector<std::string_view>& replies, std::string& out);
+
 }  // namespace quorate::memcached
