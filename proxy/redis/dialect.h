@@ -20,7 +20,7 @@
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   byzantine/     the commands of a byzantine pool, and the filter that refuses all others
 //   prefixes/      commands whose keys a rule puts in other pools
-//   drill/         the login and the commands of a drill's canaries
+//   drill/         the faulty answers that a drill injects
 //   codec/         the filter that compresses and encrypts values, and its hook
 //   leases/        keys with leases: their filters, and the readers that wait for a fill
 //   near_cache/    the replies of hot keys that the worker keeps, and the writes that end them

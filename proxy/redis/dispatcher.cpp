@@ -9,11 +9,11 @@
 #include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/byzantine/served_commands.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/drill/canary_commands.h"
 #include "proxy/redis/leases/lease_filter.h"
 #include "proxy/redis/prefixes/target_pools.h"
 #include "proxy/relay/clients/command_audit.h"
@@ -94,6 +94,27 @@ DispatchResult dispatch_with_audit(Core& relay, const Command& command,
   return progress;
 }
 
+constexpr std::string_view kOnlyCanaryCommands =
+    "NOPERM a drill's connection may only write, read and delete one key of the drill";
+
+/// Returns true if a connection of a drill may send the command. Its keys begin with "~q:d:". While
+/// a drill runs, no other connection may name such a key.
+bool is_canary_command(const Command& command) {
+  using enum wire::RedisCommand;
+  switch (command.spec.id) {
+    case kPing:
+    case kQuit: return true;
+    case kDel: return command.arguments.size() == 2 && cluster::is_canary_key(command.arguments[1]);
+    case kGet:
+    case kSet:
+    case kIncrby:
+    case kSadd:
+    case kSmembers:
+    case kExpire: return cluster::is_canary_key(command.arguments[1]);
+    default: return false;
+  }
+}
+
 }  // namespace
 
 DispatchResult Dispatcher::dispatch(const Command& command) {
@@ -110,7 +131,10 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
     if (session.in_subscriber_mode()) {
       if (const Stop stop = connection_.pubsub.check_subscriber_mode(command)) return *stop;
     }
-    if (const Stop stop = check_user(command)) return *stop;
+    if (const auto error = session.user != nullptr ? Users::violation(command) : std::nullopt) {
+      connection_.transactions.on_refused(session, &command.spec);
+      return shared_.replies.refuse(session, *error);
+    }
   }
   if (session.user == nullptr && shared_.users.needs_named_user(command)) [[unlikely]] {
     return shared_.replies.refuse_and_abort(session, no_permission(command.spec));
@@ -127,7 +151,7 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
 
 DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
                                              Arguments arguments, std::string_view raw) {
-  if (const Stop stop = log_in_to_drill(relay_, shared_.replies, session, arguments)) return *stop;
+  if (const Stop stop = log_in_to_drill(session, arguments)) return *stop;
   if (session.is_canary) return shared_.replies.refuse(session, kOnlyCanaryCommands);
   const bool is_client = lookup.error == wire::CommandError::kUnknownSubcommand &&
                          lookup.spec->id == RedisCommand::kClient;
@@ -214,20 +238,33 @@ std::optional<std::string_view> Dispatcher::why_newer_is_refused(const PoolPlan&
   return std::nullopt;
 }
 
-Stop Dispatcher::check_user(const Command& command) {
-  Session& session = command.session;
-  if (session.user == nullptr) return std::nullopt;
-  const auto error = Users::violation(command);
-  if (!error) return std::nullopt;
-  connection_.transactions.on_refused(session, &command.spec);
-  return shared_.replies.refuse(session, *error);
+Stop Dispatcher::log_in_to_drill(Session& session, Arguments arguments) {
+  if (arguments.size() != 3 || !base::equal_ignoring_case(arguments[0], "QUORATE") ||
+      !base::equal_ignoring_case(arguments[1], "DRILL")) {
+    return std::nullopt;
+  }
+  if (session.transaction != nullptr || session.listens() || session.database != 0) {
+    return shared_.replies.refuse_and_abort(session, "ERR QUORATE DRILL needs a new connection");
+  }
+  // A canary may come before the proxy has heard of its drill. That is no real client's error.
+  session.is_canary = true;
+  // The secret has 128 random bits, so guesses need no delay.
+  if (!relay_.pools.plan().drill.accepts(arguments[2])) {
+    session.closing = true;
+    return shared_.replies.refuse(session, "ERR " + std::string(relay::kWrongDrillSecret));
+  }
+  session.authenticated = true;
+  session.restrict_commands();
+  return shared_.replies.ok(session);
 }
 
 DispatchResult Dispatcher::dispatch_of_canary(const Command& command) {
   Session& session = command.session;
   if (!is_canary_command(command)) return shared_.replies.refuse(session, kOnlyCanaryCommands);
-  session.reads_replicas =
-      relay_.pools[session.pool].plan->reads_from_replicas && !is_check_of_canary(command);
+  // A replica that lags must not look like a lost write, so the canaries' checks go to a primary.
+  // The canaries spell these reads in lower case.
+  const bool is_check = command.arguments.front() == command.spec.name;
+  session.reads_replicas = relay_.pools[session.pool].plan->reads_from_replicas && !is_check;
   return dispatch_in_pool(command);  // no rule by prefix covers these keys
 }
 

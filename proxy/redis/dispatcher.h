@@ -53,9 +53,9 @@ class Dispatcher : DispatcherDependencies {
   std::optional<std::string_view> why_newer_is_refused(const PoolPlan& pool,
                                                        const wire::CommandSpec& spec,
                                                        size_t words) const;
-  /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
-  /// command.
-  Stop check_user(const Command& command);
+  /// Returns nothing unless the command is "QUORATE DRILL secret". That makes the connection the
+  /// drill's own, which needs no password. A wrong secret closes the connection.
+  Stop log_in_to_drill(Session& session, Arguments arguments);
   DispatchResult dispatch_of_canary(const Command& command);
   DispatchResult dispatch_in_pool(const Command& command);
   /// `command.raw` may be a script that a filter has put in the place of the command.
