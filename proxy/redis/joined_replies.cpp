@@ -90,7 +90,7 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
       if (text_.empty()) append_rewritten(session, join);
       if (!text_.empty()) break;
       if (join.render(relay_.chunks, out)) return;
-      wire::append_error(text_, "ERR the backends' replies do not fit together");
+      wire::append_error(text_, kRepliesDoNotFit);
   }
   out.append(relay_.chunks, text_);
   trim_scratch(text_);

@@ -180,18 +180,15 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const bool needs_whole_command = relay::uses_reserved_keys(*pool.plan) ||
                                    (pool.plan->is_clustered && !shows_all_keys(command));
   const bool any_key_will_do = pool.plan->nodes.size() == 1 && !needs_whole_command &&
-                               (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
-                                to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
+                               (to == RouteClass::kByKey || is_split(to));
   if (by_one_key)
     return &relay_.backends.for_client_key(command.session, arguments[spec.single_key]);
   return any_key_will_do ? &relay_.backends[pool.plan->nodes.front()] : nullptr;
 }
 
 bool LargeCommands::splits_plainly(const Session& session, const CommandSpec& spec) const {
-  const RouteClass to = wire::route_of(spec.id).to;
-  const bool splits =
-      to == RouteClass::kSplitGet || to == RouteClass::kSplitSet || to == RouteClass::kSplitCount;
-  return splits && !session.restricted && session.tracking == nullptr && !relay_.pauses.any();
+  return is_split(wire::route_of(spec.id).to) && !session.restricted &&
+         session.tracking == nullptr && !relay_.pauses.any();
 }
 
 Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& large) {

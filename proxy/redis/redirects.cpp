@@ -84,11 +84,10 @@ void Redirects::prepare(link::Link& link, link::Pending& pending, std::string_vi
   };
   send_asking();
   wire::Request framed;
-  if (!frame_again(request, framed)) return;
-  const auto lookup = wire::look_up_command(framed.arguments);
-  if (lookup.error == wire::CommandError::kNone && runs_script(*lookup.spec)) {
+  const wire::CommandSpec* spec = frame_first(request, framed);
+  if (spec != nullptr && runs_script(*spec)) {
     pending.runs_script = true;
-    probe_before_script(relay_, link, *lookup.spec, framed.arguments, asking ? 1 : 0);
+    probe_before_script(relay_, link, *spec, framed.arguments, asking ? 1 : 0);
     send_asking();
   }
 }

@@ -5,6 +5,7 @@
 #include "backends/link/error_replies.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/script_probes.h"
 #include "proxy/redis/connection/transactions.h"
 
@@ -14,18 +15,10 @@ namespace {
 
 constexpr std::string_view kAbortedEarlier =
     "-EXECABORT Transaction discarded because of previous errors.\r\n";
-constexpr std::string_view kAbortedFor = "-EXECABORT Transaction discarded because of: ";
 
 bool refuses_for_now(link::ErrorCode code) {
   using enum link::ErrorCode;
   return code == kReadonly || code == kNoreplicas || code == kMasterdown || code == kLoading;
-}
-
-/// Returns the first command of `request`, or nullptr if the built-in table lacks that command.
-const wire::CommandSpec* frame_first(std::string_view request, wire::Request& framed) {
-  if (!frame_again(request, framed)) return nullptr;
-  const auto lookup = wire::look_up_command(framed.arguments);
-  return lookup.error == wire::CommandError::kNone ? lookup.spec : nullptr;
 }
 
 }  // namespace
@@ -43,7 +36,7 @@ bool ShardRetries::on_error(link::Link& link, const link::ReplyPiece& error) {
     return hold(link, error.view());
   }
   // The client has got QUEUED from the proxy, so only this reply can tell the cause.
-  const std::string reply = std::string(kAbortedFor).append(std::exchange(cause, {}), 1);
+  const std::string reply = "-" + std::string(kDiscardedFor).append(std::exchange(cause, {}), 1);
   if (hold(link, reply)) return true;
   relay_.delivery.deliver(
       link, {.bytes = reply.data(), .size = reply.size(), .first = true, .last = true});

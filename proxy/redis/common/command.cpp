@@ -22,6 +22,14 @@ std::vector<SortPattern> sort_patterns_of(const Command& command) {
   return patterns;
 }
 
+std::string_view key_pattern_of(wire::RedisCommand id, Arguments arguments) {
+  std::string_view pattern = id == wire::RedisCommand::kKeys ? arguments[1] : "*";
+  for (size_t i = 2; i + 1 < arguments.size(); i += 2) {
+    if (wire::is_option(arguments[i], "MATCH")) pattern = arguments[i + 1];
+  }
+  return pattern;
+}
+
 JoinKind join_kind(wire::ReplyJoin how) {
   switch (how) {
     case wire::ReplyJoin::kByPosition: return JoinKind::kElements;
@@ -44,6 +52,12 @@ bool frame_again(std::string_view request, wire::Request& framed) {
   return wire::frame_request(request.data(), request.data() + request.size(), limits, framed) ==
              wire::RequestStatus::kComplete &&
          !framed.arguments.empty();
+}
+
+const wire::CommandSpec* frame_first(std::string_view request, wire::Request& framed) {
+  if (!frame_again(request, framed)) return nullptr;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  return lookup.error == wire::CommandError::kNone ? lookup.spec : nullptr;
 }
 
 }  // namespace quorate::redis

@@ -73,6 +73,12 @@ inline bool may_write(const wire::CommandSpec& spec) {
   return wire::traits_of(spec.id).effect == wire::CommandEffect::kMayWrite;
 }
 
+/// Returns true for MGET, MSET, DEL and the other commands whose keys may go to several backends.
+inline bool is_split(wire::RouteClass to) {
+  using enum wire::RouteClass;
+  return to == kSplitGet || to == kSplitSet || to == kSplitCount;
+}
+
 /// Frees a scratch buffer that a client's arguments have made large. Otherwise every family of
 /// every worker could keep max_split bytes.
 inline void trim_scratch(std::string& buffer) {
@@ -88,10 +94,15 @@ struct SortPattern {
 /// Returns nothing unless the command is SORT or SORT_RO, which a server may have renamed.
 std::vector<SortPattern> sort_patterns_of(const Command& command);
 
+/// Returns the pattern of KEYS or SCAN.
+std::string_view key_pattern_of(wire::RedisCommand id, Arguments arguments);
+
 /// Returns the kind of join that combines replies as `how` demands.
 JoinKind join_kind(wire::ReplyJoin how);
 
 /// Returns false if `request` is not a whole command. Frames a request that was accepted before.
 bool frame_again(std::string_view request, wire::Request& framed);
+/// Frames the first command of `request`. Returns nullptr if the built-in table lacks that command.
+const wire::CommandSpec* frame_first(std::string_view request, wire::Request& framed);
 
 }  // namespace quorate::redis

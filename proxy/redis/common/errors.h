@@ -18,11 +18,14 @@ inline constexpr std::string_view kOkReply = "+OK\r\n";
 
 inline constexpr std::string_view kCrossSlot =
     "CROSSSLOT Keys in request don't hash to the same backend";
+inline constexpr std::string_view kDiscardedFor = "EXECABORT Transaction discarded because of: ";
 inline constexpr std::string_view kNoMemoryForCommand =
     "OOM the proxy has no room for this command within its max_memory; nothing was executed";
 inline constexpr std::string_view kNoMemoryForReply =
     "OOM the proxy has no room for the reply within its max_memory";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
+inline constexpr std::string_view kRepliesDoNotFit =
+    "ERR the backends' replies do not fit together";
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 
 /// Returns the error for a command that the user may not run, without the leading "-".

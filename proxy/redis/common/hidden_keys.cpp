@@ -10,6 +10,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
@@ -87,23 +88,18 @@ bool may_match_single_key(std::string_view pattern) {
 /// Returns the script for a command in database 0, or an empty view if the command needs none.
 std::string_view script_for(const PoolPlan& pool, RedisCommand id, Arguments arguments) {
   const HidingScripts& scripts = hiding_scripts(pool.migration.has_fence_key());
-  std::string_view pattern = "*";
   switch (id) {
     case RedisCommand::kSwapdb:  // a pool with shards refuses it
     case RedisCommand::kFlushall:
     case RedisCommand::kFlushdb: return scripts.flush;
     case RedisCommand::kDbsize: return scripts.count;
     case RedisCommand::kRandomkey: return scripts.draw;
-    case RedisCommand::kKeys: pattern = arguments[1]; break;
+    case RedisCommand::kKeys:
     case RedisCommand::kScan:
-      for (size_t i = 2; i + 1 < arguments.size(); i += 2) {
-        if (wire::is_option(arguments[i], "MATCH")) pattern = arguments[i + 1];
-      }
-      break;
+      if (!may_match_single_key(key_pattern_of(id, arguments))) return {};
+      return scripts.list;
     default: return {};
   }
-  if (!may_match_single_key(pattern)) return {};
-  return scripts.list;
 }
 
 bool take_visible_keys(const PoolPlan& pool, cluster::BackendId node, std::string_view reply,
@@ -252,7 +248,7 @@ void render_visible_keys(const Core& relay, const Session& session, const Join& 
   std::vector<std::string_view> keys;
   for (const relay::Fragment& fragment : join.memory.fragments) {
     if (!take_visible_keys(pool, fragment.backend, fragment.reply, keys)) {
-      return wire::append_error(out, "ERR the backends' replies do not fit together");
+      return wire::append_error(out, kRepliesDoNotFit);
     }
   }
   wire::append_command(out, keys);

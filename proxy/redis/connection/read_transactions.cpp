@@ -130,9 +130,7 @@ void ReadTransactions::abort(const Sent& sent) {
   const Redirection::Kind kind = redirection_of(sent.error).kind;
   const bool names_node = kind == Redirection::Kind::kMoved || kind == Redirection::Kind::kAsk;
   std::string reply(names_node ? kMovedAway : std::string_view(sent.error));
-  if (!reply.starts_with("-EXECABORT")) {
-    reply.insert(1, "EXECABORT Transaction discarded because of: ");
-  }
+  if (!reply.starts_with("-EXECABORT")) reply.insert(1, kDiscardedFor);
   relay_.output.answer_slot(sent.exec.owner, sent.exec.slot, reply,
                             sent.exec.shape == relay::kSilent);
 }

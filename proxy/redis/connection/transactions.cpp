@@ -250,8 +250,7 @@ DispatchResult Transactions::exec(const Command& command) {
     const auto decision = gate_.admit(*relay_.pools[session.pool].plan, transaction.script_calls);
     if (!decision.refusal.empty()) {
       drop(session);
-      return replies_.refuse(session,
-                             "EXECABORT Transaction discarded because of: " + decision.refusal);
+      return replies_.refuse(session, std::string(kDiscardedFor) + decision.refusal);
     }
     if (!decision.passes()) return gate_.wait(decision);
   }

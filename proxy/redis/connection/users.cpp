@@ -102,9 +102,7 @@ std::optional<std::string> Users::violation(const Command& command) {
   } else {
     return std::nullopt;
   }
-  if (spec.id == RedisCommand::kExec) {
-    error = "EXECABORT Transaction discarded because of: " + error;
-  }
+  if (spec.id == RedisCommand::kExec) error.insert(0, kDiscardedFor);
   return error;
 }
 

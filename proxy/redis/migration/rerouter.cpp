@@ -22,7 +22,6 @@ using wire::RedisCommand;
 namespace {
 
 constexpr std::string_view kSendAgain = "TRYAGAIN keys have migrated: send the command again";
-constexpr std::string_view kDiscardedFor = "EXECABORT Transaction discarded because of: ";
 
 RedisCommand id_of_command(Arguments arguments) {
   const auto lookup = wire::look_up_command(arguments);
@@ -114,15 +113,14 @@ relay::NewRoute Rerouter::route(Session& session, const link::Pending& pending,
 std::vector<relay::NewRoute::Part> Rerouter::split(Session& session, PoolRuntime& pool,
                                                    const link::Pending& pending,
                                                    Arguments arguments) {
-  using enum wire::RouteClass;
   // A client's own call of the script is not split.
   const auto leased = pending.needs_sync ? std::nullopt : command_in_lease_call(arguments);
   if (leased) arguments = *leased;
   const RedisCommand id = id_of_command(arguments);
   if (id == RedisCommand::kUnknown) return {};
   const wire::Route route = wire::route_of(id);
-  if (route.to != kSplitGet && route.to != kSplitSet && route.to != kSplitCount) return {};
-  const size_t step = route.to == kSplitSet ? 2 : 1;
+  if (!is_split(route.to)) return {};
+  const size_t step = route.to == wire::RouteClass::kSplitSet ? 2 : 1;
   if ((arguments.size() - 1) % step != 0) return {};
   std::vector<const link::Backend*> backends;
   std::vector<std::vector<std::string_view>> commands;

@@ -90,10 +90,7 @@ std::optional<std::string> cross_pool_failure(const Core& relay, const Join& joi
 }
 
 bool CrossPoolCommands::can_split(const Command& command) {
-  if (command.spec.id == RedisCommand::kUnknown) return false;
-  const wire::RouteClass to = wire::route_of(command.spec.id).to;
-  return to == wire::RouteClass::kSplitGet || to == wire::RouteClass::kSplitSet ||
-         to == wire::RouteClass::kSplitCount;
+  return command.spec.id != RedisCommand::kUnknown && is_split(wire::route_of(command.spec.id).to);
 }
 
 DispatchResult CrossPoolCommands::send(const Command& command) {
@@ -227,7 +224,7 @@ void CrossPoolCommands::render(const Core& relay, const Session& session, const 
   const bool fits = is_join_of(join, RedisCommand::kMget)
                         ? append_cross_pool_values(session, join, out)
                         : append_cross_pool_sum(join, out);
-  if (!fits) out = "-ERR the backends' replies do not fit together\r\n";
+  if (!fits) out.assign("-").append(kRepliesDoNotFit).append("\r\n");
 }
 
 }  // namespace quorate::redis

@@ -57,11 +57,7 @@ uint16_t tag_of_server(const Core& relay, const Session& session, const link::Ba
 
 /// Returns the text with which every key begins that the command's pattern matches.
 std::string_view start_of_pattern(const Command& command) {
-  const Arguments arguments = command.arguments;
-  std::string_view pattern = command.spec.id == RedisCommand::kKeys ? arguments[1] : "";
-  for (size_t i = 2; i + 1 < arguments.size(); i += 2) {
-    if (wire::is_option(arguments[i], "MATCH")) pattern = arguments[i + 1];
-  }
+  const std::string_view pattern = key_pattern_of(command.spec.id, command.arguments);
   return pattern.substr(0, pattern.find_first_of("*?[\\"));
 }
 
@@ -239,7 +235,7 @@ void CrossPoolListings::render(const Core& relay, const Session& session, const 
       cursor = take_cursor(reply, join, tag_of_server(relay, session, backend), pool.is_quorum());
     if (!cursor || !take_held_keys(reply, *relay.pools[session.listener_pool].plan, pool,
                                    fragment.backend, keys)) {
-      return wire::append_error(out, "ERR the backends' replies do not fit together");
+      return wire::append_error(out, kRepliesDoNotFit);
     }
   }
   if (scans) {

@@ -300,15 +300,13 @@ std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
 
 void Invalidations::on_untracked(Session& session, uint32_t slot, std::string_view request) {
   wire::Request framed;
-  const bool is_framed = frame_again(request, framed);
-  const auto lookup = is_framed ? wire::look_up_command(framed.arguments) : wire::CommandLookup{};
-  if (!is_framed || lookup.error != wire::CommandError::kNone) return queue_.add(session, slot, {});
-  const wire::CommandSpec& spec = *lookup.spec;
-  if (spec.id == wire::RedisCommand::kMulti) return queue_.add(session, slot, {});
-  const bool reads = spec.flags.has(wire::CommandFlag::kReadonly) ||
-                     spec.categories.has(wire::AclCategory::kScripting);
+  const wire::CommandSpec* spec = frame_first(request, framed);
+  if (spec == nullptr || spec->id == wire::RedisCommand::kMulti)
+    return queue_.add(session, slot, {});
+  const bool reads = spec->flags.has(wire::CommandFlag::kReadonly) ||
+                     spec->categories.has(wire::AclCategory::kScripting);
   if (!reads) return;
-  const wire::KeyWalk walk(spec, framed.arguments);
+  const wire::KeyWalk walk(*spec, framed.arguments);
   if (walk.error() != wire::KeyError::kNone) return queue_.add(session, slot, {});
   if (walk.empty()) return;
   std::string keys;
