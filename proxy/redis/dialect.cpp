@@ -16,7 +16,6 @@
 namespace quorate::redis {
 
 using wire::CommandFlag;
-using wire::CommandSpec;
 
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
@@ -25,7 +24,7 @@ RedisDialect::RedisDialect(Core& relay)
           [this](auto... answer) { blocking_.key_checks.on_answer(answer...); }) {}
 
 [[gnu::always_inline]] inline bool RedisDialect::forward_at_once(Session& session,
-                                                                 const CommandSpec& spec,
+                                                                 const wire::CommandSpec& spec,
                                                                  std::string_view raw) {
   const uint8_t key = wire::lone_key_of(spec.id);
   const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
@@ -154,10 +153,10 @@ DispatchResult RedisDialect::step_held(Session& session) {
 void RedisDialect::refuse_held(Session& session, link::ClientLimit limit) {
   redis::abort_transaction(session);
   drop_answers(session);
-  shared_.replies.send_error(
+  static_cast<void>(shared_.replies.refuse(
       session, limit == link::ClientLimit::kMaxMemory
                    ? kNoMemoryForCommand
-                   : "ERR command is larger than max_split, and has to be held or split");
+                   : "ERR command is larger than max_split, and has to be held or split"));
 }
 
 std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {

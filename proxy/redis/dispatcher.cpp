@@ -20,7 +20,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandFlag;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
@@ -125,7 +124,7 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
   }
   if (session.restricted) [[unlikely]] {
     if (session.is_canary) return dispatch_of_canary(command);
-    if (!session.authenticated && !command.spec.flags.has(CommandFlag::kNoAuth)) {
+    if (!session.authenticated && !command.spec.flags.has(wire::CommandFlag::kNoAuth)) {
       return shared_.replies.refuse(session, "NOAUTH Authentication required.");
     }
     if (session.in_subscriber_mode()) {

@@ -17,8 +17,6 @@
 
 namespace quorate::redis {
 
-using wire::RedisCommand;
-
 [[gnu::always_inline]] inline void JoinedReplies::append_failure(const Join& join) {
   size_t executed = 0;
   for (const relay::Fragment& fragment : join.memory.fragments) {
@@ -59,7 +57,7 @@ using wire::RedisCommand;
       text_ = reply;
       return;
     }
-    const bool is_shard = join.opcode == static_cast<uint16_t>(RedisCommand::kSpublish);
+    const bool is_shard = join.opcode == static_cast<uint16_t>(wire::RedisCommand::kSpublish);
     const uint64_t unseen = relay_.facts.subscriber_counts.unseen_receivers(
         relay_.backends[join.memory.fragments[0].backend].pool(), join.memory.keys, is_shard);
     wire::append_integer(text_, base::saturating_add(*counted, static_cast<int64_t>(unseen)));

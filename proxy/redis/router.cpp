@@ -15,7 +15,6 @@
 namespace quorate::redis {
 
 using session::TopicKind;
-using wire::CommandFlag;
 using wire::CommandSpec;
 using wire::RedisCommand;
 using wire::RouteClass;
@@ -104,7 +103,7 @@ DispatchResult Router::route_connection_bound(const Command& command) {
   }
   if (waits_for_writes(spec, command.arguments))
     return blocking_.commands.wait_for_replicas(command);
-  if (spec.flags.has(CommandFlag::kBlocking)) return blocking_.commands.block(command);
+  if (spec.flags.has(wire::CommandFlag::kBlocking)) return blocking_.commands.block(command);
   return shared_.replies.refuse(command.session,
                                 "ERR '" + std::string(spec.name) +
                                     "' needs a backend connection of its own, which quorate "

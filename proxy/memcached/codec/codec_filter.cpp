@@ -10,7 +10,6 @@
 
 namespace quorate::memcached {
 
-using wire::BinaryOpcode;
 using wire::BinaryStatusCode;
 using wire::TextVerb;
 
@@ -144,7 +143,7 @@ void CodecFilter::note_retrieval(std::span<const std::string_view> keys) {
 // --- binary ---
 
 void CodecFilter::change(wire::BinaryRequest& request, std::optional<link::ClientLimit> exceeded) {
-  using enum BinaryOpcode;
+  using enum wire::BinaryOpcode;
   if (!names_item(request)) return;
   const relay::ListedKey key = relay_.values.find(*session_, request.key);
   if (!key && !exceeded) return;

@@ -1,5 +1,7 @@
 #include "proxy/redis/blocking/unblocker.h"
 
+#include <string>
+
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/command.h"
@@ -92,10 +94,9 @@ void Unblocker::ask_to_unblock(Session& session, link::Link& link, bool with_err
   link::Link& pin = *session.pin;
   // A late CLIENT UNBLOCK must not hit the link's next user.
   if (!session.holds_pin && session.tracking == nullptr) pin.retire();
-  text_.clear();
-  wire::append_command(text_, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id),
-                               with_error ? "ERROR" : "TIMEOUT"});
-  ask(session, link, text_, slot_of_waiting(session), with_error ? 1 : 0);
+  const std::string question = wire::encode_command(
+      {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), with_error ? "ERROR" : "TIMEOUT"});
+  ask(session, link, question, slot_of_waiting(session), with_error ? 1 : 0);
 }
 
 void Unblocker::on_answer(Session* session, link::Link&, const link::Pending& question,

@@ -3,7 +3,6 @@
 // link.
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "proxy/redis/blocking/blocking_rounds.h"
@@ -36,7 +35,6 @@ class Unblocker final : public QuestionReceiver {
                     const link::Pending& question) override;
 
   BlockingRounds& rounds_;
-  std::string text_;  // scratch buffer
 };
 
 }  // namespace quorate::redis

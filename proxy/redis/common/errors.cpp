@@ -2,9 +2,7 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
-
-std::string no_permission(const CommandSpec& spec) {
+std::string no_permission(const wire::CommandSpec& spec) {
   return "NOPERM this user has no permissions to run the '" + std::string(spec.name) + "' command";
 }
 

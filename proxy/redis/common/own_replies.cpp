@@ -21,15 +21,11 @@ DispatchResult OwnReplies::send_scratch(Session& session, std::string& reply) {
 
 DispatchResult OwnReplies::ok(Session& session) { return send(session, kOkReply); }
 
-void OwnReplies::send_error(Session& session, std::string_view error) {
+DispatchResult OwnReplies::refuse(Session& session, std::string_view error) {
   text_.clear();
   wire::append_error(text_, error);
   relay_.output.reply_own_error(session, text_);
   trim_scratch(text_);
-}
-
-DispatchResult OwnReplies::refuse(Session& session, std::string_view error) {
-  send_error(session, error);
   return kDone;
 }
 

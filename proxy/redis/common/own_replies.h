@@ -23,8 +23,6 @@ class OwnReplies {
   DispatchResult ok(Session& session);
 
   /// Sends an error. `error` has no leading "-" and no line end.
-  void send_error(Session& session, std::string_view error);
-  /// Finishes the command with send_error().
   DispatchResult refuse(Session& session, std::string_view error);
   /// Refuses the command, and makes the EXEC of an open transaction fail.
   DispatchResult refuse_and_abort(Session& session, std::string_view error);

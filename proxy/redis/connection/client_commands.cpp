@@ -100,7 +100,10 @@ DispatchResult ClientCommands::run(const Command& command) {
       session.own_details().no_evict = is(2, "on");
       return replies_.ok(session);
     case RedisCommand::kClientReply: return client_reply(command);
-    case RedisCommand::kClientList: return client_list(command);
+    case RedisCommand::kClientList:
+      return gather_filtered(command, {.kind = ClientQuestion::Kind::kList,
+                                       .filter = {.pool = session.pool},
+                                       .asker_bytes = command.raw.size()});
     case RedisCommand::kClientKill: return client_kill(command);
     case RedisCommand::kClientPause: return client_pause(command);
     case RedisCommand::kClientUnpause:
@@ -167,12 +170,6 @@ DispatchResult ClientCommands::client_capa(const Command& command) {
     }
   }
   return replies_.ok(command.session);
-}
-
-DispatchResult ClientCommands::client_list(const Command& command) {
-  return gather_filtered(command, {.kind = ClientQuestion::Kind::kList,
-                                   .filter = {.pool = command.session.pool},
-                                   .asker_bytes = command.raw.size()});
 }
 
 DispatchResult ClientCommands::client_kill(const Command& command) {

@@ -46,7 +46,6 @@ class ClientCommands : ClientCommandsDependencies {
   DispatchResult run_newer(const Command& command);
   DispatchResult client_setinfo(const Command& command);
   DispatchResult client_capa(const Command& command);
-  DispatchResult client_list(const Command& command);
   DispatchResult client_kill(const Command& command);
   /// Adds the command's filters to the question, and asks all workers.
   DispatchResult gather_filtered(const Command& command, session::ClientQuestion question);

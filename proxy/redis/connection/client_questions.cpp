@@ -13,7 +13,6 @@ namespace quorate::redis {
 
 using session::ClientAnswer;
 using session::ClientQuestion;
-using wire::RedisCommand;
 
 namespace {
 
@@ -27,6 +26,34 @@ size_t bytes_of(const ClientQuestion& question) {
   for (const auto& condition : filter.conditions)
     bytes += sizeof(condition) + condition.value.size();
   return bytes;
+}
+
+void append_gathered(std::string& out, const Session& session, const ClientQuestion& question,
+                     const std::vector<ClientAnswer>& answers) {
+  ClientAnswer sum;
+  for (const ClientAnswer& one : answers) {
+    sum.lines.append(one.lines);
+    sum.count += one.count;
+    if (one.is_too_large) return wire::append_error(out, kNoMemoryForReply);
+  }
+  switch (question.kind) {
+    case ClientQuestion::Kind::kList:
+      wire::append_verbatim(out, sum.lines, is_resp3(session));
+      return;
+    case ClientQuestion::Kind::kKill: {
+      if (question.kills_asker) ++sum.count;
+      if (!question.is_old_kill) return wire::append_integer(out, static_cast<int64_t>(sum.count));
+      if (sum.count == 0) return wire::append_error(out, "ERR No such client");
+      out.append("+OK\r\n");
+      return;
+    }
+    case ClientQuestion::Kind::kUnblock:
+      return wire::append_integer(out, static_cast<int64_t>(sum.count));
+    case ClientQuestion::Kind::kPause:
+    case ClientQuestion::Kind::kUnpause: out.append("+OK\r\n"); return;
+    case ClientQuestion::Kind::kRefresh: out.append(question.make_reply()); return;
+    case ClientQuestion::Kind::kLocate: return;  // a search has no reply
+  }
 }
 
 }  // namespace
@@ -77,7 +104,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
         // The asking client's line shows CLIENT LIST, even if that client has sent more commands.
         const auto last = std::exchange(
             session.last_command,
-            asks ? static_cast<uint16_t>(RedisCommand::kClientList) : session.last_command);
+            asks ? static_cast<uint16_t>(wire::RedisCommand::kClientList) : session.last_command);
         append_client_info(session, question.release, asks ? question.asker_bytes : 0,
                            relay_.turn.now(), answer.lines);
         session.last_command = last;
@@ -133,35 +160,6 @@ void ClientQuestions::on_gathered(const relay::Gathering& gathering,
   if (!gathering.question.is_silent) append_gathered(reply, *session, gathering.question, answers);
   relay_.output.answer_slot(session->id, gathering.slot, reply);
   if (gathering.question.kills_asker) relay_.turn.attend(*session);
-}
-
-void ClientQuestions::append_gathered(std::string& out, const Session& session,
-                                      const ClientQuestion& question,
-                                      const std::vector<ClientAnswer>& answers) {
-  ClientAnswer sum;
-  for (const ClientAnswer& one : answers) {
-    sum.lines.append(one.lines);
-    sum.count += one.count;
-    if (one.is_too_large) return wire::append_error(out, kNoMemoryForReply);
-  }
-  switch (question.kind) {
-    case ClientQuestion::Kind::kList:
-      wire::append_verbatim(out, sum.lines, is_resp3(session));
-      return;
-    case ClientQuestion::Kind::kKill: {
-      if (question.kills_asker) ++sum.count;
-      if (!question.is_old_kill) return wire::append_integer(out, static_cast<int64_t>(sum.count));
-      if (sum.count == 0) return wire::append_error(out, "ERR No such client");
-      out.append("+OK\r\n");
-      return;
-    }
-    case ClientQuestion::Kind::kUnblock:
-      return wire::append_integer(out, static_cast<int64_t>(sum.count));
-    case ClientQuestion::Kind::kPause:
-    case ClientQuestion::Kind::kUnpause: out.append("+OK\r\n"); return;
-    case ClientQuestion::Kind::kRefresh: out.append(question.make_reply()); return;
-    case ClientQuestion::Kind::kLocate: return;  // a search has no reply
-  }
 }
 
 }  // namespace quorate::redis

@@ -37,9 +37,6 @@ class ClientQuestions final : public Receiver {
  private:
   /// Passes the first waiting question to the workers, after the previous one was answered.
   void start_next();
-  static void append_gathered(std::string& out, const Session& session,
-                              const session::ClientQuestion& question,
-                              const std::vector<session::ClientAnswer>& answers);
 
   Core& relay_;
   TrackingCommands& tracking_;

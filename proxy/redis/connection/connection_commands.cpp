@@ -6,6 +6,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/connection/client_info.h"
 #include "proxy/redis/connection/listed_proxies.h"
 
@@ -41,7 +42,7 @@ Stop ConnectionCommands::admit_login(Session& session, std::string_view user,
 DispatchResult ConnectionCommands::auth(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
-  if (arguments.size() > 3) return replies_.refuse(session, "ERR syntax error");
+  if (arguments.size() > 3) return replies_.refuse(session, kSyntaxError);
   const bool named = arguments.size() == 3;
   if (!named && users_.password_matches(session, "default", "") &&
       !users_.is_sentinel_login(session, "default", arguments.back())) {

@@ -15,7 +15,6 @@
 namespace quorate::redis {
 
 using session::Transaction;
-using wire::CommandSpec;
 
 namespace {
 
@@ -140,7 +139,7 @@ void ExecReplies::send(Session& session, std::string_view reply,
 
 void ExecReplies::run_own(Session& session, std::string_view raw) {
   wire::frame_request(raw.data(), raw.data() + raw.size(), {}, framed_);
-  const CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
+  const wire::CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
   // EXEC has ended the WATCH already.
   if (spec.id == wire::RedisCommand::kUnwatch) return relay_.output.reply(session, kOkReply);
   if (waits(spec.id, framed_.arguments)) {  // it is queued here only for its invalid timeout

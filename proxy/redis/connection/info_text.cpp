@@ -150,11 +150,6 @@ InfoText InfoText::parse(std::string_view text) {
   return info;
 }
 
-InfoText::Section* InfoText::section(std::string_view name) {
-  const auto found = std::ranges::find(sections_, name, &Section::name);
-  return found == sections_.end() ? nullptr : &*found;
-}
-
 std::string* InfoText::find(std::string_view name) {
   for (Section& section : sections_) {
     for (auto& [line_name, value] : section.lines) {
@@ -168,12 +163,13 @@ void InfoText::set(std::string_view name, std::string_view value) {
   if (std::string* line = find(name)) *line = value;
 }
 
-void InfoText::put(std::string_view section_name, std::string_view name, std::string_view value) {
+void InfoText::put(std::string_view section, std::string_view name, std::string_view value) {
   if (std::string* line = find(name)) {
     *line = value;
-  } else if (Section* target = section(section_name)) {
-    target->lines.emplace_back(name, value);
+    return;
   }
+  const auto target = std::ranges::find(sections_, section, &Section::name);
+  if (target != sections_.end()) target->lines.emplace_back(name, value);
 }
 
 void InfoText::remove(std::string_view name) {

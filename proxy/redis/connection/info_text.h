@@ -33,7 +33,6 @@ class InfoText {
     std::string name;
     std::vector<std::pair<std::string, std::string>> lines;
   };
-  Section* section(std::string_view name);
 
   std::vector<Section> sections_;
 };

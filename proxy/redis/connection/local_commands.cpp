@@ -8,7 +8,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
 using wire::RedisCommand;
 
 namespace {
@@ -38,7 +37,7 @@ Stop LocalCommands::prepare(const Command& command) {
 
 DispatchResult LocalCommands::run(const Command& command) {
   Session& session = command.session;
-  const CommandSpec& spec = command.spec;
+  const wire::CommandSpec& spec = command.spec;
   text_.clear();
   switch (spec.id) {
     case RedisCommand::kPing: return ping(command);

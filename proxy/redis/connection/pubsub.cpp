@@ -13,7 +13,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
 using wire::RedisCommand;
 
 namespace {
@@ -227,7 +226,7 @@ DispatchResult PubSub::publish(const Command& command) {
 
 DispatchResult PubSub::describe(const Command& command) {
   Session& session = command.session;
-  const CommandSpec& spec = command.spec;
+  const wire::CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
   const relay::SubscriberCounts& counts = relay_.facts.subscriber_counts;
   const bool is_shard =

@@ -11,7 +11,6 @@
 namespace quorate::redis {
 
 using base::equal_ignoring_case;
-using session::ClientQuestion;
 using session::Tracking;
 using session::TrackingOptions;
 using wire::RedisCommand;
@@ -204,7 +203,7 @@ void TrackingCommands::locate(Session& session, uint64_t client_id) {
   relay_.turn.gatherings.push_back(
       {.session = session.id,
        .slot = 0,
-       .question = {.kind = ClientQuestion::Kind::kLocate,
+       .question = {.kind = session::ClientQuestion::Kind::kLocate,
                     .filter = {.pool = session.pool, .ids = {client_id}}}});
   relay_.turn.attend(session);
 }

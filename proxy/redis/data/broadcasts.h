@@ -22,19 +22,14 @@ class Broadcasts {
   DispatchResult send(const Command& command, wire::ReplyJoin how);
 
  private:
-  struct Part {
-    link::Backend* backend;
-    link::Link* link;
-  };
-
-  /// Sends so many requests to each part; see proxy/redis/common/hidden_keys.h.
+  /// Sends so many requests on each link; see proxy/redis/common/hidden_keys.h.
   DispatchResult send_and_hide_keys(const Command& command, uint32_t requests);
 
   Core& relay_;
   OwnReplies& replies_;
   Databases& databases_;
   Scripts& scripts_;
-  std::vector<Part> parts_;
+  std::vector<link::Link*> links_;
 };
 
 }  // namespace quorate::redis

@@ -8,9 +8,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
-using wire::RedisCommand;
-
 namespace {
 
 const link::Link& likely_link(const Session& session, link::Backend& backend) {
@@ -31,7 +28,7 @@ DispatchResult Forwarder::send(const Command& command, link::Backend& backend) {
 
 DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {
   Session& session = command.session;
-  const CommandSpec& spec = command.spec;
+  const wire::CommandSpec& spec = command.spec;
   const bool is_script = runs_script(spec);
   const auto call = is_script ? gate_.call_of(command) : std::nullopt;
   if (call) {
@@ -46,7 +43,7 @@ DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend
           ? replies_.check(session, backend, relay_.links.pick(session, backend, use, link))
           : databases_.pick(session, backend, use, link);
   if (stop) return *stop;
-  if (spec.id == RedisCommand::kConfigGet) {
+  if (spec.id == wire::RedisCommand::kConfigGet) {
     send_config_get(command, *link);
     return kDone;
   }

@@ -116,10 +116,8 @@ DispatchResult LearnedCommands::ask_or_refuse(Session& session, const CommandLoo
     if (link == nullptr) return false;
     inquiry.name = name;
     inquiry.asked.push_back(backend.number());
-    text_.clear();
-    wire::append_command(text_, {"COMMAND", "INFO", name});
     const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
-    ask(session, *link, text_, link->redis.database);
+    ask(session, *link, wire::encode_command({"COMMAND", "INFO", name}), link->redis.database);
     return true;
   };
   const size_t key = likely_key(listed, arguments);

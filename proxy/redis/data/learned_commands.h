@@ -86,7 +86,6 @@ class LearnedCommands final : public QuestionReceiver {
   std::unordered_map<std::string, std::vector<Learned>> by_name_;
   size_t learned_count_ = 0;  // the entries of by_name_; at most limits::kLearnedCommands
   PerCommand<Inquiry> inquiries_;
-  std::string text_;  // scratch buffer
 };
 
 }  // namespace quorate::redis

@@ -10,7 +10,6 @@
 namespace quorate::redis {
 
 using wire::CommandFlag;
-using wire::CommandSpec;
 using wire::RouteClass;
 
 bool ReplicaReads::applies(const Command& command) const {
@@ -56,7 +55,7 @@ bool ReplicaReads::is_usable(const Session& session, link::Backend& server) cons
 }
 
 bool ReplicaReads::reads_only(const Command& command) const {
-  const CommandSpec& spec = command.spec;
+  const wire::CommandSpec& spec = command.spec;
   if (!spec.flags.has(CommandFlag::kReadonly) || command.session.transaction != nullptr) {
     return false;
   }

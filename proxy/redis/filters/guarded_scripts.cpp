@@ -12,7 +12,6 @@
 
 namespace quorate::redis {
 
-using wire::CommandSpec;
 using wire::RedisCommand;
 
 namespace {
@@ -75,7 +74,7 @@ DispatchResult GuardedScripts::eval_guarded(const Command& command, std::string_
   }
   const bool only_reads =
       command.spec.id == RedisCommand::kEvalRo || command.spec.id == RedisCommand::kEvalshaRo;
-  const CommandSpec& eval = *wire::find_command(only_reads ? "eval_ro" : "eval");
+  const wire::CommandSpec& eval = *wire::find_command(only_reads ? "eval_ro" : "eval");
   std::string bytes;
   wire::append_array(bytes, command.arguments.size());
   wire::append_bulk(bytes, eval.name);

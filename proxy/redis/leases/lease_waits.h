@@ -16,7 +16,6 @@
 #include <map>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -49,9 +48,7 @@ class LeaseWaits final : public Receiver {
     link::Selection database{};
     std::string key;
 
-    bool operator<(const Name& other) const {
-      return std::tie(pool, database, key) < std::tie(other.pool, other.database, other.key);
-    }
+    auto operator<=>(const Name&) const = default;  // NOLINT(modernize-use-nullptr)
   };
   struct Reader {
     base::SlabId session;

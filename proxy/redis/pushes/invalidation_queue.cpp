@@ -9,9 +9,7 @@
 namespace quorate::redis {
 
 using link::Flavor;
-using session::ClientPlace;
 using session::Tracking;
-using session::TrackingOptions;
 
 bool InvalidationQueue::may_leave(const Session& session, std::optional<uint32_t> behind) {
   if (session.tracking->keeps_exec || (behind && session.slots.is_open(*behind))) return false;
@@ -77,7 +75,7 @@ bool InvalidationQueue::after_event() {
 }
 
 void InvalidationQueue::send(Session& session, std::string_view keys) {
-  const TrackingOptions& options = session.tracking->options;
+  const session::TrackingOptions& options = session.tracking->options;
   if (options.redirect == 0) {
     if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
@@ -92,7 +90,7 @@ void InvalidationQueue::send(Session& session, std::string_view keys) {
 }
 
 /// Returns false if the target client is gone.
-bool InvalidationQueue::send_to_target(const ClientPlace& target, std::string_view keys) {
+bool InvalidationQueue::send_to_target(const session::ClientPlace& target, std::string_view keys) {
   const Session* session = relay_.clients.find(target.session);
   if (session == nullptr || session->dead || session->closing) return false;
   if (session->flavor == Flavor::kResp3) {

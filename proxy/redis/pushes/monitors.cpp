@@ -96,16 +96,14 @@ Wait Monitors::listen_to_all(Session& session) {
     }
     monitor.feeds.push_back({.link = link, .held = {}});
     link->framer.expect_lines();
-    std::string bytes;
     if (link->state() != link::LinkState::kConnecting &&
         !relay_.backends.migration_of(backend).fence_name.empty()) {
       // The runner of a migration would kill a connection that keeps its fence in its name.
-      wire::append_command(bytes, {wire::own_spelling("CLIENT"), "SETNAME", "q:monitor"});
-      relay_.requests.forward_quietly(session, *link, std::exchange(bytes, {}),
-                                      link->redis.database);
+      const std::string request =
+          wire::encode_command({wire::own_spelling("CLIENT"), "SETNAME", "q:monitor"});
+      relay_.requests.forward_quietly(session, *link, request, link->redis.database);
     }
-    wire::append_command(bytes, {"MONITOR"});
-    ask(session, *link, bytes);
+    ask(session, *link, wire::encode_command({"MONITOR"}));
     wait = Wait::kQuestion;
   }
   return wait;
