@@ -67,10 +67,7 @@ DispatchResult Blocking::wait_for_replicas(const Command& command) {
   blocked->words.assign(arguments.begin(), arguments.end());
   blocked->is_wait = true;
   blocked->least.assign(is_waitaof(arguments) ? 2 : 1, INT64_MAX);
-  blocked->deadline =
-      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
-  session.blocked = std::move(blocked);
-  rounds_.begin(session, false);
+  rounds_.begin(session, std::move(blocked), *timeout, false);
   steps_.next(session);
   return kDone;
 }
@@ -141,10 +138,7 @@ DispatchResult Blocking::block_on_several(const Command& command) {
     for (const std::string_view word : arguments.subspan(behind_keys))
       blocked->words.emplace_back(word);
   }
-  blocked->deadline =
-      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
-  session.blocked = std::move(blocked);
-  rounds_.begin(session, true);
+  rounds_.begin(session, std::move(blocked), *timeout, true);
   steps_.next(session);
   return kDone;
 }

@@ -4,7 +4,10 @@
 
 namespace quorate::redis {
 
-void BlockingRounds::begin(Session& session, bool is_write) {
+void BlockingRounds::begin(Session& session, std::unique_ptr<session::BlockedCommand> blocked,
+                           Milliseconds timeout, bool is_write) {
+  blocked->deadline = timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + timeout;
+  session.blocked = std::move(blocked);
   session.blocked->slot = relay_.output.open_slot(session, session.blocked->is_silent);
   if (is_write) {
     session.last_write_slot = session.blocked->slot;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <utility>
 
@@ -28,8 +29,10 @@ class BlockingRounds final : public Receiver {
   BlockingRounds(Core& relay, KeyWaiters& waiters, Judge judge)
       : Receiver(relay.receivers), relay_(relay), waiters_(waiters), judge_(std::move(judge)) {}
 
-  /// Opens the slot of session.blocked. The session's next commands wait for end().
-  void begin(Session& session, bool is_write);
+  /// Makes `blocked` the session's command, and opens its slot. The session's next commands wait
+  /// for end(). A `timeout` of zero means no limit.
+  void begin(Session& session, std::unique_ptr<session::BlockedCommand> blocked,
+             Milliseconds timeout, bool is_write);
   /// Sends one step on the session's pinned link.
   void send(Session& session, std::string_view bytes, relay::RequestTraits traits);
   /// Sends a step that may block on the server until `until`.

@@ -40,6 +40,18 @@ bool keep_lowest(std::string_view reply, std::vector<int64_t>& least) {
   return true;
 }
 
+/// Appends the blocked command with only the keys of its poll.
+void append_part(const BlockedCommand& blocked, std::string& out) {
+  std::vector<std::string_view> words = {blocked.words.front()};
+  const bool counts_keys = blocked.words.size() > 1;  // BLMPOP 0 2 a b LEFT
+  const std::string count = std::to_string(blocked.polled_end - blocked.next);
+  if (counts_keys) words.insert(words.end(), {kPollTimeout, count});
+  for (size_t i = blocked.next; i < blocked.polled_end; ++i) words.push_back(blocked.keys[i]);
+  words.insert(words.end(), blocked.words.begin() + 1, blocked.words.end());
+  if (!counts_keys) words.push_back(kPollTimeout);
+  wire::append_command(out, words);
+}
+
 }  // namespace
 
 void BlockingSteps::next(Session& session) {
@@ -226,17 +238,6 @@ void BlockingSteps::send_wait(Session& session) {
   text_.clear();
   wire::append_command(text_, words);
   rounds_.send_blocking(session, text_, {.opcode = kReplicas, .detail = session.database}, until);
-}
-
-void BlockingSteps::append_part(const BlockedCommand& blocked, std::string& out) {
-  std::vector<std::string_view> words = {blocked.words.front()};
-  const bool counts_keys = blocked.words.size() > 1;  // BLMPOP 0 2 a b LEFT
-  const std::string count = std::to_string(blocked.polled_end - blocked.next);
-  if (counts_keys) words.insert(words.end(), {kPollTimeout, count});
-  for (size_t i = blocked.next; i < blocked.polled_end; ++i) words.push_back(blocked.keys[i]);
-  words.insert(words.end(), blocked.words.begin() + 1, blocked.words.end());
-  if (!counts_keys) words.push_back(kPollTimeout);
-  wire::append_command(out, words);
 }
 
 void BlockingSteps::end_waiting(Session& session) {

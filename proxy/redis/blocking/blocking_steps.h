@@ -66,8 +66,6 @@ class BlockingSteps : BlockingStepsDependencies {
   /// Returns true if the server of the session's pinned link is no longer its shard's primary.
   bool is_from_former_primary(const Session& session, std::string_view reply) const;
   void send_wait(Session& session);
-  /// Appends the blocked command with only the keys of its poll.
-  static void append_part(const session::BlockedCommand& blocked, std::string& out);
   /// Ends a pop with nil, and WAIT with its count.
   void end_waiting(Session& session);
 

@@ -65,9 +65,7 @@ DispatchResult ShardPops::block(const Command& command) {
   blocked->ticket = relay_.facts.pop_order.take_ticket();
   blocked->reads_streams = command.spec.id == RedisCommand::kXreadgroup;
   const Milliseconds timeout = timeout_of(command.spec.id, arguments).value_or(Milliseconds());
-  blocked->deadline = timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + timeout;
-  session.blocked = std::move(blocked);
-  rounds_.begin(session, true);
+  rounds_.begin(session, std::move(blocked), timeout, true);
   next(session);
   return kDone;
 }

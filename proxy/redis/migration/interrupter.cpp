@@ -63,20 +63,16 @@ void Interrupter::ask_to_unblock(const Interruption& interruption) {
   ask(pin, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), "ERROR"}, 0);
 }
 
-Interrupter::Interruption* Interrupter::find(const link::Pending& question) {
-  const auto found = by_link_.find(question.slot);
-  return found != by_link_.end() ? &found->second : nullptr;
-}
-
 void Interrupter::on_reply(link::Link&, link::Pending& question, const link::ReplyPiece& piece) {
-  Interruption* interruption = find(question);
-  if (interruption == nullptr || !piece.first) return;
+  const auto found = by_link_.find(question.slot);
+  if (found == by_link_.end() || !piece.first) return;  // the pinned link may be closed
+  Interruption& interruption = found->second;
   question.kind = link::PendingKind::kDiscard;  // the ID is in the first piece
   if (question.opcode != 0) {
-    interruption->words[question.opcode] = last_id_in(piece.view()).value_or("$");
-    if (--interruption->open_questions == 0) ask_to_unblock(*interruption);
+    interruption.words[question.opcode] = last_id_in(piece.view()).value_or("$");
+    if (--interruption.open_questions == 0) ask_to_unblock(interruption);
   } else if (piece.view() == ":0\r\n") {
-    ask_to_unblock(*interruption);  // the question has overtaken the blocking command
+    ask_to_unblock(interruption);  // the question has overtaken the blocking command
   }
 }
 

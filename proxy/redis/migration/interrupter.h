@@ -40,8 +40,6 @@ class Interrupter final : public Receiver {
   /// Sends a question about `pin`. `word` is the place of the "$" that it is for, or 0.
   bool ask(const link::Link& pin, const std::vector<std::string_view>& words, size_t word);
   void ask_to_unblock(const Interruption& interruption);
-  /// Returns nullptr if the pinned link is closed.
-  Interruption* find(const link::Pending& question);
 
   Core& relay_;
   std::map<uint32_t, Interruption> by_link_;  // by the lower half of Link::opening()

@@ -74,10 +74,7 @@ DispatchResult QuorumBlocking::block(const Command& command) {
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   blocked->reads_streams = !is_waiting_pop(spec.id);
-  blocked->deadline =
-      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
-  session.blocked = std::move(blocked);
-  rounds_.begin(session, true);
+  rounds_.begin(session, std::move(blocked), *timeout, true);
   try_to_pop(session);
   return kDone;
 }
