@@ -47,7 +47,7 @@ DispatchResult ByzantineGate::run(const Command& command, const Next& next) {
       return replies_.send(session, describe_served_commands(command));
     }
     const bool may_be_routed = session.routes_keys && spec.id != wire::RedisCommand::kWatch &&
-                               !spec.categories.has(wire::AclCategory::kPubsub) &&
+                               !names_channels(spec) &&
                                !wire::KeyWalk(spec, command.arguments).empty();
     if (!may_be_routed) {
       const auto error = refusal_in_byzantine_pool(command, pool.name);
@@ -59,7 +59,7 @@ DispatchResult ByzantineGate::run(const Command& command, const Next& next) {
 }
 
 Stop ByzantineGate::check_keys(const Command& command) {
-  if (command.spec.categories.has(wire::AclCategory::kPubsub)) return std::nullopt;
+  if (names_channels(command.spec)) return std::nullopt;
   const PoolPlan& listener_pool = *relay_.pools[command.session.listener_pool].plan;
   for (const auto key : wire::KeyWalk(command.spec, command.arguments)) {
     const TargetPool target = target_pool_of(listener_pool, command.arguments[key.index]);

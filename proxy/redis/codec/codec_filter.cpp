@@ -145,9 +145,7 @@ bool may_store_plaintext(const Command& command) {
 
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
-  // The keys of SPUBLISH and SSUBSCRIBE are channels.
-  if (command.spec.categories.has(wire::AclCategory::kPubsub) && !is_learned(command))
-    return next(command);
+  if (names_channels(command.spec) && !is_learned(command)) return next(command);
 
   const wire::KeyWalk keys(command.spec, command.arguments);
   frame_.clear();

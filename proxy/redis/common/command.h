@@ -73,6 +73,11 @@ inline bool may_write(const wire::CommandSpec& spec) {
   return wire::traits_of(spec.id).effect == wire::CommandEffect::kMayWrite;
 }
 
+/// Returns true for the commands of Pub/Sub. The "keys" of SPUBLISH and SSUBSCRIBE are channels.
+inline bool names_channels(const wire::CommandSpec& spec) {
+  return spec.categories.has(wire::AclCategory::kPubsub);
+}
+
 /// Returns true for MGET, MSET, DEL and the other commands whose keys may go to several backends.
 inline bool is_split(wire::RouteClass to) {
   using enum wire::RouteClass;

@@ -68,10 +68,9 @@ Stop Databases::check_target(const Command& command) {
   if (!names_database()) return std::nullopt;
   const link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
   if (relay_.pools.plan().backends[any.number()]->database == 0) return std::nullopt;
-  abort_transaction(session);
   const bool is_here = command.spec.id == RedisCommand::kMove && command.arguments[2] == "0";
-  return replies_.refuse(session,
-                         is_here ? "ERR source and destination objects are the same" : kOutOfRange);
+  return replies_.refuse_and_abort(
+      session, is_here ? "ERR source and destination objects are the same" : kOutOfRange);
 }
 
 Stop Databases::pick(Session& session, link::Backend& backend, Use use, link::Link*& link) {

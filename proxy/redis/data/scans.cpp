@@ -132,17 +132,17 @@ DispatchResult Scans::send_part(const Command& command, link::Backend& backend, 
   return kDone;
 }
 
-bool Scans::render(const Join& join, std::string& out) {
+void Scans::render(const Join& join, std::string& out) {
   const relay::Fragment& fragment = join.memory.fragments.front();
   std::string_view reply = fragment.reply;
   constexpr std::string_view kBegin = "*2\r\n$";
-  if (!reply.starts_with(kBegin)) return false;
+  if (!reply.starts_with(kBegin)) return;
   reply.remove_prefix(kBegin.size());
   const size_t begin = reply.find("\r\n") + 2;
   const size_t end = reply.find("\r\n", begin);
-  if (end == std::string_view::npos) return false;
+  if (end == std::string_view::npos) return;
   const auto place = base::parse_integer<uint64_t>(reply.substr(begin, end - begin));
-  if (!place || (*place >= kPlaces && join.opcode != kKeepsCursor)) return false;
+  if (!place || (*place >= kPlaces && join.opcode != kKeepsCursor)) return;
 
   uint64_t cursor = 0;
   const cluster::BackendId node = fragment.backend;
@@ -167,7 +167,6 @@ bool Scans::render(const Join& join, std::string& out) {
   const PoolPlan& asked = *join.plan->pools[plan.id];
   const bool hides_keys = hides_prefixes(relay_, plan) || asked.migration.state;
   if (!hides_keys || !append_visible_keys(asked, node, keys, out)) out.append(keys);
-  return true;
 }
 
 }  // namespace quorate::redis

@@ -34,9 +34,8 @@ class Scans {
       : relay_(relay), replies_(replies), databases_(databases), forwarder_(forwarder) {}
 
   DispatchResult send(const Command& command);
-  /// Returns false if the backend's reply is malformed. Otherwise appends that reply with the
-  /// proxy's cursor.
-  bool render(const Join& join, std::string& out);
+  /// Appends the backend's reply with the proxy's cursor, or nothing if that reply is malformed.
+  void render(const Join& join, std::string& out);
 
  private:
   DispatchResult send_with_tag(const Command& command);

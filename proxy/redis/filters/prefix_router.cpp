@@ -19,11 +19,6 @@ namespace {
 
 constexpr std::string_view kCrossPool = "CROSSSLOT Keys in request don't live in the same pool";
 
-/// The key specifications of SPUBLISH and SSUBSCRIBE name channels.
-bool names_channels(const wire::CommandSpec& spec) {
-  return spec.categories.has(wire::AclCategory::kPubsub);
-}
-
 bool may_block(const Command& command) {
   return command.spec.flags.has(wire::CommandFlag::kBlocking) &&
          wire::route_of(command.spec, command.arguments).to == wire::RouteClass::kConnectionBound;

@@ -65,8 +65,7 @@ DispatchResult DeleteFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
   if (command.spec.id == kDel || command.spec.id == kUnlink) return run_delete(command, next);
   if (command.spec.id == kExec && session.hooks != nullptr) return run_exec(command, next);
-  // The keys of SPUBLISH and SSUBSCRIBE are channels.
-  if (command.spec.categories.has(wire::AclCategory::kPubsub)) return next(command);
+  if (names_channels(command.spec)) return next(command);
   const bool writes = may_write(command.spec);
   if (!writes && kept_.empty()) return next(command);
 

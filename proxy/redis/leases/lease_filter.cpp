@@ -26,8 +26,7 @@ bool is_lock_token(std::string_view word) {
 }
 
 bool names_leased_key(const PoolPlan& pool, const Command& command, const wire::KeyWalk& keys) {
-  // The keys of SPUBLISH and SSUBSCRIBE are channels.
-  if (command.spec.categories.has(wire::AclCategory::kPubsub)) return false;
+  if (names_channels(command.spec)) return false;
   const auto has_lease = [&](std::string_view key) { return pool.has_lease(key); };
   if (keys.error() == wire::KeyError::kAskServer)
     return std::ranges::any_of(command.arguments.subspan(1), has_lease);

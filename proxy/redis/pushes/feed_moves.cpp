@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "backends/wire/resp_write.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/redis/pushes/feeds.h"
 
@@ -59,12 +58,7 @@ void FeedMoves::on_answered() {
         !feeds_.is_confirmed(*move.new_primary)) {
       continue;
     }
-    link::Link* link = relay_.links.for_question(*move.new_primary);
-    if (link == nullptr) continue;
-    move.is_published = true;
-    const std::string bytes = wire::encode_command({"PUBLISH", move.channel, "mark"});
-    relay_.requests.append(*link, bytes);
-    relay_.requests.expect(*link, {.detail = link->redis.database, .arrival = relay_.turn.now()});
+    move.is_published = feeds_.publish_own(*move.new_primary, move.channel, "mark");
   }
 }
 

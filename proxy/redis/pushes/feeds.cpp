@@ -265,6 +265,16 @@ void Feeds::send(Backend& backend, Feed& feed, std::initializer_list<std::string
   ++feed.asked;
 }
 
+bool Feeds::publish_own(Backend& backend, std::string_view channel, std::string_view text) {
+  link::Link* link = relay_.links.for_question(backend);
+  if (link == nullptr) return false;
+  bytes_.clear();
+  wire::append_command(bytes_, {"PUBLISH", channel, text});
+  relay_.requests.append(*link, bytes_);
+  relay_.requests.expect(*link, {.detail = link->redis.database, .arrival = relay_.turn.now()});
+  return true;
+}
+
 bool Feeds::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (!link.is_feed() || link.framer.piece_is_push()) return false;
   on_piece(link, piece);

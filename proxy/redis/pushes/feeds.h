@@ -71,6 +71,8 @@ class Feeds final : public Receiver {
     send(backend, feed_of(backend), {command, channel});
     return feed_of(backend).asked;
   }
+  /// Returns false if the backend takes no request now. Publishes on a channel of the proxy.
+  bool publish_own(link::Backend& backend, std::string_view channel, std::string_view text);
   /// Returns true if the backend's feed is open, and has a SUBSCRIBE for each topic.
   bool has_sent_all(link::Backend& backend) {
     return backend.feed().state() != link::LinkState::kClosed && !feed_of(backend).behind;

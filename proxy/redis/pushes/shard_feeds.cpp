@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/pushes/feeds.h"
 
@@ -204,14 +203,8 @@ void ShardFeeds::send_marker(Shard& shard) {
   // The primary's feed would miss the marker. Its reply, or its timeout, runs the shard again.
   if (shard.merger.is_source(primary) && !servers_[primary].gets_markers) return;
   shard.merger.on_marker_sent(++last_marker_, relay_.turn.now());
-  link::Link* link = relay_.links.for_question(relay_.backends[primary]);
-  if (link == nullptr) return;  // like a marker that is lost
-  bytes_.clear();
-  wire::append_command(bytes_, {"PUBLISH", channel_, std::to_string(last_marker_)});
-  relay_.requests.append(*link, bytes_);
-  relay_.requests.expect(*link, {.detail = link->redis.database,
-                                 .arrival = relay_.turn.now(),
-                                 .kind = link::PendingKind::kDiscard});
+  // A marker that cannot be sent is like one that is lost.
+  feeds_.publish_own(relay_.backends[primary], channel_, std::to_string(last_marker_));
 }
 
 // --- commands that wait ---

@@ -94,7 +94,6 @@ class ShardFeeds {
   std::vector<Server> servers_;  // by BackendId
   std::string channel_;          // of this worker's markers
   FeedMerger::Marker last_marker_ = 0;
-  std::string bytes_;
 };
 
 }  // namespace quorate::redis
