@@ -40,9 +40,7 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
 }
 
 size_t BinaryDialect::reject(Session& session) {
-  if (request_.answer != BinaryStatusCode::kOk) {
-    reply_error(session, request_.answer);
-  }
+  if (request_.answer != BinaryStatusCode::kOk) reply_error(session, request_.answer);
   if (request_.swallow > 0) {
     session.large = std::make_unique<LargeInput>(session::CountedBytes{request_.swallow},
                                                  LargeInput::Sink::kNowhere);
@@ -146,28 +144,26 @@ DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, c
 [[gnu::noinline]] DispatchResult BinaryDialect::to_all(Session& session, const char* frame) {
   const relay::CommandAudit audit(relay_, session);
   const auto& nodes = relay_.pools[session.pool].plan->nodes;
-  const DispatchResult progress = nodes.size() == 1
-                                      ? to_one(session, relay_.backends[nodes.front()], frame)
-                                      : relay_.tracer.trace(session, {frame, request_.size}, [&] {
-                                          return to_several(session, forwarded_form(frame));
-                                        });
+  const DispatchResult progress =
+      nodes.size() == 1 ? to_one(session, relay_.backends[nodes.front()], frame)
+                        : relay_.tracer.trace(session, {frame, request_.size},
+                                              [&] { return to_several(session, frame); });
   if (progress.is_done() && request_.loud == BinaryOpcode::kFlush) audit.record("flush_all");
   return progress;
 }
 
-DispatchResult BinaryDialect::to_several(Session& session, std::string_view bytes) {
+DispatchResult BinaryDialect::to_several(Session& session, const char* frame) {
+  const std::string_view bytes = forwarded_form(frame);
   const relay::JoinKind kind = request_.loud == BinaryOpcode::kStat ? relay::JoinKind::kBinaryStats
                                                                     : relay::JoinKind::kBinaryFirst;
-  Broadcast broadcast(relay_);
-  const bool is_write = !only_reads(request_.loud);
-  const auto pick = broadcast.pick(session, is_write);
+  Broadcast broadcast(relay_, !only_reads(request_.loud));
+  const auto pick = broadcast.pick(session);
   if (pick.result == relay::Pick::kWait) return pick.wait;
   if (pick.result == relay::Pick::kUnavailable) return refuse(session, broadcast.first());
-  relay::Join& join = broadcast.open(session, kind, is_write, false);
+  relay::Join& join = broadcast.send(session, bytes, kind, has_odd_topic(request_), false);
   join.opcode = static_cast<uint16_t>(request_.opcode);
   join.opaque = request_.opaque;
   join.memory.keys = request_.key;
-  broadcast.send(session, join, bytes, has_odd_topic(request_));
   broadcast.notify_replicas(replicas_, request_);
   return kDone;
 }

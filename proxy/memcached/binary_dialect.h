@@ -60,8 +60,7 @@ class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequ
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   /// Sends STAT, whose numbers are added up, or FLUSH.
   DispatchResult to_all(Session& session, const char* frame);
-  /// `bytes` is the forwarded form of the request.
-  DispatchResult to_several(Session& session, std::string_view bytes);
+  DispatchResult to_several(Session& session, const char* frame);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;

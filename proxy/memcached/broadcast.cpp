@@ -4,11 +4,11 @@
 
 namespace quorate::memcached {
 
-relay::OrWait<relay::Pick> Broadcast::pick(Session& session, bool is_write) {
+relay::OrWait<relay::Pick> Broadcast::pick(Session& session) {
   const relay::PoolPlan& plan = *relay_.pools[session.pool].plan;
   for (const cluster::BackendId node : plan.nodes) {
     const bool has_keys = plan.holders.contains(node);
-    if (!has_keys && !is_write) continue;
+    if (!has_keys && !is_write_) continue;
     Recipient one{.backend = relay_.backends.find(node), .link = nullptr};
     const auto pick = relay_.links.pick(session, *one.backend, relay::Use::kShared, one.link);
     if (pick.result == relay::Pick::kWait) return pick;
@@ -19,28 +19,24 @@ relay::OrWait<relay::Pick> Broadcast::pick(Session& session, bool is_write) {
   return reaches_any ? relay::Pick::kLink : relay::Pick::kUnavailable;
 }
 
-relay::Join& Broadcast::open(Session& session, relay::JoinKind kind, bool is_write,
-                             bool is_silent) {
+relay::Join& Broadcast::send(Session& session, std::string_view bytes, relay::JoinKind kind,
+                             bool needs_sync, bool is_silent) {
   relay::Join& join =
       relay_.joins.open(session, kind, static_cast<uint32_t>(recipients_.size()), is_silent);
-  join.is_write = is_write;
-  for (size_t i = 0; i < recipients_.size(); ++i) {
-    if (recipients_[i].link != nullptr) continue;
-    join.fragments()[i].backend = recipients_[i].backend->number();
-    join.fragments()[i].end = relay::FragmentEnd::kNotExecuted;
-    --join.open_fragments;
-  }
-  return join;
-}
-
-void Broadcast::send(Session& session, relay::Join& join, std::string_view bytes, bool needs_sync) {
+  join.is_write = is_write_;
   for (uint32_t i = 0; i < recipients_.size(); ++i) {
     link::Link* link = recipients_[i].link;
-    if (link == nullptr) continue;
+    if (link == nullptr) {
+      join.fragments()[i].backend = recipients_[i].backend->number();
+      join.fragments()[i].end = relay::FragmentEnd::kNotExecuted;
+      --join.open_fragments;
+      continue;
+    }
     const relay::SyncScope checked(relay_.sync_markers, *link, needs_sync);
     relay_.requests.append(*link, bytes);
-    relay_.joins.forward_fragment(session, *link, join, i, join.is_write);
+    relay_.joins.forward_fragment(session, *link, join, i, is_write_);
   }
+  return join;
 }
 
 std::vector<std::string_view> replies_of(const relay::Join& join) {

@@ -18,16 +18,16 @@ using session::Session;
 
 class Broadcast {
  public:
-  explicit Broadcast(relay::Core& relay) : relay_(relay) {}
+  Broadcast(relay::Core& relay, bool is_write) : relay_(relay), is_write_(is_write) {}
 
   /// Returns kUnavailable if no backend can be reached. Chooses a link to each backend.
-  relay::OrWait<relay::Pick> pick(Session& session, bool is_write);
+  relay::OrWait<relay::Pick> pick(Session& session);
   /// Returns the backend to name in the error. REQUIRES: pick() returned kUnavailable.
   const link::Backend& first() const { return *recipients_.front().backend; }
 
-  /// Returns a new join for the replies. REQUIRES: pick() returned kLink.
-  relay::Join& open(Session& session, relay::JoinKind kind, bool is_write, bool is_silent);
-  void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_sync);
+  /// Returns a new join for the replies to `bytes`. REQUIRES: pick() returned kLink.
+  relay::Join& send(Session& session, std::string_view bytes, relay::JoinKind kind, bool needs_sync,
+                    bool is_silent);
   /// Tells the replicas of every recipient, if the request is a write. REQUIRES: send() has run.
   void notify_replicas(CacheReplicas& replicas, const auto& request) const {
     for (const Recipient& one : recipients_) {
@@ -42,6 +42,7 @@ class Broadcast {
   };
 
   relay::Core& relay_;
+  const bool is_write_;
   std::vector<Recipient> recipients_;
 };
 

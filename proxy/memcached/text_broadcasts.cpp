@@ -81,14 +81,14 @@ DispatchResult TextBroadcasts::send(Session& session, const wire::TextRequest& r
   const bool is_reset = !request.words.empty() && request.words[0] == "reset";
   const bool adds_up = request.verb == TextVerb::kStats && !is_reset && nodes.size() != 1;
   const relay::JoinKind kind = adds_up ? relay::JoinKind::kTextStats : relay::JoinKind::kTextFirst;
-  Broadcast broadcast(relay_);
-  const auto pick = broadcast.pick(session, may_write(request));
+  Broadcast broadcast(relay_, may_write(request));
+  const auto pick = broadcast.pick(session);
   if (pick.result == relay::Pick::kWait) return pick.wait;
   if (pick.result == relay::Pick::kUnavailable)
     return replies_.refuse(session, broadcast.first(), request.noreply);
-  relay::Join& join = broadcast.open(session, kind, may_write(request), request.noreply);
+  relay::Join& join = broadcast.send(session, forwarded_form(request, frame, text_), kind,
+                                     is_checked, request.noreply);
   if (!request.words.empty()) join.memory.keys = request.words[0];
-  broadcast.send(session, join, forwarded_form(request, frame, text_), is_checked);
   broadcast.notify_replicas(replicas_, request);
   return kDone;
 }
