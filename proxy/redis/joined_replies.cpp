@@ -24,12 +24,9 @@ namespace quorate::redis {
     executed += answered && !fragment.reply.starts_with('-') ? 1 : 0;
   }
   const bool in_part = join.is_write && executed > 0 && join.kind != JoinKind::kFirstSuccess;
-  const auto executed_in_part = [&](const relay::Fragment& fragment, std::string_view why) {
-    text_ = "INDETERMINATE executed in part: backend ";
-    text_.append(relay_.backends[fragment.backend].label()).append(" ").append(why);
-    std::string error;
-    wire::append_error(error, text_);
-    text_ = std::move(error);
+  const auto executed_in_part = [&](const relay::Fragment& fragment, const std::string& why) {
+    wire::append_error(text_, "INDETERMINATE executed in part: backend " +
+                                  relay_.backends[fragment.backend].label() + " " + why);
   };
   if (const relay::Fragment* failed = join.first_without_reply()) {
     if (in_part && failed->end != relay::FragmentEnd::kUnknown) {

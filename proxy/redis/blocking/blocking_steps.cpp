@@ -175,9 +175,8 @@ void BlockingSteps::send_poll(Session& session) {
   append_part(blocked, text_);
   rounds_.send(session, text_, {.is_write = true, .opcode = kQueued, .detail = session.database});
   trim_scratch(text_);
-  text_.clear();
-  wire::append_command(text_, {wire::own_spelling("EXEC")});
-  rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});
+  const std::string exec = wire::encode_command({wire::own_spelling("EXEC")});
+  rounds_.send(session, exec, {.is_write = true, .opcode = kExecuted, .detail = session.database});
 }
 
 bool BlockingSteps::follow(Session& session, std::string_view error) {

@@ -140,7 +140,7 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
     }
   }
   if (!in_resp3 && source.resp3_id == 0) {
-    ask(session, *source.resp3.link, wire::encode_command({"CLIENT", "ID"}), kClientId, 0);
+    ask(session, *source.resp3.link, wire::encode_command({"CLIENT", "ID"}), kClientId);
     source.resp3.is_asked = true;
   } else {
     ask_to_track(session, source, connection);
@@ -191,7 +191,7 @@ void Invalidations::ask_to_track(Session& session, Source& source, Connection& c
   if (options.skips_own) words.push_back("NOLOOP");
   bytes_.clear();
   wire::append_command(bytes_, words);
-  ask(session, *connection.link, bytes_, is_resp2 ? kTrackResp2 : kTrackResp3, 0);
+  ask(session, *connection.link, bytes_, is_resp2 ? kTrackResp2 : kTrackResp3);
   connection.is_asked = true;
   connection.asked = tracking.version;
 }
