@@ -1,7 +1,5 @@
 #include "proxy/redis/data/scripts.h"
 
-#include <utility>
-
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -143,6 +141,19 @@ void Scripts::pass_to_replicas(const Command& command) {
   }
 }
 
+std::string_view Scripts::cached_guard(const Session& session) {
+  constexpr size_t kMaxGuards = 1024;  // each reload creates new user objects
+  GuardKey key{session.user, {.is_confined = session.is_quorum()}};
+  if (session.uses_other_pool()) {
+    for (const relay::PrefixPlan& rule : relay_.pools[session.listener_pool].plan->prefixes) {
+      key.second.route.push_back({rule.prefix, rule.target_pool == session.pool});
+    }
+  }
+  if (const auto found = guards_.find(key); found != guards_.end()) return found->second;
+  if (guards_.size() >= kMaxGuards) guards_.clear();
+  return guards_[key] = script_guard(session.user.get(), key.second);
+}
+
 void Scripts::update_cache(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
@@ -163,7 +174,7 @@ void Scripts::update_cache(const Command& command) {
 }
 
 void Scripts::add_to_cache(const Session& session, std::string_view body) {
-  if (!guards_.of(session).empty()) return;  // GuardedScripts has cached the original
+  if (!guard_of(session).empty()) return;  // GuardedScripts has cached the original
   drop_stale_notes();
   const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, body) ^ session.listener_pool;
   if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.listener_pool, body);

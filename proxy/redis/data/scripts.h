@@ -7,13 +7,17 @@
 //               have run already.
 #pragma once
 
+#include <map>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
+#include "backends/redis/script_guard.h"
 #include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
@@ -21,17 +25,15 @@
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/data/script_guards.h"
 #include "proxy/redis/data/undeclared_keys.h"
 
 namespace quorate::redis {
 
 class Scripts final : public FailingQuestionReceiver {
  public:
-  Scripts(Core& relay, ScriptGuards& guards, FailedQuestions& failed, OwnReplies& replies,
-          Forwarder& forwarder, ScriptGate& gate)
+  Scripts(Core& relay, FailedQuestions& failed, OwnReplies& replies, Forwarder& forwarder,
+          ScriptGate& gate)
       : FailingQuestionReceiver(relay, failed),
-        guards_(guards),
         replies_(replies),
         forwarder_(forwarder),
         gate_(gate) {}
@@ -48,6 +50,12 @@ class Scripts final : public FailingQuestionReceiver {
   bool retry(Session& session, link::Link& link, const link::Pending& pending,
              std::string_view reply);
 
+  /// Returns the guard (backends/redis/script_guard.h) for a script of `session` in session.pool;
+  /// empty if it needs none. The view is valid until a call for another user or pool.
+  std::string_view guard_of(const Session& session) {
+    if (session.user == nullptr && !session.uses_other_pool()) return {};
+    return cached_guard(session);
+  }
   /// Counts a script that was queued in a transaction, as run() counts the others.
   void count_queued(const Command& command) { undeclared_keys_.count(command); }
   /// Caches the script of EVAL or SCRIPT LOAD, and empties the cache for SCRIPT FLUSH. After
@@ -78,7 +86,9 @@ class Scripts final : public FailingQuestionReceiver {
     std::string request;
     std::string name;
   };
+  using GuardKey = std::pair<std::shared_ptr<const wire::AclUser>, ScriptScope>;
 
+  std::string_view cached_guard(const Session& session);
   /// Sends the script and the request again, or gives the client its -NOSCRIPT.
   void on_existence(Session& session, link::Link* link, bool is_missing);
   /// Drops all notes after a SCRIPT FLUSH in any worker, or when there are too many notes.
@@ -94,11 +104,11 @@ class Scripts final : public FailingQuestionReceiver {
     end_load(session, backend);
   }
 
-  ScriptGuards& guards_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
   ScriptGate& gate_;
   UndeclaredKeys undeclared_keys_{relay_};
+  std::map<GuardKey, std::string> guards_;
   std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are in the cache
   /// The state of each script on each backend, by script name and backend number.
   std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;

@@ -25,7 +25,7 @@ std::string restriction_of(const Session& session) {
 DispatchResult GuardedScripts::run(const Command& command, const Next& next) {
   Session& session = command.session;
   const bool is_about_scripts = command.spec.categories.has(wire::AclCategory::kScripting);
-  if (!is_about_scripts || guards_.of(session).empty()) return next(command);
+  if (!is_about_scripts || scripts_.guard_of(session).empty()) return next(command);
   const Arguments arguments = command.arguments;
   relay::ScriptCache& cache = relay_.facts.scripts;
   const bool queues = in_multi(session);
@@ -78,8 +78,8 @@ DispatchResult GuardedScripts::eval_guarded(const Command& command, std::string_
   std::string bytes;
   wire::append_array(bytes, command.arguments.size());
   wire::append_bulk(bytes, eval.name);
-  wire::append_bulk(
-      bytes, with_name(guarded_script(guards_.of(session), script), relay::script_name(script)));
+  wire::append_bulk(bytes, with_name(guarded_script(scripts_.guard_of(session), script),
+                                     relay::script_name(script)));
   for (const auto argument : command.arguments.subspan(2)) {
     wire::append_bulk(bytes, argument);
   }

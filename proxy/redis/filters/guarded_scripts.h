@@ -13,7 +13,6 @@
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/data/script_guards.h"
 #include "proxy/redis/data/scripts.h"
 #include "proxy/redis/filters/filter.h"
 
@@ -21,8 +20,8 @@ namespace quorate::redis {
 
 class GuardedScripts final : public Filter {
  public:
-  GuardedScripts(Core& relay, ScriptGuards& guards, OwnReplies& replies, Scripts& scripts)
-      : relay_(relay), guards_(guards), replies_(replies), scripts_(scripts) {}
+  GuardedScripts(Core& relay, OwnReplies& replies, Scripts& scripts)
+      : relay_(relay), replies_(replies), scripts_(scripts) {}
 
   bool is_needed(const PoolPlan& pool) const override {
     return pool.users != nullptr || pool.routes_keys;
@@ -33,7 +32,6 @@ class GuardedScripts final : public Filter {
   DispatchResult eval_guarded(const Command& command, std::string_view script, const Next& next);
 
   Core& relay_;
-  ScriptGuards& guards_;
   OwnReplies& replies_;
   Scripts& scripts_;
 };

@@ -1,6 +1,7 @@
 #include "proxy/redis/filters/script_key_filter.h"
 
 #include "backends/redis/placement_guard.h"
+#include "backends/redis/script_guard.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
@@ -121,7 +122,7 @@ ScriptKeyFilter::Script ScriptKeyFilter::examine(const Command& command, std::st
   const bool by_name = is_evalsha(command.spec.id);
   Script script;
   script.name = by_name ? base::lower(command.arguments[1]) : name_of_body(text);
-  const std::string_view code = behind_guard(guards_.of(session), text);
+  const std::string_view code = behind_guard(scripts_.guard_of(session), text);
   const ScriptAnalysis analysis = analyze_script(code);
   if (analysis.uses_only_keys) return script;
 

@@ -19,7 +19,6 @@
 #include "backends/redis/script_keys.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/own_replies.h"
-#include "proxy/redis/data/script_guards.h"
 #include "proxy/redis/data/scripts.h"
 #include "proxy/redis/filters/filter.h"
 
@@ -27,7 +26,6 @@ namespace quorate::redis {
 
 struct ScriptKeyFilterDependencies {
   Core& relay_;
-  ScriptGuards& guards_;
   ScriptCalls& calls_;
   OwnReplies& replies_;
   Scripts& scripts_;

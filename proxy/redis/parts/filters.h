@@ -44,7 +44,7 @@ struct Filters {
   CodecFilter codec_filter{relay, shared.replies};
   PrefixRouter prefix_router{{relay, shared.invalidations, shared.replies, data.paused_writes,
                               cross_pool_commands, cross_pool_listings}};
-  GuardedScripts guarded_scripts{relay, shared.guards, shared.replies, data.scripts};
+  GuardedScripts guarded_scripts{relay, shared.replies, data.scripts};
   LibraryFilter library_filter{relay};
   ShardGuard shard_guard{relay, shared.replies};
   ReservedKeyFilter reserved_key_filter{relay, shared.replies};

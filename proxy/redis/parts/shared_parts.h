@@ -17,7 +17,6 @@
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/data/script_guards.h"
 #include "proxy/redis/pushes/feeds.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
@@ -62,7 +61,6 @@ struct SharedParts {
   Invalidations invalidations{relay, replies, invalidation_queue, tracked_keys, replica_broadcasts};
   Monitors monitors{relay, replies};
 
-  ScriptGuards guards{relay};
   PoolServer server{relay, failed};
   Databases databases{relay, invalidations, failed, replies};
   Forwarder forwarder{relay, replies, databases, script_gate};
