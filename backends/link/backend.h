@@ -29,7 +29,6 @@
 #include "backends/link/injected_fault.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
-#include "backends/link/reconnect_limit.h"
 #include "consensus/base/random.h"
 
 namespace quorate::link {
@@ -61,6 +60,28 @@ class KnownDatabases {
 
  private:
   std::vector<uint16_t> databases_;
+};
+
+/// Limits how often a worker reconnects to a backend that replies READONLY. The backend may really
+/// be a replica, and a script can forge the error, so reconnects are at least a second apart.
+class ReconnectLimit {
+ public:
+  /// Returns false if the last reconnect is too recent. Otherwise all connections up to
+  /// `last_opening` (see Link::opening()) are stale from now on.
+  bool begin(uint64_t last_opening, base::Instant now) {
+    if (now < not_before_) return false;
+    not_before_ = now + kPause;
+    last_stale_ = last_opening;
+    return true;
+  }
+  /// Returns true if the connection is older than the last reconnect.
+  bool is_stale(uint64_t opening) const { return opening <= last_stale_; }
+
+ private:
+  static constexpr base::Duration kPause = std::chrono::seconds(1);
+
+  base::Instant not_before_{};
+  uint64_t last_stale_ = 0;
 };
 
 /// The users whose commands can reach a backend.
@@ -159,17 +180,17 @@ class Backend {
   bool has_free(LinkKind kind, Flavor flavor) const;
 
   /// Returns the link for pub/sub messages. The link may be closed.
-  Link& feed() { return single_link(feed_, Flavor::kResp2, LinkKind::kFeed); }
+  Link& feed() { return single_link(Flavor::kResp2, LinkKind::kFeed); }
 
   /// Returns the link for invalidations. The link may be closed.
-  Link& tracking_link() { return single_link(tracking_, Flavor::kResp3, LinkKind::kTracking); }
+  Link& tracking_link() { return single_link(Flavor::kResp3, LinkKind::kTracking); }
 
   /// Returns the link for the acks of a replica. The link may be closed.
-  Link& ack_feed() { return single_link(ack_feed_, Flavor::kResp2, LinkKind::kAcks); }
+  Link& ack_feed() { return single_link(Flavor::kResp2, LinkKind::kAcks); }
   /// Returns the link for the keys of sleeping pops. The link may be closed.
-  Link& waits_link() { return single_link(waits_, Flavor::kResp3, LinkKind::kWaits); }
+  Link& waits_link() { return single_link(Flavor::kResp3, LinkKind::kWaits); }
   /// Returns the link for the commands that a busy server answers. The link may be closed.
-  Link& urgent_link() { return single_link(urgent_, Flavor::kResp2, LinkKind::kUrgent); }
+  Link& urgent_link() { return single_link(Flavor::kResp2, LinkKind::kUrgent); }
   /// Returns a new link that has the socket of `closing`. forget_closed() frees that link.
   Link& linger(Link& closing);
   /// Returns true if so many replies wait for the replicas that new commands must wait.
@@ -235,11 +256,9 @@ class Backend {
     }
     for (auto& [key, link] : of_users_) visit(*link);
     for (auto& link : retiring_) visit(*link);
-    if (feed_ != nullptr) visit(*feed_);
-    if (tracking_ != nullptr) visit(*tracking_);
-    if (ack_feed_ != nullptr) visit(*ack_feed_);
-    if (waits_ != nullptr) visit(*waits_);
-    if (urgent_ != nullptr) visit(*urgent_);
+    for (auto& link : single_) {
+      if (link != nullptr) visit(*link);
+    }
     for (auto& link : lingering_) visit(*link);
   }
   /// Returns a list of all links, for a caller that closes or retires some of them. That would
@@ -302,7 +321,8 @@ class Backend {
   void set(uint16_t flags, bool on) {
     flags_ = static_cast<uint16_t>(on ? flags_ | flags : flags_ & ~flags);
   }
-  Link& single_link(std::unique_ptr<Link>& link, Flavor flavor, LinkKind kind) const {
+  Link& single_link(Flavor flavor, LinkKind kind) {
+    auto& link = single_[static_cast<size_t>(kind)];
     if (link == nullptr) link = std::make_unique<Link>(number_, flavor, kind);
     return *link;
   }
@@ -328,11 +348,7 @@ class Backend {
   std::map<std::tuple<UserId, Flavor, uint32_t>, std::unique_ptr<Link>> of_users_;  // main links
   Audience audience_;
   std::vector<std::unique_ptr<Link>> retiring_;
-  std::unique_ptr<Link> feed_;
-  std::unique_ptr<Link> tracking_;
-  std::unique_ptr<Link> ack_feed_;
-  std::unique_ptr<Link> waits_;
-  std::unique_ptr<Link> urgent_;
+  std::array<std::unique_ptr<Link>, static_cast<size_t>(LinkKind::kUrgent) + 1> single_;  // by kind
   std::vector<std::unique_ptr<Link>> lingering_;
 
   uint16_t flags_ = 0;

@@ -6,8 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
-
-#include "backends/link/server_description.h"
+#include <vector>
 
 namespace quorate::link {
 
@@ -29,14 +28,29 @@ struct Greeting {
   uint32_t fence_reply = 0;  ///< likewise for the migration fence
 };
 
+struct ServerModule {
+  std::string name;
+  int64_t version = 0;
+  std::string path;
+  std::vector<std::string> arguments;
+};
+
+/// What a Redis server says about itself in its reply to HELLO, besides its
+/// version. The proxy repeats it to its own clients.
+struct ServerDescription {
+  std::string name = "redis";  ///< or "valkey"
+  std::string zone;            ///< Valkey's availability-zone; empty if it has none
+  std::vector<ServerModule> modules;
+};
+
 /// The meaning of one reply in the handshake.
 struct GreetingVerdict {
-  std::string refusal;               ///< the reason why the connection is unusable, or empty
-  std::string server_version;        ///< empty unless this reply has the version
-  uint64_t client_id = 0;            ///< redis: the connection's id; 0 unless this reply has it
-  std::string run_id;                ///< redis: empty unless this reply has it
-  ServerDescription description;     ///< redis: comes with the version
-  std::optional<bool> is_busy_late;  ///< see Backend::is_busy_late
+  std::string refusal{};               ///< the reason why the connection is unusable, or empty
+  std::string server_version{};        ///< empty unless this reply has the version
+  uint64_t client_id = 0;              ///< redis: the connection's id; 0 unless this reply has it
+  std::string run_id{};                ///< redis: empty unless this reply has it
+  ServerDescription description{};     ///< redis: comes with the version
+  std::optional<bool> is_busy_late{};  ///< see Backend::is_busy_late
 };
 
 }  // namespace quorate::link

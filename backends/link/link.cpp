@@ -5,11 +5,14 @@
 
 namespace quorate::link {
 
-void Link::on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies) {
+void Link::on_connected(base::ChunkPool& pool, const Greeting& greeting) {
   ASSERT(state_ == LinkState::kConnecting);
   state_ = LinkState::kHandshake;
-  greeting_.append(pool, greeting);
-  greeting_replies_left_ = replies;
+  greeting_.append(pool, greeting.bytes);
+  greeting_replies_left_ = greeting.replies;
+  // The number 0 gives more replies than are ever left.
+  left_at_mark_ = greeting.replies + 1 - greeting.mark_reply;
+  left_at_fence_ = greeting.replies + 1 - greeting.fence_reply;
   framer.on_connected();
   partly_delivered_ = false;
 }

@@ -21,6 +21,7 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/counters.h"
+#include "backends/link/greeting.h"
 #include "backends/link/pending.h"
 #include "backends/link/reply_framer.h"
 #include "backends/link/request_queue.h"
@@ -119,20 +120,10 @@ class Link : public Channel {
     state_ = LinkState::kConnecting;
     times.opened = now;
     times.progress = times.last_received = {};
-    redis.database = 0;
-    redis.client_id = 0;
-    redis.run_id.clear();
-    redis.queueing_error.clear();
-    redis.probe_error = ErrorCode::kOther;
-    redis.has_new_script = false;
-    redis.examined = 0;
-    redis.needs_end_marker = false;
-    redis.last_marker = redis.whole_from = 0;
-    redis.renamed_at = 0;
-    redis.is_interrupted = false;
+    redis = {};
   }
-  /// Starts the handshake: sends `greeting` and expects `replies` replies to it.
-  void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
+  /// Starts the handshake: sends the greeting, and expects its replies.
+  void on_connected(base::ChunkPool& pool, const Greeting& greeting);
   /// Ends the handshake, so that queued requests may be sent.
   void become_ready() { state_ = LinkState::kReady; }
   /// Takes the socket of `closing`, and only reads from it. REQUIRES: `closing` has a socket.
@@ -146,13 +137,11 @@ class Link : public Channel {
   uint64_t opening() const { return opening_; }
   uint32_t greeting_replies_left() const { return greeting_replies_left_; }
   void greeting_answered() { --greeting_replies_left_; }
-  /// Notes that the server's mark is the reply at which `left` replies are still due; 0 for none.
-  void expect_mark(uint32_t left) { left_at_mark_ = left; }
+  /// Returns true if the next reply is Greeting::mark_reply.
   bool awaits_mark() const {
     return state_ == LinkState::kHandshake && greeting_replies_left_ == left_at_mark_;
   }
-  /// Like expect_mark(), for the migration fence.
-  void expect_migration_fence(uint32_t left) { left_at_fence_ = left; }
+  /// Returns true if the next reply is Greeting::fence_reply.
   bool awaits_migration_fence() const {
     return state_ == LinkState::kHandshake && greeting_replies_left_ == left_at_fence_;
   }

@@ -46,9 +46,7 @@ class RequestQueue {
   /// Frees the bytes before `offset`. REQUIRES: kept() <= offset <= sent().
   void release(base::ChunkPool& pool, uint64_t offset) {
     if (offset == kept_) return;
-    const base::Chunk* tail_before = cursor_;
-    const bool frees_cursor = tail_before != nullptr && offset == sent_;
-    if (frees_cursor) cursor_ = nullptr;  // the unsent bytes then begin at the head
+    if (offset == sent_) cursor_ = nullptr;  // the unsent bytes then begin at the head
     chain_.consume(pool, static_cast<size_t>(offset - kept_));
     kept_ = offset;
   }

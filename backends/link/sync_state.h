@@ -87,12 +87,11 @@ struct SyncState {
     return ran_unknown || (!in_flight.empty() && in_flight.front().follows_unknown);
   }
 
-  /// Returns the first offset from `offset` on at which no sync marker begins. Drops all earlier
-  /// sync markers, so call this only for a link that is being closed.
-  uint64_t skip(uint64_t offset) {
-    for (; !in_flight.empty() && in_flight.front().begin <= offset; in_flight.pop_front()) {
-      if (in_flight.front().end > offset) offset = in_flight.front().end;
-    }
+  /// Returns the first offset from `offset` on at which no sync marker begins. A walk along the
+  /// requests keeps its place among the sync markers in `next`, which begins at 0.
+  uint64_t skip(uint64_t offset, uint32_t& next) const {
+    for (; next < in_flight.size() && in_flight[next].begin <= offset; ++next)
+      offset = std::max(offset, in_flight[next].end);
     return offset;
   }
 };

@@ -25,9 +25,7 @@ void PolicyAdoption::adopt(const ServingPlan* former) {
   note_rules();
   for (const auto& pool : core_.pools.plan().pools) {
     if (pool == nullptr) continue;
-    const PoolPlan* before = former != nullptr && pool->id < former->pools.size()
-                                 ? former->pools[pool->id].get()
-                                 : nullptr;
+    const PoolPlan* before = former != nullptr ? former->find_pool(pool->id) : nullptr;
     uint64_t& adopted = core_.pools[pool->id].adopted_epoch;
     if (before == nullptr) {
       adopted = pool->rollout.epoch;
@@ -43,10 +41,10 @@ void PolicyAdoption::adopt(const ServingPlan* former) {
 }
 
 void PolicyAdoption::note_rules() {
-  const auto& pools = core_.pools.plan().pools;
-  const auto is_gone = [&](cluster::PoolId id) { return id >= pools.size() || !pools[id]; };
+  const ServingPlan& plan = core_.pools.plan();
+  const auto is_gone = [&](cluster::PoolId id) { return plan.find_pool(id) == nullptr; };
   std::erase_if(routes_, [&](auto route) { return is_gone(route.first) || is_gone(route.second); });
-  for (const auto& pool : pools) {
+  for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
     for (const PrefixPlan& rule : pool->prefixes) routes_.emplace(pool->id, rule.target_pool);
   }

@@ -68,7 +68,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   const size_t backend_count = std::max(core_.backends.size(), plan->backends.size());
   for (cluster::BackendId id = 0; id < backend_count; ++id) {
     link::Backend* known = core_.backends.find(id);
-    if (id < plan->backends.size() && plan->backends[id] != nullptr) {
+    if (plan->find_backend(id) != nullptr) {
       if (known != nullptr && known->removed() && known->reuses() != plan->backends[id]->reuses) {
         recovery_.on_reused(*known, *plan->backends[id]);
       }
@@ -97,21 +97,18 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   migration_pause_.adopt(former.get());
   recovery_.on_primaries_changed(changes);
   for (const auto& server : plan->backends) {
-    if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
-    const auto& before = former->backends[server->id];
+    const BackendPlan* before = server && former ? former->find_backend(server->id) : nullptr;
+    if (before == nullptr) continue;
+    const cluster::MarkCheck& old = before->mark_check;
+    link::Backend& backend = core_.backends[server->id];
     // No true mark will correct the fence that a forged one has shown.
-    if (before != nullptr && before->mark_check.forgeries != server->mark_check.forgeries)
-      core_.backends[server->id].known_fence = 0;
-    if (before == nullptr || (before->mark_check.view == server->mark_check.view &&
-                              before->mark_check.fence == server->mark_check.fence)) {
-      continue;
-    }
-    handshakes_.on_new_view(core_.backends[server->id], before->mark_check.fence);
+    if (old.forgeries != server->mark_check.forgeries) backend.known_fence = 0;
+    if (old.view != server->mark_check.view || old.fence != server->mark_check.fence)
+      handshakes_.on_new_view(backend, old.fence);
   }
   for (link::Backend* removed : removed_from_shards) recovery_.on_removed(*removed);
   for (cluster::PoolId id = 0; former != nullptr && id < former->pools.size(); ++id) {
-    const bool stays = id < plan->pools.size() && plan->pools[id] != nullptr;
-    if (former->pools[id] != nullptr && !stays) exits_.forget(id);
+    if (former->pools[id] != nullptr && plan->find_pool(id) == nullptr) exits_.forget(id);
   }
   for (const auto id : newly_ejected) recovery_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);

@@ -120,8 +120,8 @@ void Tracer::on_command(Session& session, std::string_view command) {
   trace.size = static_cast<uint8_t>(command.copy(trace.bytes.data(), trace.bytes.size()));
 }
 
-void Tracer::before_resuming(Session& session) {
-  if (CommandTrace* trace = find_trace(session, session.slots.next())) {
+void Tracer::restart(Session& session, uint32_t slot) {
+  if (CommandTrace* trace = find_trace(session, slot)) {
     trace->arrival = session.timing.since;
     trace->sent = turn_.now();
   }
@@ -141,11 +141,7 @@ void Tracer::on_upload(Session& session) {
   using Sink = session::LargeInput::Sink;
   const Sink sink = session.large->sink;
   if (sink == Sink::kNowhere) return;
-  const uint32_t slot = session.slots.next() - (sink == Sink::kLink ? 1 : 0);
-  if (CommandTrace* trace = find_trace(session, slot)) {
-    trace->arrival = session.timing.since;
-    trace->sent = turn_.now();
-  }
+  restart(session, session.slots.next() - (sink == Sink::kLink ? 1 : 0));
 }
 
 void Tracer::skip_next(Session& session) {
@@ -190,12 +186,10 @@ void Tracer::recover_front(Session& session, link::Link& link) {
 }
 
 void Tracer::recover_all(link::Link& link, const std::function<Session*(base::SlabId)>& find) {
-  const auto& markers = link.sync.in_flight;
   uint64_t offset = link.front_begin();
   for (uint32_t i = 0, marker = 0; i < link.pendings().size(); ++i) {
     const link::Pending& pending = link.pendings()[i];
-    for (; marker < markers.size() && markers[marker].begin <= offset; ++marker)
-      offset = std::max(offset, markers[marker].end);
+    offset = link.sync.skip(offset, marker);
     Session* session = pending.kind == link::PendingKind::kClient ? find(pending.owner) : nullptr;
     if (session != nullptr) recover_at(*session, link, pending, offset);
     offset = pending.end;

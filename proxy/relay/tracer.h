@@ -57,7 +57,7 @@ class Tracer : TracerDependencies {
   /// Traces the command that will open the session's next slot. More input may follow the command.
   void on_command(Session& session, std::string_view command);
   /// These two surround the dispatch after a wait. `first` is the next slot before that dispatch.
-  void before_resuming(Session& session);
+  void before_resuming(Session& session) { restart(session, session.slots.next()); }
   void after_resuming(Session& session, uint32_t first);
   /// Notes more bytes of a large command. The time that the client takes to send does not count.
   void on_upload(Session& session);
@@ -123,6 +123,8 @@ class Tracer : TracerDependencies {
   void recover_at(Session& session, link::Link& link, const link::Pending& pending,
                   uint64_t offset);
   void recover_session(Session& session);
+  /// Lets the slot's trace, if it has one, begin with the session's newest input.
+  void restart(Session& session, uint32_t slot);
   void make_room(Session& session);
   void grow(Session& session);
   Ring take_ring(uint8_t order);

@@ -6,13 +6,14 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "backends/link/link.h"
 #include "proxy/quorum/output.h"
 #include "proxy/relay/shared/forward.h"
-#include "proxy/relay/shared/limit_report.h"
 #include "proxy/relay/shared/link_event.h"
 #include "proxy/relay/shared/remote_invalidation.h"
 #include "proxy/session/session.h"
@@ -43,6 +44,15 @@ struct Gathering {
 struct PoolSlotRequest {
   cluster::PoolSerial pool{};
   quorum::Output::SlotRequest slot_request;
+};
+
+/// A client has run into a configured limit. The control thread writes the report to the log.
+struct LimitReport {
+  std::string pool;
+  std::string client;       ///< the client's address
+  std::string_view limit;   ///< the key of quorate.toml; a literal
+  std::string_view effect;  ///< the consequence for the client; a literal
+  size_t held_bytes = 0;    ///< the memory that the proxy held for the client
 };
 
 class Turn {

@@ -64,11 +64,9 @@ void ReplyHooks::remove(HookedSlot& hooked) {
 void ReplyHooks::report_failure(uint32_t slot, link::Failure failure) {
   const HookedSlot* hooked = find(slot);
   if (hooked == nullptr || hooked->state == HookedSlot::State::kComplete) return;
-  std::string_view notes = hooked->notes;
-  for (auto hook = hooked->hooks.rbegin(); hook != hooked->hooks.rend(); ++hook) {
-    hook->handler->on_failure(notes.substr(hook->note_begin), failure);
-    notes = notes.substr(0, hook->note_begin);
-  }
+  hooked->for_each_hook([failure](ReplyHandler& handler, std::string_view note) {
+    handler.on_failure(note, failure);
+  });
 }
 
 std::string& ReplyHooks::exec_note_of(ReplyHandler& handler) {

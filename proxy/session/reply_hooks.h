@@ -55,6 +55,16 @@ struct HookedSlot {
   std::vector<Hook> hooks;                    ///< the last runs first; empty if the entry is free
   std::string notes;
   std::string reply;
+
+  /// Visits the handlers with their notes, the last hook first.
+  template <class Visit>
+  void for_each_hook(Visit visit) const {
+    std::string_view rest = notes;
+    for (auto hook = hooks.rbegin(); hook != hooks.rend(); ++hook) {
+      visit(*hook->handler, rest.substr(hook->note_begin));
+      rest = rest.substr(0, hook->note_begin);
+    }
+  }
 };
 
 class ReplyHooks {

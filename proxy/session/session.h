@@ -33,7 +33,6 @@
 #include "proxy/session/client_filter.h"
 #include "proxy/session/client_routing.h"
 #include "proxy/session/command_traces.h"
-#include "proxy/session/dump.h"
 #include "proxy/session/pacing.h"
 #include "proxy/session/postponed_reads.h"
 #include "proxy/session/reply_hooks.h"
@@ -186,6 +185,18 @@ struct LargeInput {
  private:
   /// The bookkeeping per key while a command is split and joined: position and backend.
   static constexpr size_t kBytesOfKey = 32;
+};
+
+/// The state of a memcached key listing ("lru_crawler metadump", "stats cachedump"). The
+/// backends of the pool send their parts one after the other, and each part streams to the client.
+/// The steps are in proxy/memcached/key_dumps.h.
+struct Dump {
+  std::string request;             ///< the request for every backend, with its line end
+  std::vector<uint32_t> backends;  ///< in the order of the parts
+  size_t next = 0;                 ///< index of the backend whose part is in flight or due
+  uint32_t slot = 0;
+  bool is_raw = false;     ///< keys are not URL-encoded and may contain line ends
+  bool has_begun = false;  ///< the client has been sent some bytes
 };
 
 /// The conditions that keep a session's commands off the fast path. The fields fill eight bytes, so

@@ -38,7 +38,7 @@ bool is_exempt_from_acks(const PoolPlan& pool, const Command& command) {
 }
 
 bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments) {
-  if (!pool.holds_by_key()) return false;
+  if (!pool.has_other_consistency) return false;
   if (spec.name == "sort" || spec.name == "sort_ro") return false;  // its patterns read other keys
   const wire::KeyWalk keys(spec, arguments);
   for (const auto key : keys) {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/link/server_description.h"
+#include "backends/link/greeting.h"
 #include "backends/redis/server_release.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/question_receiver.h"

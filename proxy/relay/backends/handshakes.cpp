@@ -11,6 +11,7 @@
 namespace quorate::relay {
 
 using link::Backend;
+using link::GreetingVerdict;
 using link::Link;
 using link::ReplyPiece;
 
@@ -61,37 +62,33 @@ void Handshakes::begin(Link& link) {
   if (check && !link.speaks_resp()) greeting.mark_reply = get_item(memcached::kOriginMark);
   const std::string& fence_item = backends_.pool_of(link).plan->fence_item;
   if (!fence_item.empty()) greeting.fence_reply = get_item(fence_item);
-  link.on_connected(chunks_, greeting.bytes, greeting.replies);
-  const auto left_at = [&greeting](uint32_t reply) {
-    return reply != 0 ? greeting.replies + 1 - reply : 0;
-  };
-  link.expect_mark(left_at(greeting.mark_reply));
-  link.expect_migration_fence(left_at(greeting.fence_reply));
+  link.on_connected(chunks_, greeting);
   turn_.wake_at(link.times.opened + backends_.of(link).limits().busy_timeout);
   turn_.attend(link);
 }
 
-std::string Handshakes::judge_mark(Backend& backend, const Link& link, std::string_view reply) {
+GreetingVerdict Handshakes::judge_mark(Backend& backend, const Link& link, std::string_view reply) {
   const cluster::MarkCheck& check = backends_.plan_of(link.backend()).mark_check;
   if (!check) return {};
   if (redis::is_transient_error(reply) ||
       (check.needs_mark && reply.starts_with('-') && !reply.starts_with("-WRONGTYPE"))) {
-    return std::string(reply.substr(1, reply.find('\r') - 1));
+    return {.refusal = std::string(reply.substr(1, reply.find('\r') - 1))};
   }
   auto verdict =
       check.judge(link.speaks_resp() ? redis::mark_in(reply)
                                      : cluster::parse_mark(memcached::value_in(reply).value_or("")),
                   backend.known_fence);
   if (verdict.may_pass) primaries_.expect_plan(backend);
-  return std::move(verdict.refusal);
+  return {.refusal = std::move(verdict.refusal)};
 }
 
-std::string Handshakes::judge_fence_item(Backend& backend, const Link& link,
-                                         std::string_view reply) {
+GreetingVerdict Handshakes::judge_fence_item(Backend& backend, const Link& link,
+                                             std::string_view reply) {
   // The server may forget the item, so the worker remembers it.
   const auto fence = base::parse_integer<uint64_t>(memcached::value_in(reply).value_or(""));
   backend.rollout_fence = std::max(backend.rollout_fence, fence.value_or(0));
-  return backend.rollout_fence > backends_.pool_of(link).adopted_epoch ? kFencedOut : "";
+  if (backend.rollout_fence <= backends_.pool_of(link).adopted_epoch) return {};
+  return {.refusal = kFencedOut};
 }
 
 void Handshakes::on_new_view(Backend& backend, uint32_t former_fence) {
@@ -147,13 +144,13 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
   Backend& backend = backends_.of(link);
   if (!piece.whole()) return closer_.drop(link, LinkLoss::kProtocol);
   const std::string_view reply = piece.view();
-  link::GreetingVerdict verdict;
+  GreetingVerdict verdict;
   if (link.awaits_mark()) {
-    verdict.refusal = judge_mark(backend, link, reply);
+    verdict = judge_mark(backend, link, reply);
   } else if (!link.awaits_migration_fence()) {
     verdict = dialects_.of(link.flavor()).judge_greeting(link, reply);
   } else if (!link.speaks_resp()) {
-    verdict.refusal = judge_fence_item(backend, link, reply);
+    verdict = judge_fence_item(backend, link, reply);
   } else if (redis::is_transient_error(reply)) {
     // The server may have the fence of a migration that this proxy has never heard of.
     verdict.refusal = reply.substr(1, reply.find('\r') - 1);

@@ -54,10 +54,10 @@ class Handshakes : HandshakesDependencies {
   std::string name_of(const link::Link& link, uint64_t fence) const;
   /// Returns false if the link is closed, because the server has fenced it out.
   bool passes_fence(link::Backend& backend, link::Link& link, uint64_t fence);
-  /// These two return why the server must not be used, or "".
-  std::string judge_fence_item(link::Backend& backend, const link::Link& link,
-                               std::string_view reply);
-  std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
+  link::GreetingVerdict judge_fence_item(link::Backend& backend, const link::Link& link,
+                                         std::string_view reply);
+  link::GreetingVerdict judge_mark(link::Backend& backend, const link::Link& link,
+                                   std::string_view reply);
   void on_ready(link::Backend& backend, link::Link& link);
 
   const uint64_t worker_id_;  // random

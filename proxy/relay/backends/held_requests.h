@@ -41,8 +41,7 @@ struct HeldRequest {
   base::Instant retry_at;
   std::string answer;                  ///< the client's reply if no retry succeeds
   std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
-  bool is_lost =
-      false;  ///< no server has answered, so giving up counts as a failure of the backend
+  bool is_lost = false;       ///< no server has answered; giving up is a failure of the backend
   bool is_outdated = false;   ///< a migration has paused the pool since the request was routed
   bool needs_client = false;  ///< a write that is not sent again if its client has ended its input
 };

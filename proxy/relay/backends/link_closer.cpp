@@ -140,9 +140,21 @@ OldestTurn LinkCloser::oldest_turn_of(const Link& link, LinkLoss loss) {
 }
 
 bool LinkCloser::is_suspect(const Link& link, uint32_t index, const OldestTurn& turn) {
-  return joins_.session_of(link.pendings()[index]) != nullptr &&
-         relay::is_suspect(dialects_.of(link.flavor()), *backends_.pool_of(link).plan, link, index,
-                           turn);
+  const Pending& pending = link.pendings()[index];
+  if (joins_.session_of(pending) == nullptr) return false;
+  const link::RequestQueue& requests = link.requests();
+  // A sync marker before the request does no harm.
+  const uint64_t begin = index == 0 ? link.front_begin() : link.pendings()[index - 1].end;
+  const bool has_reply = index == 0 && (link.is_gated || link.partly_delivered());
+  const bool is_kept =
+      begin < pending.end && begin >= std::max(requests.kept(), link.redis.whole_from);
+  if (!link.speaks_resp() || pending.end > requests.sent() || has_reply || !is_kept ||
+      pending.is_blocking || !turn.includes(pending.arrival)) {
+    return false;
+  }
+  std::string request(static_cast<size_t>(pending.end - begin), '\0');
+  requests.copy_out(begin, request.size(), request.data());
+  return dialects_.of(link.flavor()).is_dangerous(*backends_.pool_of(link).plan, request);
 }
 
 void LinkCloser::end_suspect(Backend& backend, const Pending& pending, RequestEnd end) {
@@ -166,9 +178,7 @@ void LinkCloser::end_suspect(Backend& backend, const Pending& pending, RequestEn
 void LinkCloser::cancel_partial_reply(Link& link) {
   if (!link.partly_delivered() || link.pendings().empty()) return;
   const Pending& front = link.pendings().front();
-  Session* session = front.kind == PendingKind::kClient ? clients_.find_live(front.owner) : nullptr;
-  if (session == nullptr) return;
-  if (!output_.take_back(*session, front.slot)) clients_.break_off(*session);
+  if (front.kind == PendingKind::kClient) output_.take_back(front.owner, front.slot);
 }
 
 void LinkCloser::end_requests(Link& link, LinkLoss loss, bool may_retry,
@@ -196,9 +206,9 @@ void LinkCloser::end_requests(Link& link, LinkLoss loss, bool may_retry,
                      (primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend)));
   const OldestTurn oldest_turn = oldest_turn_of(link, loss);
   uint64_t begin = link.front_begin();
-  for (uint32_t i = 0; i < pendings.size(); ++i) {
+  for (uint32_t i = 0, marker = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
-    begin = link.sync.skip(begin);
+    begin = link.sync.skip(begin, marker);
     const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
     if (pending.kind == PendingKind::kDiscard) continue;
     const bool sent = pending.end <= requests.sent();
@@ -272,9 +282,7 @@ bool LinkCloser::waits_for_primary(const Backend& backend) {
 }
 
 void LinkCloser::refuse_waiters(Backend& backend) {
-  auto deferred = std::move(backend.waiters.deferred);
-  backend.waiters.deferred.clear();
-  for (link::DeferredAsk& ask : deferred) {
+  for (link::DeferredAsk& ask : std::exchange(backend.waiters.deferred, {})) {
     if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
     if (waits_for_primary(backend) || backend.available()) {
       held_.hold_unexecuted(backend, ask.pending, std::move(ask.bytes));
@@ -283,9 +291,7 @@ void LinkCloser::refuse_waiters(Backend& backend) {
     ask.bytes.clear(chunks_);
     end_request(backend, ask.pending, RequestEnd::kNotExecuted);
   }
-  auto waiters = std::move(backend.waiters.for_side);
-  backend.waiters.for_side.clear();
-  for (const base::SlabId id : waiters) {
+  for (const base::SlabId id : std::exchange(backend.waiters.for_side, {})) {
     Session* session = clients_.find(id);
     if (session != nullptr && session->wait == Wait::kSideLink) clients_.resume(*session);
   }

@@ -72,7 +72,8 @@ class LinkCloser : LinkCloserDependencies {
   /// Tells the other workers when this one has last heard the server. Returns the latest such time.
   base::Instant share_heard(link::Backend& backend);
   OldestTurn oldest_turn_of(const link::Link& link, LinkLoss loss);
-  /// Returns true if the link's request at `index` is a client's, and is suspect.
+  /// Returns true if the link's request at `index` is a client's, and is suspect. `turn` is that of
+  /// the link.
   bool is_suspect(const link::Link& link, uint32_t index, const OldestTurn& turn);
   /// Like end_request(), but closes no client in a pool that has other servers for the request.
   /// After a closed connection, many client libraries would send it again.

@@ -82,10 +82,10 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
       if (!link.awaits_mark() && !link.awaits_migration_fence()) count_handshake_error(link, piece);
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
-      if (backends_.pool_of(link).plan->distrusts_backends())
-        return guard_.close_out_of_step(link, "a reply that nobody waits for");
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
-      if (receivers_.offer_push(link, piece) || link.framer.piece_is_push()) continue;
+      const bool is_trusted = !backends_.pool_of(link).plan->distrusts_backends();
+      if (is_trusted && (receivers_.offer_push(link, piece) || link.framer.piece_is_push()))
+        continue;
       return guard_.close_out_of_step(link, "a reply that nobody waits for");
     } else {
       on_reply(link, piece);

@@ -16,7 +16,7 @@
 #include "proxy/relay/backends/link_closer.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/shards/primaries.h"
-#include "proxy/relay/shared/backend_news.h"
+#include "proxy/relay/shared/link_event.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {

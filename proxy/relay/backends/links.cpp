@@ -362,12 +362,9 @@ OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, 
 
 Pick Links::pass_request_fault(const Session& session, Backend& backend) {
   const RequestFate fate = fate_of_request(session, backend, turn_.now());
-  switch (fate.kind) {
-    case RequestFate::Kind::kPasses: break;
-    case RequestFate::Kind::kFails: ++backend.counters.unavailable; return Pick::kUnavailable;
-    case RequestFate::Kind::kWaits: primaries_.resume_soon(fate.until); return Pick::kWait;
-  }
-  return Pick::kLink;
+  if (fate.pick == Pick::kUnavailable) ++backend.counters.unavailable;
+  if (fate.pick == Pick::kWait) primaries_.resume_soon(fate.until);
+  return fate.pick;
 }
 
 bool Links::queue_for_side(Session& session, Backend& backend) {

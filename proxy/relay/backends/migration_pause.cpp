@@ -23,14 +23,14 @@ void MigrationPause::adopt(const ServingPlan* former) {
   bool has_new_fence = false;
   bool may_move_keys = has_old_names_ && grace_until_ == base::Instant{};
   for (const auto& pool : core_.pools.plan().pools) {
-    if (pool == nullptr || former == nullptr || pool->id >= former->pools.size()) continue;
-    if (former->pools[pool->id] == nullptr) continue;
-    const MigrationPlan& before = former->pools[pool->id]->migration;
+    const PoolPlan* old = pool && former ? former->find_pool(pool->id) : nullptr;
+    if (old == nullptr) continue;
+    const MigrationPlan& before = old->migration;
     const MigrationPlan& migration = pool->migration;
     const bool has_new_name = migration.fence_name != before.fence_name;
     const bool is_new = has_new_name || migration.fence != before.fence;
     // A pause gives the pool a new epoch.
-    const bool is_rollout = !has_new_name && pool->epoch == former->pools[pool->id]->epoch &&
+    const bool is_rollout = !has_new_name && pool->epoch == old->epoch &&
                             migration.fence == pool->rollout.fencing_epoch;
     if ((is_new && !is_rollout) || before.is_paused()) {
       core_.clients.for_each([](Session& session) {

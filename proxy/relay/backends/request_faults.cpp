@@ -36,13 +36,13 @@ RequestFate fate_of_request(const session::Session& session, const link::Backend
   // A transaction that has begun on the server must not lose one of its commands.
   if (!fault.hits_client(session.client_id) || session.holds_pin) return {};
   if (fault.resets() || fault.fails(draw_for(session, number_of_command(session, backend)))) {
-    return {.kind = RequestFate::Kind::kFails};
+    return {Pick::kUnavailable};
   }
   if (fault.kind != Kind::kFrozen && fault.kind != Kind::kSlow) return {};
   const base::Instant limit = session.last_input + backend.limits().wait_limit();
   const base::Instant due = fault.kind == Kind::kSlow ? end_of_delay(session, fault) : base::kNever;
-  if (now < std::min(due, limit)) return {RequestFate::Kind::kWaits, std::min(due, limit)};
-  return {.kind = due <= limit ? RequestFate::Kind::kPasses : RequestFate::Kind::kFails};
+  if (now < std::min(due, limit)) return {Pick::kWait, std::min(due, limit)};
+  return {due <= limit ? Pick::kLink : Pick::kUnavailable};
 }
 
 }  // namespace quorate::relay

@@ -12,14 +12,14 @@
 
 #include "backends/link/backend.h"
 #include "consensus/base/time.h"
+#include "proxy/relay/backends/pick.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
 
 struct RequestFate {
-  enum class Kind : uint8_t { kPasses, kFails, kWaits };
-  Kind kind = Kind::kPasses;
-  base::Instant until{};  ///< only for kWaits
+  Pick pick = Pick::kLink;
+  base::Instant until{};  ///< only for Pick::kWait
 };
 
 /// Returns what Backend::request_fault() does to the session's next command.

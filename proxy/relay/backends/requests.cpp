@@ -94,11 +94,8 @@ void Requests::send_switch(Link& link) {
 }
 
 void Requests::copy_front(Link& link, const Pending& pending, std::string& bytes) {
-  base::ByteChain copy;
-  link.requests().copy_range(chunks_, link.front_begin(), pending.end, copy);
-  bytes.resize(copy.size());
-  copy.copy_out(0, copy.size(), bytes.data());
-  copy.clear(chunks_);
+  bytes.resize(static_cast<size_t>(pending.end - link.front_begin()));
+  link.requests().copy_out(link.front_begin(), bytes.size(), bytes.data());
 }
 
 void Requests::send(Link& link, std::string_view bytes, const Receiver& receiver,

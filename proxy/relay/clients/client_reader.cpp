@@ -154,10 +154,10 @@ Consumed ClientReader::continue_upload(Session& session, const char* begin, cons
 }
 
 void ClientReader::keep_in_backlog(Session& session, const char* begin, const char* end) {
-  if (session.backlog == nullptr && begin != end) {
-    session.backlog = std::make_unique<base::ByteChain>();
+  if (begin != end) {
+    if (session.backlog == nullptr) session.backlog = std::make_unique<base::ByteChain>();
+    session.backlog->append(chunks_, begin, static_cast<size_t>(end - begin));
   }
-  if (begin != end) session.backlog->append(chunks_, begin, static_cast<size_t>(end - begin));
   session.carry.release();
 }
 
@@ -166,7 +166,7 @@ void ClientReader::dispatch_backlog(Session& session) {
   std::string joined;
   bool spans_chunks = false;  // the next command does not end in the first chunk
   while (!backlog.empty() && session.wait == Wait::kNone && !session.closing && !session.runnable) {
-    std::string_view piece(backlog.head()->data() + backlog.head()->begin, backlog.head()->size());
+    std::string_view piece = backlog.first_piece();
     if (spans_chunks) {
       joined.resize(std::min(backlog.size(), 2 * limits::kReadBytes));
       backlog.copy_out(0, joined.size(), joined.data());

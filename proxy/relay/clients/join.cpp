@@ -107,28 +107,20 @@ bool render_integer(const Join& join, base::ChunkPool& pool, base::ByteChain& ou
 
 bool is_nil(std::string_view reply) { return reply == "$-1\r\n" || reply == "_\r\n"; }
 
-/// Renders the first reply that is not unwanted, or the first reply if all are unwanted.
-template <class Unwanted>
-bool render_first_but(const Join& join, base::ChunkPool& pool, base::ByteChain& out,
-                      Unwanted&& unwanted) {
+/// Returns the first reply that is no error, or the first reply if all are errors.
+std::string_view first_success(const Join& join) {
   for (const Fragment& fragment : join.memory.fragments) {
-    if (unwanted(std::string_view(fragment.reply))) continue;
-    out.append(pool, fragment.reply);
-    return true;
+    if (!fragment.reply.starts_with('-')) return fragment.reply;
   }
-  out.append(pool, join.memory.fragments[0].reply);
-  return true;
+  return join.memory.fragments[0].reply;
 }
 
-bool render_any_but_nil(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
+std::string_view first_non_nil(const Join& join) {
   const auto& fragments = join.memory.fragments;
-  for (size_t i = 0; i < fragments.size(); ++i) {
-    const Fragment& fragment = fragments[(join.opaque + i) % fragments.size()];
-    if (is_nil(fragment.reply) && i + 1 < fragments.size()) continue;
-    out.append(pool, fragment.reply);
-    return true;
+  for (size_t i = 0;; ++i) {
+    const std::string& reply = fragments[(join.opaque + i) % fragments.size()].reply;
+    if (!is_nil(reply) || i + 1 == fragments.size()) return reply;
   }
-  return false;
 }
 
 bool render_each_minimum(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
@@ -196,14 +188,9 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
     case JoinKind::kSum:
     case JoinKind::kMinimum: fits = render_integer(*this, pool, rendered); break;
     case JoinKind::kEachMinimum: fits = render_each_minimum(*this, pool, rendered); break;
-    case JoinKind::kFirstNonNil: fits = render_any_but_nil(*this, pool, rendered); break;
-    case JoinKind::kFirstSuccess:
-      fits = render_first_but(*this, pool, rendered,
-                              [](std::string_view reply) { return reply.starts_with('-'); });
-      break;
+    case JoinKind::kFirstNonNil: out.append(pool, first_non_nil(*this)); return true;
     case JoinKind::kFirst:
-      fits = render_first_but(*this, pool, rendered, [](auto) { return false; });
-      break;
+    case JoinKind::kFirstSuccess: out.append(pool, first_success(*this)); return true;
     case JoinKind::kReceivers:
     case JoinKind::kScan:
     case JoinKind::kValues:

@@ -105,10 +105,10 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
     pending.kind = PendingKind::kDiscard;
     return;
   }
-  if (clients_.find_live(join->session) != nullptr) SyncMarkers::note_answered(link, join->session);
+  Session* session = clients_.find_live(join->session);
+  if (session != nullptr) SyncMarkers::note_answered(link, join->session);
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
-    Session* session = clients_.find_live(join->session);
     if (session != nullptr)
       output_.tracer().on_request(*session, join->slot, link.backend(), pending.arrival);
     // A read is retried if its connection ends, even in the middle of a large reply.

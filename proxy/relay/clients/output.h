@@ -70,9 +70,9 @@ class Output : OutputDependencies {
   /// Returns `reply` as changed by the hooks of the next slot, and removes these. For a reply that
   /// will fill several slots.
   std::string apply_hooks(Session& session, std::string_view reply);
-  /// Returns false if a part of the slot's incomplete reply may have been sent. Otherwise discards
-  /// that reply.
-  bool take_back(Session& session, uint32_t slot);
+  /// Discards the slot's incomplete reply, or closes the client if a part may have been sent. Does
+  /// nothing if the session is gone.
+  void take_back(base::SlabId id, uint32_t slot);
 
   /// Sends a message that the client did not request: a RESP2 array, a push or a line. The message
   /// leaves at once, or behind the open slots if a reply has begun to leave.

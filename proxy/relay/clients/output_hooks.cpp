@@ -10,23 +10,13 @@ using session::HookedSlot;
 
 namespace {
 
-/// Visits the hooks of a slot with their notes, the last hook first.
-template <class Visit>
-void for_each_hook(const HookedSlot& hooked, Visit visit) {
-  std::string_view notes = hooked.notes;
-  for (auto hook = hooked.hooks.rbegin(); hook != hooked.hooks.rend(); ++hook) {
-    visit(*hook->handler, notes.substr(hook->note_begin));
-    notes = notes.substr(0, hook->note_begin);
-  }
-}
-
 bool may_run_hooks(const Session& session, uint32_t slot) {
   return session.slots.is_head(slot) && session.output.size() <= session.pacing.high_water();
 }
 
 bool needs_reply(const HookedSlot& hooked, std::string_view start) {
   bool is_needed = hooked.exceeded.has_value();
-  for_each_hook(hooked, [&](session::ReplyHandler& handler, std::string_view note) {
+  hooked.for_each_hook([&](session::ReplyHandler& handler, std::string_view note) {
     is_needed = is_needed || handler.needs_reply(note, start);
   });
   return is_needed;
@@ -34,7 +24,7 @@ bool needs_reply(const HookedSlot& hooked, std::string_view start) {
 
 std::string_view call_handlers(Session& session, const HookedSlot& hooked, std::string_view reply) {
   std::optional<link::ClientLimit> exceeded = hooked.exceeded;
-  for_each_hook(hooked, [&](session::ReplyHandler& handler, std::string_view note) {
+  hooked.for_each_hook([&](session::ReplyHandler& handler, std::string_view note) {
     reply = exceeded ? handler.on_too_large(session, note, *exceeded)
                      : handler.on_reply(session, note, reply);
     exceeded.reset();
@@ -43,7 +33,7 @@ std::string_view call_handlers(Session& session, const HookedSlot& hooked, std::
 }
 
 void end_hooks(Session& session, HookedSlot& hooked) {
-  for_each_hook(hooked, [](session::ReplyHandler& handler, std::string_view) { handler.trim(); });
+  hooked.for_each_hook([](session::ReplyHandler& handler, std::string_view) { handler.trim(); });
   session.hooks->remove(hooked);
 }
 
@@ -128,13 +118,16 @@ std::string Output::apply_hooks(Session& session, std::string_view reply) {
   return changed;
 }
 
-bool Output::take_back(Session& session, uint32_t slot) {
-  HookedSlot* hooked = session.hooks != nullptr ? session.hooks->find(slot) : nullptr;
-  if (hooked == nullptr) return session.slots.take_back(chunks_, slot);
-  take_reply(session, *hooked);
-  hooked->state = HookedSlot::State::kWaiting;
-  hooked->exceeded.reset();
-  return true;
+void Output::take_back(base::SlabId id, uint32_t slot) {
+  Session* session = clients_.find_live(id);
+  if (session == nullptr) return;
+  if (HookedSlot* hooked = session->hooks != nullptr ? session->hooks->find(slot) : nullptr) {
+    take_reply(*session, *hooked);
+    hooked->state = HookedSlot::State::kWaiting;
+    hooked->exceeded.reset();
+  } else if (!session->slots.take_back(chunks_, slot)) {
+    clients_.break_off(*session);
+  }
 }
 
 }  // namespace quorate::relay

@@ -105,12 +105,11 @@ void DeleteReplay::on_session_end(Session& session) {
 
 void DeleteReplay::keep(const Key& key, bool at_owner) {
   const KeptDeletes::Plan& plan = relay_.pools.shared_plan();
-  if (key.pool >= plan->pools.size() || plan->pools[key.pool] == nullptr) return;
+  if (plan->find_pool(key.pool) == nullptr) return;
   for (const cluster::PoolId pool :
        kept_.keep(plan, key, at_owner, relay_.facts.memory.limit, relay_.turn.now())) {
     // Another worker may have kept keys of a pool that this worker does not know yet.
-    if (pool < plan->pools.size() && plan->pools[pool] != nullptr)
-      ++relay_.pools[pool].counters.kept_delete_overflows;
+    if (plan->find_pool(pool) != nullptr) ++relay_.pools[pool].counters.kept_delete_overflows;
   }
   replay_soon();
 }

@@ -42,15 +42,12 @@ void InDoubtRequests::take_from(Link& link, LinkLoss loss, const Receiver& marke
   const base::Instant suspects_until = end_of_suspects(link, loss);
   const OldestTurn oldest_turn = core_.closer.oldest_turn_of(link, loss);
   const link::RequestQueue& queue = link.requests();
-  const auto& syncs = link.sync.in_flight;
   RequestPlace place{link.opening(), link.front_position(), link.redis.last_marker};
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0, sync = 0; i < link.pendings().size(); ++i, ++place.position) {
     Pending& pending = link.pendings()[i];
     if (pending.end > queue.sent()) break;
-    for (; sync < syncs.size() && syncs[sync].begin <= begin; ++sync)
-      begin = std::max(begin, syncs[sync].end);
-    const uint64_t first = std::exchange(begin, pending.end);
+    const uint64_t first = link.sync.skip(std::exchange(begin, pending.end), sync);
     if (markers.receives(pending) && pending.opcode == kMarkerOpcode) place.marker = place.position;
     if (pending.is_blocking || pending.is_timed_out || core_.joins.session_of(pending) == nullptr)
       continue;
@@ -186,10 +183,8 @@ void InDoubtRequests::fail(link::Backend& primary, const InDoubtRequest& request
 }
 
 void InDoubtRequests::drop_reply(const InDoubtRequest& request) {
-  if (request.is_whole || request.pending.kind != PendingKind::kClient) return;
-  Session* session = core_.clients.find_live(request.pending.owner);
-  if (session != nullptr && !core_.output.take_back(*session, request.pending.slot))
-    core_.clients.break_off(*session);
+  if (!request.is_whole && request.pending.kind == PendingKind::kClient)
+    core_.output.take_back(request.pending.owner, request.pending.slot);
 }
 
 }  // namespace quorate::relay

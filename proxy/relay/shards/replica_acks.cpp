@@ -189,7 +189,7 @@ bool ReplicaAcks::examine(Link& link) {
   const PoolPlan& plan = *core_.backends.pool_of(link).plan;
   auto& pendings = link.pendings();
   const uint32_t fresh = link.pushed() - std::exchange(link.redis.examined, link.pushed());
-  const bool is_by_key = plan.holds_by_key();
+  const bool is_by_key = plan.has_other_consistency;
   bool waits = false;
   for (uint32_t i = pendings.size() - std::min(fresh, pendings.size()); i < pendings.size(); ++i) {
     if (!concerns(pendings[i], plan)) continue;
@@ -261,13 +261,11 @@ void ReplicaAcks::on_plan() {
 }
 
 void ReplicaAcks::update_shards(size_t max_bytes) {
-  const auto& pools = core_.pools.plan().pools;
   for (auto entry = shards_.begin(); entry != shards_.end();) {
     const auto& [pool_id, name] = entry->first;
     ShardAcks& shard = entry->second;
-    const PoolPlan* pool = pool_id < pools.size() ? pools[pool_id].get() : nullptr;
     bool stays = false;
-    if (pool != nullptr) {
+    if (const PoolPlan* pool = core_.pools.plan().find_pool(pool_id)) {
       const auto plan = std::ranges::find(pool->shards, name, &ShardPlan::name);
       if (plan != pool->shards.end()) {
         adopt(shard, *plan, max_bytes);

@@ -56,8 +56,7 @@ class ReplicaAcks final : public Receiver {
  private:
   /// The role of one backend.
   struct Server {
-    ShardAcks* shard =
-        nullptr;  ///< for a primary, an awaited replica, and ShardAcks::former_primary()
+    ShardAcks* shard = nullptr;  ///< of a primary, an awaited replica, or a former_primary()
     bool is_primary = false;
     uint64_t demoted_at = 0;  ///< the connections up to this number belong to an ended primary term
   };

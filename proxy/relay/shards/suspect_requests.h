@@ -2,24 +2,16 @@
 // take the next copy, too. So they end with an error (LinkCloser::end_suspect()).
 //
 // A request is suspect if it is dangerous (Dialect::is_dangerous()), was sent, has no reply, and
-// belongs to the oldest unanswered turn of its link. LinkCloser, Timeouts and InDoubtRequests ask.
+// belongs to the oldest unanswered turn of its link. LinkCloser::is_suspect() decides.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
 
 #include "consensus/base/time.h"
 #include "proxy/relay/shards/mutation.h"
 
-namespace quorate::link {
-class Link;
-}  // namespace quorate::link
-
 namespace quorate::relay {
-
-class Dialect;
-struct PoolPlan;
 
 /// The requests that a server may have begun before it failed. Pure.
 ///
@@ -39,9 +31,5 @@ struct OldestTurn {
            !mutated(MarkerMutation::kRepeatSuspect);
   }
 };
-
-/// Returns true if the link's request at `index` is suspect. `turn` is that of the link.
-bool is_suspect(Dialect& dialect, const PoolPlan& pool, const link::Link& link, uint32_t index,
-                const OldestTurn& turn);
 
 }  // namespace quorate::relay

@@ -34,7 +34,7 @@ const std::vector<cluster::BackendId>& homes_of(const PoolPlan& pool) {
 
 /// Returns false for a backend that is gone, a placeholder, and a replica.
 bool takes_deletes(const ServingPlan& plan, cluster::PoolId pool, cluster::BackendId id) {
-  const BackendPlan* backend = id < plan.backends.size() ? plan.backends[id].get() : nullptr;
+  const BackendPlan* backend = plan.find_backend(id);
   if (backend == nullptr || backend->pool != pool || backend->is_placeholder()) return false;
   const PoolPlan& own = *plan.pools[pool];
   const auto has_it = [id](const auto& ids) { return std::ranges::count(ids, id) != 0; };
@@ -175,14 +175,12 @@ void KeptDeletes::adopt(const Plan& plan, cluster::Protocol protocol, base::Inst
       continue;
     }
     forget_expired(server, now);
-    const PoolPlan* pool =
-        server.pool < plan->pools.size() ? plan->pools[server.pool].get() : nullptr;
+    const PoolPlan* pool = plan->find_pool(server.pool);
     if (pool != nullptr && pool->replays_deletes()) {
       move_keys(plan, id, server, now);
       move_purges(plan, id, server, now);
     }
-    const bool stays = takes_deletes(*plan, server.pool, id);
-    if (stays) {
+    if (takes_deletes(*plan, server.pool, id)) {
       server.plan = plan;
     } else {
       if (!server.due.empty() || !server.purges.empty()) note_loss(id, server, false);

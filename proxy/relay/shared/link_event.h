@@ -1,4 +1,5 @@
 // LinkEvent: a worker's report about a backend, for the log and the health checks.
+// BackendNews: what the control thread then tells every worker about it, outside the plan.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +38,13 @@ struct LinkEvent {
 
   std::string_view mismatch{};  ///< kMismatch: a constant that describes the mismatch
   uint32_t closed_clients = 0;  ///< kMismatch: the number of clients that were closed
+};
+
+enum class BackendNews : uint8_t {
+  kAnswers,      ///< a health check succeeds again after an outage
+  kUnreachable,  ///< open connections get no reply, and the server is not just busy
+  kReadonly,     ///< a worker has reported LinkEvent::Kind::kReadonly
+  kReplaced,     ///< after kReadonly, the backend's address leads to another process
 };
 
 }  // namespace quorate::relay

@@ -253,10 +253,8 @@ struct PoolPlan {
   /// Returns true if some key of the pool has consistency "all", so that replies wait for
   /// replicas.
   bool may_hold_replies() const {
-    return !shards.empty() && (consistency == cluster::Consistency::kAll || holds_by_key());
+    return !shards.empty() && (consistency == cluster::Consistency::kAll || has_other_consistency);
   }
-  /// Returns true if the keys of the pool differ in whether their replies wait.
-  bool holds_by_key() const { return has_other_consistency; }
   /// Returns true if the replies about `key` wait for replicas.
   bool holds_reply_for(std::string_view key) const {
     const PrefixPlan* rule = cluster::rule_for(prefixes, key);
@@ -320,7 +318,13 @@ struct ServingPlan {
   std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId
   std::vector<std::shared_ptr<const BackendPlan>> backends;  ///< by BackendId
 
-  /// Returns nullptr if the plan has no such pool.
+  /// These three return nullptr if the plan has no such entry.
+  const PoolPlan* find_pool(cluster::PoolId id) const {
+    return id < pools.size() ? pools[id].get() : nullptr;
+  }
+  const BackendPlan* find_backend(cluster::BackendId id) const {
+    return id < backends.size() ? backends[id].get() : nullptr;
+  }
   const PoolPlan* pool_named(std::string_view name) const {
     for (const auto& pool : pools) {
       if (pool != nullptr && pool->name == name) return pool.get();

@@ -31,22 +31,22 @@ void SubscriberCounts::remove(uint32_t pool, Kind kind, std::string_view topic, 
   if (--found->second.clients == 0) topics.erase(found);
 }
 
-const SubscriberCounts::Topics* SubscriberCounts::find(uint32_t pool, Kind kind) const {
+const SubscriberCounts::Topics& SubscriberCounts::topics_of(uint32_t pool, Kind kind) const {
+  static const Topics none;
   const auto found = pools_.find(pool);
-  return found != pools_.end() ? &found->second[static_cast<size_t>(kind)] : nullptr;
+  return found != pools_.end() ? found->second[static_cast<size_t>(kind)] : none;
 }
 
 uint64_t SubscriberCounts::unseen_receivers(uint32_t pool, std::string_view channel,
                                             bool is_shard) const {
   const std::lock_guard lock(mutex_);
   uint64_t unseen = 0;
-  const Topics* exact = find(pool, is_shard ? Kind::kShard : Kind::kChannel);
-  if (exact == nullptr) return 0;
-  const auto found = exact->find(channel);
-  if (found != exact->end()) unseen += found->second.clients - found->second.workers;
+  const Topics& exact = topics_of(pool, is_shard ? Kind::kShard : Kind::kChannel);
+  const auto found = exact.find(channel);
+  if (found != exact.end()) unseen += found->second.clients - found->second.workers;
   if (is_shard) return unseen;
   wire::GlobBudget budget;
-  for (const auto& [pattern, count] : *find(pool, Kind::kPattern)) {
+  for (const auto& [pattern, count] : topics_of(pool, Kind::kPattern)) {
     if (count.clients == count.workers) continue;
     budget.grant_for(pattern);
     if (!budget.matches(pattern, channel)) continue;
@@ -58,10 +58,8 @@ uint64_t SubscriberCounts::unseen_receivers(uint32_t pool, std::string_view chan
 bool SubscriberCounts::visit_names(uint32_t pool, Kind kind, const std::string_view* pattern,
                                    const std::function<bool(std::string_view)>& visit) const {
   const std::lock_guard lock(mutex_);
-  const Topics* topics = find(pool, kind);
-  if (topics == nullptr) return true;
   wire::GlobBudget budget;
-  for (const auto& [name, count] : *topics) {
+  for (const auto& [name, count] : topics_of(pool, kind)) {
     budget.grant_for(name);
     const bool matches = pattern == nullptr || budget.matches(*pattern, name);
     if (budget.is_spent()) return false;
@@ -72,16 +70,14 @@ bool SubscriberCounts::visit_names(uint32_t pool, Kind kind, const std::string_v
 
 uint64_t SubscriberCounts::clients(uint32_t pool, Kind kind, std::string_view topic) const {
   const std::lock_guard lock(mutex_);
-  const Topics* topics = find(pool, kind);
-  if (topics == nullptr) return 0;
-  const auto found = topics->find(topic);
-  return found != topics->end() ? found->second.clients : 0;
+  const Topics& topics = topics_of(pool, kind);
+  const auto found = topics.find(topic);
+  return found != topics.end() ? found->second.clients : 0;
 }
 
 uint64_t SubscriberCounts::topics(uint32_t pool, Kind kind) const {
   const std::lock_guard lock(mutex_);
-  const Topics* topics = find(pool, kind);
-  return topics != nullptr ? topics->size() : 0;
+  return topics_of(pool, kind).size();
 }
 
 }  // namespace quorate::relay

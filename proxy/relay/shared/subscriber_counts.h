@@ -54,7 +54,7 @@ class SubscriberCounts {
   using Topics = std::map<std::string, Count, std::less<>>;
   using Pool = std::array<Topics, session::kTopicKinds>;
 
-  const Topics* find(uint32_t pool, Kind kind) const;
+  const Topics& topics_of(uint32_t pool, Kind kind) const;
 
   mutable std::mutex mutex_;
   std::unordered_map<uint32_t, Pool> pools_;

@@ -290,7 +290,7 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
   const auto greeting = probe.target.protocol == cluster::Protocol::kRedis
                             ? redis::greeting(probe.link().flavor(), credentials)
                             : memcached::greeting(probe.link().flavor(), credentials);
-  probe.link().on_connected(chunks_, greeting.bytes, greeting.replies);
+  probe.link().on_connected(chunks_, greeting);
   stream->want_reading(true);
   send(probe);
 }

@@ -24,7 +24,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/random.h"
 #include "proxy/control/health/outage.h"
-#include "proxy/relay/shared/backend_news.h"
+#include "proxy/relay/shared/link_event.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
