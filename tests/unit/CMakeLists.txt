@@ -32,8 +32,7 @@ endfunction()
 
 quorate_unit_tests(consensus consensus cluster simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
 quorate_unit_tests(backends backends cluster quorate_backends quorate_hiredis quorate_tls)
-quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" relay quorate_redis
-  quorate_memcached)
+quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" relay relay_loop)
 quorate_unit_tests(quorum "proxy/quorum|simulation" cluster quorate_quorum serial_history
   scripted_server)
 quorate_unit_tests(canary "proxy/drill/canary" cluster quorate_canary)

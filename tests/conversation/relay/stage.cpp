@@ -122,6 +122,11 @@ bool Stage::understand(std::string_view line) {
     loop_->core().facts.memory.limit = size_of(line);
   } else if (who == "resident") {
     loop_->measure(size_of(line));
+  } else if (who == "other") {
+    relay::ProcessFacts& facts = loop_->core().facts;
+    facts.workers = 2;
+    facts.memory.surveys[1].time = loop_->now();
+    facts.memory.surveys[1].highest_rank = size_of(line);
   } else if (who == "news") {
     return tell_news(line);
   } else if (who == "show") {
@@ -272,6 +277,12 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     set_logins(value);
   else if (name == "operators" && value == "yes")
     settings_.users = wire::parse_acl_users("user default on nopass ~* &* +@all").value();
+  else if (name == "replica")
+    found_replicas_ = value;
+  else if (name == "reuses")
+    backend_reuses_ = number();
+  else if (name == "fence_item" && value == "yes")
+    settings_.fence_item = "~q:fence:p";
   else if (name == "version")
     redis_version_ = value;
   else if (name == "backend_user")
@@ -347,7 +358,12 @@ void Stage::make_pool(std::string_view text) {
                         .on_ring = state != "!rehash" && state != "."});
   }
   if (has_shards_) backends = shard_words_.read(words, settings_);
+  for (const char letter : found_replicas_) {
+    backends.push_back({.letter = letter, .is_member = false});
+    settings_.replicas = {{static_cast<cluster::BackendId>(letter - 'A')}};
+  }
   for (auto& backend : backends) {
+    backend.reuses = backend_reuses_;
     backend.user = backend_user_;
     backend.password = backend_password_;
     backend.database = backend_database_;
@@ -451,7 +467,7 @@ bool Stage::act(std::string_view who, std::string_view what) {
     if (verb == "holds" && replicas_ != nullptr) {
       const std::string_view key = next_word(what);
       const std::string_view meta = next_word(what);
-      replicas_->hold(static_cast<uint32_t>(who[0] - 'A'), key, meta, what);
+      replicas_->hold(static_cast<uint32_t>(who[0] - 'A'), key, meta, unescape(what));
       return true;
     }
     if (verb == "fences") {
@@ -620,10 +636,11 @@ void Stage::answer_greetings() {
     const bool silent = welcomes_.contains(letter) && welcomes_.at(letter) == Welcome::kSilent;
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
     const bool asks_fence = socket.from_relay.find("ZSCORE") != std::string::npos;
+    const bool asks_item = socket.from_relay.find("get ~q:fence:") != std::string::npos;
     const bool asks_threshold = socket.from_relay.find("CONFIG") != std::string::npos;
     const bool asks_run_id = std::exchange(socket.from_relay, {}).ends_with("Server\r\n");
     const uint32_t replies = socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0) -
-                             (asks_fence ? 2 : 0) - (asks_threshold ? 1 : 0);
+                             (asks_fence ? 2 : 0) - (asks_threshold ? 1 : 0) - (asks_item ? 1 : 0);
     const bool on_quorum_link = redis::is_quorum_link(loop_->core(), *socket.link);
     socket.to_relay += greeting_replies(socket.link->flavor(), on_quorum_link ? 1 : replies,
                                         100 + socket.number, redis_version_);
@@ -632,6 +649,7 @@ void Stage::answer_greetings() {
       wire::append_bulk(socket.to_relay, "");  // no mark
       wire::append_bulk(socket.to_relay, migration_fences_[letter]);
     }
+    if (asks_item) socket.to_relay += "END\r\n";
     if (asks_threshold) wire::append_command(socket.to_relay, {"lua-time-limit", busy_threshold_});
     if (asks_run_id) {
       const std::string run_id = letter + std::string(restarts_[letter], '\'');

@@ -13,6 +13,9 @@
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
 //                                 states: copying, paused, cleaning, none
 //   pool redis A rollout=3 fencing=4    the epochs of a change of the policies, and of its fencing
+//   pool redis A sentinel=yes replica=E    discovery has found the replica E of A
+//   pool redis A reuses=1         the ids of the backends now stand for other servers
+//   pool memcached A fence_item=yes    handshakes read the fence of rollouts
 //   adopted?                      whether a rollout may go on, as far as this worker is concerned
 //   forward 3                     with quorum=yes: a forward from a proxy that has adopted epoch 3
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
@@ -35,6 +38,7 @@
 //   drain
 //   leaves 0 5s · goes 0          the pool with this id leaves within 5s; a plan without the pool
 //   max_memory 1000000 · resident 900000      the limit; one measurement of the process, in bytes
+//   other 5000000                 a second worker has just found a client of this rank (shedding.h)
 //   show                          counters that are not zero
 //   stats · samples · record 7 · busy · 1 canary     what the meter counts (stats_words.h)
 //
@@ -110,6 +114,8 @@ class Stage {
   std::string backend_user_;
   std::string backend_password_;
   uint16_t backend_database_ = 0;
+  uint32_t backend_reuses_ = 0;
+  std::string found_replicas_;  // one letter, or none
   bool has_shards_ = false;
   ShardWords shard_words_;
   RuleWords rule_words_;

@@ -28,6 +28,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
     backend->id = static_cast<cluster::BackendId>(spec.letter - 'A');
     backend->serial = cluster::BackendSerial{backend->id + 1};
     backend->name = backend->label = backend->host = std::string(1, spec.letter);
+    backend->reuses = spec.reuses;
     backend->port = 1;
     backend->user = spec.user;
     backend->password = spec.password;
@@ -51,6 +52,12 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
                                  .hash_tag = "{}"};
   ASSERT(!ring::problem_with(spec, nodes));
   pool->placement = ring::Placement::build(spec, nodes);
+  const auto has_stand_in = [](const BackendSpec& one) { return one.ejected && !one.on_ring; };
+  if (pool->replays_deletes() && std::ranges::any_of(backends, has_stand_in)) {
+    for (ring::RingNode& node : nodes) node.on_ring = true;
+    pool->home_nodes = pool->nodes;
+    pool->home_placement = ring::Placement::build(spec, nodes);
+  }
   plan->pools.push_back(std::move(pool));
   return plan;
 }

@@ -20,6 +20,7 @@ struct BackendSpec {
   std::string run_id{};
   std::string shard{};    ///< the name on the ring, if it is not the letter
   bool is_member = true;  ///< false for a server of a shard that is not primary
+  uint32_t reuses = 0;
 };
 
 /// Returns the configuration's default pool settings.
