@@ -26,19 +26,19 @@ base::Result<const relay::PoolPlan*, admin::SweepRefusal> pool_to_sweep(
                                         : "this proxy serves no pool \"" + name + "\"");
   }
   const relay::PoolPlan* pool = found.front();
-  if (!OrphanFinder::applies_to(*pool, map)) {
+  if (!OrphanFinder::applies_to(*pool, map) && !mutated(ControlMutation::kSweepWithoutOwners)) {
     return refuse(
         kInvalid,
         "pool " + pool->name +
             " has no orphaned keys: it has replicas or discovery, or places keys at random");
   }
-  if (map.find_pool(pool->name)->migration) {
+  if (map.find_pool(pool->name)->migration && !mutated(ControlMutation::kSweepInMigration)) {
     return refuse(kInvalid, "the keys of pool " + pool->name +
                                 " are migrating, and their copies look like orphaned "
                                 "keys: wait for the end, which quorate pool migration shows");
   }
   if (situation.is_busy) return refuse(kBusy, "another sweep for orphans is under way");
-  if (situation.deletes && !situation.has_leader)
+  if (situation.deletes && !situation.has_leader && !mutated(ControlMutation::kSweepWithoutLeader))
     return refuse(kNoLeader, "this proxy cannot reach its cluster: its ring may be outdated");
   return pool;
 }
@@ -80,15 +80,17 @@ std::optional<std::string> refusal_by_alias(
     return config::Address{one.host, one.port, one.path}.text();
   };
   const std::string own = identify(server);
-  if (own.empty()) return "the server does not answer, or does not report its identity";
+  if (own.empty() && !mutated(ControlMutation::kSweepUnidentified))
+    return "the server does not answer, or does not report its identity";
   for (const ServerInUse& other : others) {
     if (other.server != nullptr && address_of(*other.server) == address_of(server)) continue;
     const std::string its = other.server != nullptr ? identify(*other.server) : other.run_id;
     if (its == own && !mutated(ControlMutation::kSweepAlias))
       return "the same server is in use under another address, in pool " + other.pool;
-    if (other.server == nullptr && protocol != cluster::Protocol::kRedis)
+    if (other.server == nullptr && protocol != cluster::Protocol::kRedis &&
+        !mutated(ControlMutation::kIgnoreUnservedPool))
       return "this proxy does not serve pool " + other.pool + ", which may use this server, too";
-    if (its.empty() && other.has_keys)
+    if (its.empty() && other.has_keys && !mutated(ControlMutation::kIgnoreSilentServer))
       return other.server->label + " does not answer, and may be the same server";
   }
   return std::nullopt;
@@ -96,6 +98,7 @@ std::optional<std::string> refusal_by_alias(
 
 std::optional<std::string> refusal_by_mark(const cluster::MarkCheck& check,
                                            const std::optional<cluster::DataMark>& mark) {
+  if (mutated(ControlMutation::kSweepMarkedServer)) return std::nullopt;
   if (mark && !check) return "the server has the data of a pool with replicas";
   return check.refusal_for_deleting(mark);
 }
@@ -153,20 +156,22 @@ OrphanFinder::OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, co
     if (other == nullptr) continue;
     served.insert(other->serial);
     if (config::Address{other->host, other->port, other->path}.text() != address_) {
-      if (!other->run_id.empty()) other_run_ids_.insert(other->run_id);
+      if (!other->run_id.empty() && !mutated(ControlMutation::kSweepKnownAlias))
+        other_run_ids_.insert(other->run_id);
     } else if (other->database != server_->database) {
-      other_databases_.insert(other->database);
-    } else if (other->pool != server_->pool) {
+      if (!mutated(ControlMutation::kSweepOtherDatabase)) other_databases_.insert(other->database);
+    } else if (other->pool != server_->pool && !mutated(ControlMutation::kSweepSharedServer)) {
       refusal_ = "pool " + now->pools[other->pool]->name + " uses this server, too";
     }
   }
   // The database number is unknown for a pool that only other proxies serve.
   for (const auto& [serial, other] : map.backends) {
     if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
-    if (other.spec.address != address_) continue;
+    if (other.spec.address != address_ || mutated(ControlMutation::kSweepUnservedPool)) continue;
     refusal_ = "pool " + map.pools.at(other.pool).spec.name + " uses this server, too";
   }
-  if (now->backends[now_.pool->nodes.front()]->is_placeholder()) {
+  if (now->backends[now_.pool->nodes.front()]->is_placeholder() &&
+      !mutated(ControlMutation::kSweepEmptyRing)) {
     refusal_ = "no backend is on the ring, so no key has an owner";
   }
 }
@@ -183,7 +188,8 @@ OrphanFinder::Share OrphanFinder::share_in(const relay::ServingPlan& plan) const
   }
   for (size_t i = 0; i < share.pool->shards.size(); ++i) {
     for (const cluster::BackendId replica : share.pool->shards[i].replicas) {
-      if (is(*plan.backends[replica])) share.is_own[i] = true;
+      if (is(*plan.backends[replica]) && !mutated(ControlMutation::kSweepReplica))
+        share.is_own[i] = true;
     }
   }
   return share;
@@ -209,7 +215,8 @@ bool OrphanFinder::covers(uint32_t database) const {
 bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
   const bool is_fence = key == cluster::kViewKey || key.starts_with(redis::kMigrationFenceKey);
-  if (now_.pool->shards.empty() ? is_fence : key.starts_with("~q:")) return false;
+  const bool is_reserved = now_.pool->shards.empty() ? is_fence : key.starts_with("~q:");
+  if (is_reserved && !mutated(ControlMutation::kSweepOwnKeys)) return false;
   // The record of a lease is on the server of its key, and expires by itself.
   if (key.starts_with(redis::kLeaseRecordPrefix)) return false;
   ++counts.keys;

@@ -71,7 +71,7 @@ ReleasedServer released_server(const cluster::ClusterMap& map, const cluster::Ba
            other.state != cluster::BackendState::kRemoved &&
            !map.pools.at(other.pool).is_released();
   });
-  if (is_shared) {
+  if (is_shared && !mutated(ControlMutation::kReleaseOtherDatabase)) {
     const auto listed = std::ranges::find(file.backends, spec.name, &config::BackendSettings::name);
     server.only_database = (listed != file.backends.end() ? *listed : file.backends.front()).db;
   }
@@ -154,8 +154,9 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
                            : settings.pools.size() > 1 ? ""
                                                        : settings.pools.front().name;
   const auto file = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
-  if ((named.ok() && !named.value()->spec.policies.prefixes.empty()) ||
-      (file != settings.pools.end() && !file->policies().prefixes.empty())) {
+  const bool encodes_values = (named.ok() && !named.value()->spec.policies.prefixes.empty()) ||
+                              (file != settings.pools.end() && !file->policies().prefixes.empty());
+  if (encodes_values && !mutated(ControlMutation::kReleaseEncodedValues)) {
     return base::Failure{
         "pool " + name +
         " has compress_prefixes or encrypt_prefixes, and only a proxy can read such values. "
@@ -185,7 +186,9 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   if (const auto refusal = cluster::refusal_for(map, change)) return base::Failure{refusal->text};
   for (const cluster::Shard& shard : pool.shards) {
     const std::string why = why_not_settled(map, pool, shard);
-    if (why.empty() || request.force || pool.is_released()) continue;
+    if (why.empty() || request.force || pool.is_released() ||
+        mutated(ControlMutation::kReleaseUnsettledShard))
+      continue;
     return base::Failure{"nothing was changed, because " + why +
                          ": wait and try again; --force releases the other servers now"};
   }
@@ -207,7 +210,8 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
 }
 
 std::optional<std::string> refusal_to_begin(const ReleasePlan& plan, const ReleaseReport& check) {
-  if (check.problems.empty() || plan.force) return std::nullopt;
+  if (check.problems.empty() || plan.force || mutated(ControlMutation::kReleaseDespiteProblem))
+    return std::nullopt;
   return "nothing was changed, because " + problems_in(check) +
          "; --force leaves such a server as it is";
 }
@@ -215,7 +219,9 @@ std::optional<std::string> refusal_to_begin(const ReleasePlan& plan, const Relea
 std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
                                              const ReleaseReport& change) {
   const auto is_excused = [&](const ReleaseReport::Problem& problem) {
-    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) != 0;
+    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) !=
+               0 ||
+           mutated(ControlMutation::kFinishDespiteProblem);
   };
   if (!change.is_late && std::ranges::all_of(change.problems, is_excused)) return std::nullopt;
   return "the release is not finished, because " +
@@ -229,21 +235,39 @@ std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const Rel
   if (origin && std::ranges::count(server.origins, origin) == 0 &&
       !mutated(ControlMutation::kReleaseForeignServer))
     return "has the data of " + to_string(origin, server.origins.front().cluster);
-  if (seen.is_loading) return "is loading its data";
+  if (seen.is_loading && !mutated(ControlMutation::kReleaseLoadingServer))
+    return "is loading its data";
   if (!plan.has_shards) return std::nullopt;
-  if (!seen.first_error.empty()) return "refuses " + seen.first_error;
-  if (seen.is_switching_over) return "is in a FAILOVER";
-  if (is_primary && seen.is_replica) return "is no primary any more";
+  if (!seen.first_error.empty() && !mutated(ControlMutation::kReleaseUnknownState))
+    return "refuses " + seen.first_error;
+  if (seen.is_switching_over && !mutated(ControlMutation::kReleaseInFailover))
+    return "is in a FAILOVER";
+  if (is_primary && seen.is_replica && !mutated(ControlMutation::kReleaseFormerPrimary))
+    return "is no primary any more";
   return std::nullopt;
 }
 
-bool may_overwrite(const ReleasedShard& shard, const failover::ServerState& replica,
-                   const failover::ServerState& primary) {
-  const bool is_copy = replica.is_replica && replica.replid == primary.replid;
+std::optional<std::string> refusal_to_link(const ReleasedShard& shard,
+                                           const failover::ServerState& replica,
+                                           const CheckedPrimary& primary) {
+  if (primary.has_problem && !mutated(ControlMutation::kLinkToRefusedPrimary))
+    return "has no primary that could be released";
+  const std::string source = shard.servers.front().address.text();
+  if (!primary.may_replicate) {
+    return "would get this proxy's login for " + source +
+           ", which may not replicate: give that user +psync +replconf";
+  }
+  const bool is_copy = replica.is_replica && (replica.replid == primary.seen.replid ||
+                                              mutated(ControlMutation::kOverwriteOtherStream));
   const bool is_older =
-      primary.run_id == shard.primary_run_id && replica.mark.origin &&
+      (primary.seen.run_id == shard.primary_run_id ||
+       mutated(ControlMutation::kOverwriteAfterRestart)) &&
+      (replica.mark.origin || mutated(ControlMutation::kOverwriteUnmarked)) &&
       (replica.mark.view <= shard.view || mutated(ControlMutation::kOverwriteNewerReplica));
-  return is_copy || is_older || replica.keys == 0;
+  if (is_copy || is_older || replica.keys == 0) return std::nullopt;
+  return "may have keys that " + source +
+         " lacks: send REPLICAOF to the one of the two whose data you do not need, and set its "
+         "masteruser and masterauth";
 }
 
 }  // namespace quorate::control

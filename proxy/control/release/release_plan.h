@@ -70,9 +70,17 @@ std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
 /// address.
 std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const ReleasedServer& server,
                                               bool is_primary, const failover::ServerState& seen);
-/// Returns true if `replica` may be linked to `primary`. A link replaces all data of the replica,
-/// so that data must not be the only copy of anything.
-bool may_overwrite(const ReleasedShard& shard, const failover::ServerState& replica,
-                   const failover::ServerState& primary);
+
+/// What the check has found at the primary of a shard.
+struct CheckedPrimary {
+  const failover::ServerState& seen;
+  bool has_problem = false;
+  bool may_replicate = true;  ///< this proxy's login has the rights of a replica
+};
+/// Returns why `replica` must not be linked to `primary`, or nullopt. A link replaces all data of
+/// the replica, so that data must not be the only copy of anything. The words continue its address.
+std::optional<std::string> refusal_to_link(const ReleasedShard& shard,
+                                           const failover::ServerState& replica,
+                                           const CheckedPrimary& primary);
 
 }  // namespace quorate::control

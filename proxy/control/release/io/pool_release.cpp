@@ -145,18 +145,9 @@ class ShardRelease {
     if (auto why = refusal_to_release(plan_, server.plan, &server == &primary(), server.seen))
       server.fail(*why);
     if (!plan_.has_shards || !server.plan.is_replica) return;
-    if (!primary().problem().empty()) return server.fail("has no primary that could be released");
-    if (!may_replicate_from(primary())) {
-      return server.fail(fmt::format(
-          "would get this proxy's login for {}, which may not replicate: give that user +psync "
-          "+replconf",
-          primary().plan.address.text()));
-    }
-    if (may_overwrite(shard_, server.seen, primary().seen)) return;
-    server.fail(
-        fmt::format("may have keys that {} lacks: send REPLICAOF to the one of the two whose data "
-                    "you do not need, and set its masteruser and masterauth",
-                    primary().plan.address.text()));
+    const CheckedPrimary source{primary().seen, !primary().problem().empty(),
+                                may_replicate_from(primary())};
+    if (auto why = refusal_to_link(shard_, server.seen, source)) server.fail(*why);
   }
 
   /// A primary checks the rights, and then ignores or refuses these forms.

@@ -2,6 +2,7 @@
 // server. Each case tries all situations of a small model. tests/mutations/control plants faults.
 #include <doctest/doctest.h>
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -120,7 +121,7 @@ TEST_CASE("a read-back stops the writes only of the former primary with its old 
 }
 
 TEST_CASE("a release overwrites a replica only if its primary has all of its data") {
-  const ReleasedShard shard{.primary_run_id = "primary", .view = 5};
+  const ReleasedShard shard{.servers = {{}}, .primary_run_id = "primary", .view = 5};
   for (const uint32_t view : {0, 4, 5, 6}) {
     for_all<4>(
         [&](bool has_keys, bool is_replica, bool has_same_stream, bool has_primary_restarted) {
@@ -132,7 +133,9 @@ TEST_CASE("a release overwrites a replica only if its primary has all of its dat
           if (view != 0) replica.mark = {.view = view, .origin = kForeign};
           const bool may_have_more = has_primary_restarted || view == 0 || view == 6;
           const bool loses_keys = has_keys && may_have_more && !(is_replica && has_same_stream);
-          CHECK(may_overwrite(shard, replica, primary) == !loses_keys);
+          CHECK(refusal_to_link(shard, replica, {primary}).has_value() == loses_keys);
+          CHECK(refusal_to_link(shard, replica, {.seen = primary, .has_problem = true}));
+          CHECK(refusal_to_link(shard, replica, {.seen = primary, .may_replicate = false}));
         });
   }
 }
@@ -151,6 +154,44 @@ TEST_CASE("a release leaves a server alone that is foreign, loads, or has lost i
                     .has_value() == (origin == kForeign || is_loading || has_lost_role));
         });
   }
+}
+
+TEST_CASE("a release leaves a server of a shard alone that has refused a part of its poll") {
+  failover::ServerState seen;
+  seen.first_error = "GETRANGE";
+  CHECK(refusal_to_release({.has_shards = true}, {}, false, seen) == "refuses GETRANGE");
+}
+
+TEST_CASE("a release needs plain values and settled shards, and spares the other pools' keys") {
+  for_all<4>([](bool compresses, bool is_in_sync, bool force, bool is_shared) {
+    cluster::ClusterMap map = cache_map();
+    cluster::DefinePool store;
+    store.spec.name = "store";
+    store.spec.consistency = cluster::Consistency::kAll;
+    store.backends = {{.name = "x", .address = "x:1", .shard = "x"},
+                      {.name = "y", .address = "y:1", .shard = "x"}};
+    done(map, store);
+    if (is_shared) map.backends.begin()->second.spec.address = "x:1";
+    if (is_in_sync) {
+      map.pools.rbegin()->second.shards.front().replicas = {
+          {{map.backends.rbegin()->first}, cluster::ReplicaStage::kInSync}};
+    }
+    config::Settings settings;
+    settings.cluster.member = "one";
+    config::PoolSettings& file = settings.pools.emplace_back();
+    file.name = "store";
+    file.backends.emplace_back().db = 3;
+    if (compresses) file.compress_prefixes = {"text:"};
+    OperatorRequest request;
+    request.pool = "store";
+    request.force = force;
+
+    const auto plan = plan_release(request, map, settings);
+    REQUIRE(plan.ok() == (!compresses && (is_in_sync || force)));
+    if (!plan.ok()) return;
+    REQUIRE(plan.value().shards.size() == 1);
+    CHECK((plan.value().shards[0].servers[0].only_database == 3U) == is_shared);
+  });
 }
 
 TEST_CASE("a release begins and ends only if --force has excused each server that fails") {
@@ -237,6 +278,65 @@ TEST_CASE("a sweep deletes nothing on a server that has the mark or only the key
     CHECK(refusal_by_sample({keys, keys - (has_own_key ? 1 : 0)}, is_on_ring).has_value() ==
           (has_many_keys && !has_own_key && is_on_ring));
   });
+}
+
+/// Server a:1 of pool "cache", whose ring gives all keys to server b:1, and one server of pool
+/// "other". A test changes these before it asks for the finder of a:1.
+struct SweptPool {
+  SweptPool() {
+    pool.name = "cache";
+    pool.nodes = {1};
+    pool.placement = ring::Placement::build({}, std::vector<ring::RingNode>{{"b", 1}});
+    for (size_t i = 0; i < servers.size(); ++i) {
+      servers[i].id = static_cast<cluster::BackendId>(i);
+      servers[i].serial = cluster::BackendSerial{servers[i].id + 1};
+      servers[i].host = servers[i].run_id = std::string(1, "abc"[i]);
+      servers[i].port = 1;
+    }
+    servers[2].pool = 1;
+  }
+
+  OrphanFinder finder() const {
+    const auto plan = std::make_shared<relay::ServingPlan>();
+    plan->pools = {std::make_shared<relay::PoolPlan>(pool), std::make_shared<relay::PoolPlan>()};
+    for (const relay::BackendPlan& server : servers)
+      plan->backends.push_back(std::make_shared<relay::BackendPlan>(server));
+    const std::vector<OrphanFinder> finders = OrphanFinder::of_pool(0, plan, plan, map, true);
+    return finders.at(pool.shards.empty() ? 0 : 1);  // a replica follows its primary
+  }
+
+  cluster::ClusterMap map = cache_map();
+  relay::PoolPlan pool;
+  std::array<relay::BackendPlan, 3> servers{};
+};
+
+TEST_CASE("a sweep deletes nothing that another backend may use, or that has no owner") {
+  for_all<5>([](bool has_same_address, bool has_same_database, bool has_same_run_id,
+                bool is_in_unserved_pool, bool is_ring_empty) {
+    SweptPool scene;
+    relay::BackendPlan& other = scene.servers[2];
+    if (has_same_address) other.host = "a";
+    if (!has_same_database) other.database = 5;
+    if (has_same_run_id) other.run_id = "a";
+    if (is_in_unserved_pool)
+      scene.map.backends[cluster::BackendSerial{9}] = scene.map.backends.begin()->second;
+    if (is_ring_empty) scene.servers[1].serial = {};
+    const OrphanFinder finder = scene.finder();
+    const bool is_shared = has_same_address ? has_same_database : has_same_run_id;
+    CHECK(finder.refusal("a").has_value() == (is_shared || is_in_unserved_pool || is_ring_empty));
+    CHECK(finder.covers(5) == (!has_same_address || has_same_database));
+  });
+}
+
+TEST_CASE("neither the keys of the cluster nor the copies on a replica are orphans") {
+  SweptPool scene;
+  OrphanCount counts;
+  CHECK(scene.finder().count("key", counts));
+  CHECK_FALSE(scene.finder().count(cluster::kViewKey, counts));
+
+  scene.pool.protocol = cluster::Protocol::kMemcached;
+  scene.pool.shards = {{.primary = 1, .replicas = {0}}};
+  CHECK_FALSE(scene.finder().count("key", counts));
 }
 
 TEST_CASE("the removal of a guard keeps the last library that a client has loaded") {
