@@ -107,7 +107,7 @@ Process::Process(RunOptions options)
       incident_tracker_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
                          quorum_controller_, faults_.active(), timeline_, fleet_},
                         [this](cluster::PoolSerial pool, uint64_t number) {
-                          return shards_.watch().losses().lost_keys(pool, number);
+                          return shards_.losses().lost_keys(pool, number);
                         }),
       busy_scripts_(topology_, facts_.busy_scripts),
       health_checker_(
@@ -128,8 +128,8 @@ Process::Process(RunOptions options)
                 [this] { return upgrader_.refusal_for_changes(); }}),
       pages_({phase_, settings_, facts_, topology_, fault_distributor_, health_checker_.health(),
               discoverer_, quorum_controller_.admission(), quorum_controller_.copy_alarms(),
-              incident_tracker_, shards_.watch().progress(), admin_access_, drills_.agent(), stats_,
-              fleet_, listeners_, membership_.clock_sync()},
+              incident_tracker_, shards_.progress(), admin_access_, drills_.agent(), stats_, fleet_,
+              listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
       admin_api_(make_admin_api({admin_port_, admin_access_, audit_log_, pages_, topology_,
                                  queries_, changes_, drills_, reloader_, upgrader_})),

@@ -12,22 +12,6 @@ namespace quorate::control {
 
 namespace {
 
-/// Returns why a pool of this kind has no release, or "".
-std::string why_no_release(const cluster::PoolSpec& spec) {
-  if (spec.is_quorum()) {
-    return fmt::format(
-        "pool {0} is a quorum pool: no server has all keys, and only quorate can read them. Copy "
-        "the keys into another pool with quorate import redis, or with quorate backup -p {0} and "
-        "quorate restore; then release that pool",
-        spec.name);
-  }
-  if (spec.protocol == cluster::Protocol::kRedis) return {};
-  return fmt::format(
-      "memcached has no replication and no settings to give back. Run quorate pool set -p {} "
-      "--consistency none if the pool has replicas, and use the primaries",
-      spec.name);
-}
-
 /// Returns why the shard would not become a primary with replicas now, or "".
 std::string why_not_settled(const cluster::ClusterMap& map, const cluster::Pool& pool,
                             const cluster::Shard& shard) {
@@ -169,7 +153,19 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   }
   if (!named.ok()) return base::Failure{named.error()};
   const cluster::Pool& pool = *named.value();
-  if (std::string why = why_no_release(pool.spec); !why.empty()) return base::Failure{why};
+  if (pool.spec.is_quorum()) {
+    return base::Failure{fmt::format(
+        "pool {0} is a quorum pool: no server has all keys, and only quorate can read them. Copy "
+        "the keys into another pool with quorate import redis, or with quorate backup -p {0} and "
+        "quorate restore; then release that pool",
+        name)};
+  }
+  if (pool.spec.protocol != cluster::Protocol::kRedis) {
+    return base::Failure{fmt::format(
+        "memcached has no replication and no settings to give back. Run quorate pool set -p {} "
+        "--consistency none if the pool has replicas, and use the primaries",
+        name)};
+  }
   if (pool.release == cluster::ReleaseStage::kReleased) {
     plan.command.text = "pool " + name + " is released already";
     return plan;

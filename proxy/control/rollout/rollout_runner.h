@@ -14,9 +14,15 @@
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/rollout/fencing.h"
 
 namespace quorate::control {
+
+/// For each server that was tried: why it may still serve an older proxy, or "" if it does not.
+using FenceResults = std::map<cluster::BackendSerial, std::string>;
+
+/// Returns why an older proxy could still use the pool, or nullopt.
+std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,
+                                           const cluster::Pool& pool, const FenceResults& results);
 
 /// Makes servers refuse the proxies that lack a fence. A server's fence only rises.
 struct FenceTask {

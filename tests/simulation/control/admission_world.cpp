@@ -167,7 +167,7 @@ class AdmissionWorld {
     }
   }
 
-  // ---- The voters, with a model of AdmissionDriver and AdmissionClient.
+  // ---- The voters, with a model of AdmissionDriver.
 
   void start_voter(size_t voter) {
     admissions_[voter] = std::make_shared<ReplicaAdmission>([this] {

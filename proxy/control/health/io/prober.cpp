@@ -1,7 +1,6 @@
 #include "proxy/control/health/io/prober.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "backends/link/link.h"
@@ -100,12 +99,9 @@ void Prober::schedule(Probe& probe, base::Duration wait, void (Prober::*then)(Pr
                     [&probe, then] { (probe.prober->*then)(probe); });
 }
 
-void Prober::schedule_round(Probe& probe, base::Duration wait) {
-  schedule(probe, wait, &Prober::begin_round);
-}
-
-void Prober::schedule_expiry(Probe& probe, base::Duration wait) {
-  schedule(probe, wait, &Prober::on_round_expired);
+Prober::Probe* Prober::find(cluster::BackendId id) const {
+  const auto found = probes_.find(id);
+  return found != probes_.end() ? found->second : nullptr;
 }
 
 void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
@@ -131,7 +127,7 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
     kept[target.backend->id] = probe;
     if (target.interval == base::Duration::zero()) continue;
     // The first round starts at once. Later rounds spread out, as each follows its own reply.
-    schedule_round(*probe, base::Duration::zero());
+    schedule(*probe, base::Duration::zero(), &Prober::begin_round);
   }
   for (auto& [id, probe] : probes_) {
     if (probe->stream != nullptr) probe->stream->close();
@@ -144,35 +140,32 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
 }
 
 void Prober::ask(cluster::BackendId id, uint64_t order, base::Duration timeout) {
-  const auto found = probes_.find(id);
-  if (found == probes_.end()) return;
-  Probe& probe = *found->second;
-  if (probe.in_round) on_round_expired(probe);
-  probe.order = order;
-  probe.target.timeout = timeout;
-  begin_round(probe);
+  Probe* probe = find(id);
+  if (probe == nullptr) return;
+  if (probe->in_round) on_round_expired(*probe);
+  probe->order = order;
+  probe->target.timeout = timeout;
+  begin_round(*probe);
 }
 
 void Prober::hurry(cluster::BackendId id) {
-  const auto found = probes_.find(id);
-  if (found == probes_.end()) return;
-  Probe& probe = *found->second;
-  if (probe.in_round || probe.target.interval == base::Duration::zero()) return;
-  const base::Instant due = probe.began + std::min(kHurriedInterval, probe.target.interval);
-  schedule_round(probe, due - common::monotonic_now());
+  Probe* probe = find(id);
+  if (probe == nullptr || probe->in_round || probe->target.interval == base::Duration::zero())
+    return;
+  const base::Instant due = probe->began + std::min(kHurriedInterval, probe->target.interval);
+  schedule(*probe, due - common::monotonic_now(), &Prober::begin_round);
 }
 
 void Prober::give_up(cluster::BackendId id) {
-  const auto found = probes_.find(id);
-  if (found == probes_.end()) return;
-  disconnect(*found->second);
-  found->second->outage.on_broken_link();
+  Probe* probe = find(id);
+  if (probe == nullptr) return;
+  disconnect(*probe);
+  probe->outage.on_broken_link();
   on_news_(id, relay::BackendNews::kUnreachable);
 }
 
 void Prober::look_for_replacement(cluster::BackendId id) {
-  const auto found = probes_.find(id);
-  if (found != probes_.end()) found->second->reconnects = found->second->seeks_replacement = true;
+  if (Probe* probe = find(id)) probe->reconnects = probe->seeks_replacement = true;
 }
 
 void Prober::close() {
@@ -184,7 +177,7 @@ void Prober::begin_round(Probe& probe) {
   ++probe.round;
   probe.in_round = true;
   probe.began = common::monotonic_now();
-  schedule_expiry(probe, probe.target.timeout);
+  schedule(probe, probe.target.timeout, &Prober::on_round_expired);
   if (probe.asked != base::kNever) {
     if (probe.tcp_check != Probe::TcpCheck::kAccepted) tcp_check(probe);
     return;
@@ -224,10 +217,9 @@ void Prober::tcp_check(Probe& probe) {
     // A local lack of file descriptors is no evidence about the server.
     const bool may_live = stream != nullptr || why.kind == base::ErrorKind::kOutOfDescriptors;
     if (stream != nullptr) stream->close();
-    const auto found = probes_.find(id);
-    if (may_live && found != probes_.end() && found->second->asked == asked) {
-      found->second->tcp_check = Probe::TcpCheck::kAccepted;
-    }
+    Probe* checked = find(id);
+    if (may_live && checked != nullptr && checked->asked == asked)
+      checked->tcp_check = Probe::TcpCheck::kAccepted;
   };
   dialer_.dial_backend(
       {.host = probe.stream->peer_ip(), .port = backend.port, .path = backend.path},
@@ -235,7 +227,8 @@ void Prober::tcp_check(Probe& probe) {
 }
 
 void Prober::tcp_check_during_dial(Probe& probe) {
-  schedule_expiry(probe, probe.began + probe.target.timeout - common::monotonic_now());
+  schedule(probe, probe.began + probe.target.timeout - common::monotonic_now(),
+           &Prober::on_round_expired);
   if (probe.stream != nullptr || probe.is_accepting) return;
   io::Endpoint port = client::endpoint_of(*probe.target.backend);
   port.tls = {};
@@ -244,9 +237,8 @@ void Prober::tcp_check_during_dial(Probe& probe) {
       [this, id = probe.target.backend->id](io::Stream* stream, const base::Error&) {
         if (stream == nullptr) return;
         stream->close();
-        const auto found = probes_.find(id);
-        if (found != probes_.end() && found->second->stream == nullptr)
-          found->second->is_accepting = true;
+        Probe* checked = find(id);
+        if (checked != nullptr && checked->stream == nullptr) checked->is_accepting = true;
       });
 }
 
@@ -266,12 +258,12 @@ void Prober::dial(Probe& probe) {
 
 void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream,
                        const base::Error& why) {
-  const auto found = probes_.find(id);
-  if (found == probes_.end() || found->second->stream != nullptr) {
+  Probe* found = find(id);
+  if (found == nullptr || found->stream != nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
-  Probe& probe = *found->second;
+  Probe& probe = *found;
   probe.lacks_dns = why.kind == base::ErrorKind::kDnsTimedOut;
   if (why.kind != base::ErrorKind::kTls) probe.is_accepting = false;
   if (stream == nullptr) {
@@ -479,7 +471,8 @@ void Prober::end_round(Probe& probe, std::optional<base::Error> failure) {
   const int64_t interval = probe.target.interval.count();
   probe.timer.stop();
   if (interval > 0) {
-    schedule_round(probe, base::Duration{interval - random_.between(0, interval / 10)});
+    schedule(probe, base::Duration{interval - random_.between(0, interval / 10)},
+             &Prober::begin_round);
   }
   const base::Instant now = common::monotonic_now();
   const bool answered = !failure;

@@ -83,13 +83,13 @@ class Prober : public io::Stream::Listener {
  private:
   struct Probe;
 
+  Probe* find(cluster::BackendId id) const;
   void begin_round(Probe& probe);
   void on_round_expired(Probe& probe);
   void dial(Probe& probe);
   void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, const base::Error& why);
   void tcp_check(Probe& probe);
   void tcp_check_during_dial(Probe& probe);
-  static void schedule_expiry(Probe& probe, base::Duration wait);
   void ping(Probe& probe);
   void send_request(Probe& probe, std::string_view request);
   void send(Probe& probe);
@@ -102,7 +102,6 @@ class Prober : public io::Stream::Listener {
   void refuse(Probe& probe, base::Error why);
   void miss(Probe& probe, Symptom symptom, base::Error why);
   void end_round(Probe& probe, std::optional<base::Error> failure);
-  static void schedule_round(Probe& probe, base::Duration wait);
   static void schedule(Probe& probe, base::Duration wait, void (Prober::*then)(Probe&));
 
   uv_loop_t* loop_;

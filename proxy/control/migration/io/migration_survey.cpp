@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "backends/wire/redis_commands.h"
-#include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/dumps.h"

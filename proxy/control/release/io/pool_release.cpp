@@ -278,31 +278,21 @@ class ShardRelease {
   std::list<ServerInRelease> servers_;
 };
 
-template <class Action>
-ReleaseReport for_each_shard(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled,
-                             base::Duration time, Action action) {
-  const base::Instant deadline = common::monotonic_now() + time;
+/// Checks the servers of each shard. With `changes`, also releases them.
+/// REQUIRES: with `changes`, the cluster has committed the step of the plan.
+ReleaseReport visit_shards(const ReleasePlan& plan, bool changes,
+                           const std::atomic<bool>& is_cancelled) {
+  const base::Instant began = common::monotonic_now();
+  const base::Instant deadline = began + (changes ? kTimeToRelease : kTimeToCheck);
   ReleaseReport report;
   for (const ReleasedShard& shard : plan.shards) {
     report.is_late = is_cancelled || common::monotonic_now() > deadline;
     if (report.is_late) break;
     ShardRelease release(plan, shard, report);
-    action(release);
+    if (changes) release.release(began + kTimeToScan);
     release.report_problems();
   }
   return report;
-}
-
-/// Changes nothing.
-ReleaseReport check_release(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled) {
-  return for_each_shard(plan, is_cancelled, kTimeToCheck, [](const ShardRelease&) {});
-}
-
-/// REQUIRES: the cluster has committed the step of the plan.
-ReleaseReport release_servers(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled) {
-  const base::Instant end_of_scans = common::monotonic_now() + kTimeToScan;
-  return for_each_shard(plan, is_cancelled, kTimeToRelease,
-                        [&](ShardRelease& shard) { shard.release(end_of_scans); });
 }
 
 }  // namespace
@@ -314,14 +304,14 @@ void PoolRelease::run(ReleasePlan plan, OperatorSteps::Answer answer) {
                   outcome_json({}, admin::CommandOutcome::kBusy, "another release is under way"));
   plan_ = std::move(plan);
   answer_ = std::move(answer);
-  at_servers(check_release, &PoolRelease::begin);
+  at_servers(/*changes=*/false);
 }
 
-void PoolRelease::at_servers(Work work, void (PoolRelease::*next)(const ReleaseReport&)) {
+void PoolRelease::at_servers(bool changes) {
   common::run_in_background<ReleaseReport>(
-      loop_, [this, work] { return work(plan_, is_closed_); },
-      [this, next](const ReleaseReport& report) {
-        if (!is_closed_) (this->*next)(report);
+      loop_, [this, changes] { return visit_shards(plan_, changes, is_closed_); },
+      [this, changes](const ReleaseReport& report) {
+        if (!is_closed_) changes ? end(report) : begin(report);
       });
 }
 
@@ -336,7 +326,7 @@ void PoolRelease::begin(const ReleaseReport& check) {
     answer_ = [answer = std::move(answer_)](int last, const std::string& text) {
       answer(last, last == 200 ? text : as_partly_done(text));
     };
-    at_servers(release_servers, &PoolRelease::end);
+    at_servers(/*changes=*/true);
   });
 }
 

@@ -22,9 +22,8 @@ class PoolRelease {
   void close() { is_closed_ = true; }
 
  private:
-  using Work = ReleaseReport (*)(const ReleasePlan&, const std::atomic<bool>&);
-
-  void at_servers(Work work, void (PoolRelease::*next)(const ReleaseReport&));
+  /// Visits the servers on a thread. begin() follows a check, and end() a change.
+  void at_servers(bool changes);
   void begin(const ReleaseReport& check);
   void end(const ReleaseReport& report);
   void reply(int status, std::string json);

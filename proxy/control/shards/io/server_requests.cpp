@@ -1,6 +1,5 @@
 #include "proxy/control/shards/io/server_requests.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>

@@ -1,6 +1,6 @@
 #include "proxy/control/shards/io/shard_log.h"
 
-#include <utility>
+#include <algorithm>
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"
@@ -57,50 +57,49 @@ void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_
                     {"lost", loss_text(pool, loss)}});
 }
 
-}  // namespace
-
-void ShardLog::on_map(const cluster::ClusterMap& map) {
-  if (index_ == map.index) return;
-  std::map<cluster::PoolSerial, KnownPool> before = std::exchange(pools_, {});
-  for (const auto& [serial, pool] : map.pools) {
-    if (!pool.shards.empty()) pools_[serial] = compare(map, pool, before[serial]);
+void log_losses(const cluster::Pool& before, const cluster::Pool& pool) {
+  const std::vector<cluster::Loss>& known = before.losses.records;
+  for (const cluster::Loss& loss : pool.losses.records) {
+    const auto found = std::ranges::find(known, loss.number, &cluster::Loss::number);
+    const auto was = found != known.end() ? found->findings.stage : cluster::LossStage::kNew;
+    if (loss.findings.stage != cluster::LossStage::kNew && loss.findings.stage != was)
+      log_failover(pool, loss, was == cluster::LossStage::kNew);
   }
-  index_ = map.index;
 }
 
-/// Returns what is known of the pool now. Logs the differences from `before`.
-ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                                      const KnownPool& before) const {
-  const std::string& name = pool.spec.name;
-  KnownPool now;
-  for (const cluster::Shard& shard : pool.shards) {
-    const auto was = before.shards.find(shard.name);
-    if (was != before.shards.end()) log_roles(map, pool, was->second, shard);
-    now.shards[shard.name] = shard;
-  }
-  for (const cluster::Loss& loss : pool.losses.records) {
-    const cluster::LossStage stage = loss.findings.stage;
-    if (stage == cluster::LossStage::kNew) continue;
-    now.losses[loss.number] = stage;
-    const auto was = before.losses.find(loss.number);
-    const bool is_first_news = was == before.losses.end();
-    if (index_ && (is_first_news || was->second != stage)) log_failover(pool, loss, is_first_news);
-  }
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.join_refusal.text.empty()) continue;
-    now.join_refusals[serial] = backend.join_refusal;
-    const auto was = before.join_refusals.find(serial);
-    if (was != before.join_refusals.end() &&
-        base::differ_only_in_digits(was->second.text, backend.join_refusal.text) &&
-        was->second.failed_joins == backend.join_refusal.failed_joins) {
-      continue;
+/// Returns true if the backend had the same refusal in `before`, and that was logged.
+bool was_logged(const cluster::ClusterMap& before, const cluster::Backend& backend) {
+  const auto found = before.backends.find(backend.serial);
+  if (found == before.backends.end() || before.pools.at(backend.pool).shards.empty()) return false;
+  const cluster::JoinRefusal& was = found->second.join_refusal;
+  return base::differ_only_in_digits(was.text, backend.join_refusal.text) &&
+         was.failed_joins == backend.join_refusal.failed_joins;
+}
+
+}  // namespace
+
+void log_shard_changes(const cluster::ClusterMap* before, const cluster::ClusterMap& map) {
+  const cluster::Pool new_pool;
+  for (const auto& [serial, pool] : map.pools) {
+    if (pool.shards.empty()) continue;
+    if (before != nullptr) {
+      const cluster::Pool& was =
+          before->pools.contains(serial) ? before->pools.at(serial) : new_pool;
+      for (const cluster::Shard& shard : pool.shards) {
+        if (const cluster::Shard* old = was.find_shard(shard.name))
+          log_roles(map, pool, *old, shard);
+      }
+      log_losses(was, pool);
     }
-    common::log_warn("server cannot join", {{"pool", name},
-                                            {"backend", backend.spec.address},
-                                            {"why", backend.join_refusal.text},
-                                            {"failed_joins", backend.join_refusal.failed_joins}});
+    for (const auto& [number, backend] : map.backends) {
+      if (backend.pool != serial || backend.join_refusal.text.empty()) continue;
+      if (before != nullptr && was_logged(*before, backend)) continue;
+      common::log_warn("server cannot join", {{"pool", pool.spec.name},
+                                              {"backend", backend.spec.address},
+                                              {"why", backend.join_refusal.text},
+                                              {"failed_joins", backend.join_refusal.failed_joins}});
+    }
   }
-  return now;
 }
 
 }  // namespace quorate::control

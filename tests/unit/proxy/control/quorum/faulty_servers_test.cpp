@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/rollout/fencing.h"
+#include "proxy/control/rollout/rollout_runner.h"
 #include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::control {
