@@ -34,8 +34,7 @@ std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,
                                            const cluster::Pool& pool, const FenceResults& results) {
   const auto is_open = [&](cluster::BackendSerial serial) {
     const auto result = results.find(serial);
-    return serial != cluster::BackendSerial{} &&
-           (result == results.end() || !result->second.empty());
+    return serial != cluster::BackendSerial{} && (result == results.end() || result->second);
   };
   // A proxy needs a majority of a slot's replicas. A faulty server may only claim to be fenced.
   const int faulty =

@@ -17,8 +17,8 @@
 
 namespace quorate::control {
 
-/// For each server that was tried: why it may still serve an older proxy, or "" if it does not.
-using FenceResults = std::map<cluster::BackendSerial, std::string>;
+/// For each server that was tried: why it may still serve an older proxy, or nullopt.
+using FenceResults = std::map<cluster::BackendSerial, std::optional<std::string>>;
 
 /// Returns why an older proxy could still use the pool, or nullopt.
 std::optional<std::string> fencing_problem(const cluster::ClusterMap& map,

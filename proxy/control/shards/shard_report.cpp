@@ -48,8 +48,10 @@ const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend)
   return replica != nullptr ? to_string(replica->stage) : "idle";
 }
 
-std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t unix_seconds) {
-  if (join_refusal.text.empty() || join_refusal.failed_joins == 0) return join_refusal.text;
+std::optional<std::string> join_refusal_text(const cluster::JoinRefusal& join_refusal,
+                                             uint64_t unix_seconds) {
+  if (join_refusal.text.empty()) return std::nullopt;
+  if (join_refusal.failed_joins == 0) return join_refusal.text;
   const std::string next =
       join_refusal.next_attempt > unix_seconds
           ? fmt::format(", next attempt in {} s", join_refusal.next_attempt - unix_seconds)
@@ -73,7 +75,8 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
                               pool.spec.protocol == cluster::Protocol::kMemcached;
     if (backend.pool != pool.serial || is_forgotten) continue;
     for (const std::string& text :
-         {join_refusal_text(backend.join_refusal, unix_seconds), backend.join_refusal.warning}) {
+         {join_refusal_text(backend.join_refusal, unix_seconds).value_or(""),
+          backend.join_refusal.warning}) {
       if (text.empty()) continue;
       lines.push_back(fmt::format("pool {}: {}: {}", pool.spec.name, backend.spec.address, text));
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -30,8 +31,9 @@ bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies);
 
 /// Returns "primary", "in-sync", "awaited", "joining", or "idle" for a server without a role.
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend);
-/// Returns the refusal with the failed joins and the time to the next attempt, or "".
-std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t unix_seconds);
+/// Returns the refusal with the failed joins and the time to the next attempt, or nullopt.
+std::optional<std::string> join_refusal_text(const cluster::JoinRefusal& join_refusal,
+                                             uint64_t unix_seconds);
 
 /// Returns a line for each shard that lacks a second copy, and for each server with a refusal.
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,

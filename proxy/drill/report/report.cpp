@@ -275,10 +275,10 @@ class ReportMaker {
                          one.outcome == CheckOutcome::kFailed ? "found" : "no proof", one.found));
       expectations.push_back({one.name, one.wanted, one.found, one.outcome});
     }
-    if (const std::string harm = harm_to_writes(measured);
-        worst == CheckOutcome::kPassed && !harm.empty() && allowed_harm_.size() < kMaxReasons) {
+    if (const auto harm = harm_to_writes(measured);
+        worst == CheckOutcome::kPassed && harm && allowed_harm_.size() < kMaxReasons) {
       allowed_harm_.push_back(
-          {"warning", fmt::format("{}: {}. The hypothesis allows that", pool.name, harm)});
+          {"warning", fmt::format("{}: {}. The hypothesis allows that", pool.name, *harm)});
     }
     const bool knows_losses = pool.canaries && pool.canaries->acknowledged > 0 &&
                               pool.canaries->unchecked == 0 && !measured.has_uncounted_loss();

@@ -226,7 +226,7 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
   return all;
 }
 
-std::string harm_to_writes(const PoolMeasurements& measured) {
+std::optional<std::string> harm_to_writes(const PoolMeasurements& measured) {
   std::vector<std::string> parts;
   const auto add = [&](uint64_t count, const char* noun, const char* fate) {
     if (count > 0) parts.push_back(base::counted(count, noun) + fate);
@@ -239,6 +239,7 @@ std::string harm_to_writes(const PoolMeasurements& measured) {
     add(canaries->stale_reads, "stale read", "");
     add(canaries->unexpected, "unexpected write", "");
   }
+  if (parts.empty()) return std::nullopt;
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 

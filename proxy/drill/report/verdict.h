@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,7 @@ struct Expectation {
 
 std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasurements& measured);
 
-/// Returns what a pass must not hide, such as "12 writes lost; 1 stale read", or an empty string.
-std::string harm_to_writes(const PoolMeasurements& measured);
+/// Returns what a pass must not hide, such as "12 writes lost; 1 stale read", or nullopt.
+std::optional<std::string> harm_to_writes(const PoolMeasurements& measured);
 
 }  // namespace quorate::drill

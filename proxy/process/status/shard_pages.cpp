@@ -90,8 +90,7 @@ void ShardPages::describe(const cluster::Backend& backend, admin::BackendReply& 
     reply.lag_ms = lag_ms_of(lag->time);
   }
   const cluster::JoinRefusal& join_refusal = backend.join_refusal;
-  if (!join_refusal.text.empty())
-    reply.refusal = control::join_refusal_text(join_refusal, unix_seconds);
+  if (auto text = control::join_refusal_text(join_refusal, unix_seconds)) reply.refusal = *text;
   reply.warning = join_refusal.warning;
   reply.failed_joins = join_refusal.failed_joins;
   if (join_refusal.next_attempt > unix_seconds) {

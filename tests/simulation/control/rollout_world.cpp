@@ -249,7 +249,7 @@ class RolloutWorld {
     const auto end = [=, this](const std::string& problem) {
       if (std::exchange(*has_ended, true)) return;
       FenceResults more = results;
-      more[target.serial] = problem;
+      more[target.serial] = problem.empty() ? std::nullopt : std::optional(problem);
       visit_next(proxy, task, more);
     };
     group_.after(kVisitTimeout, [end] { end("no answer"); });

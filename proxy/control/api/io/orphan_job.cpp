@@ -78,12 +78,12 @@ void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> fin
   }
   order.interruption = [this] { return job_.interruption(); };
   job_.start([this, order, all = std::move(finders), in_use = std::move(others)] {
-    const auto refusals =
-        order.deletes ? find_aliases(all, in_use, order) : std::vector<std::string>(all.size());
+    const auto refusals = order.deletes ? find_aliases(all, in_use, order)
+                                        : std::vector<std::optional<std::string>>(all.size());
     for (size_t i = 0; i < all.size(); ++i) {
       const OrphanFinder& finder = all[i];
-      if (!refusals[i].empty()) {
-        servers_.push_back({.label = finder.server().label, .counts = {}, .problem = refusals[i]});
+      if (const std::optional<std::string>& refusal = refusals[i]) {
+        servers_.push_back({.label = finder.server().label, .counts = {}, .problem = *refusal});
         continue;
       }
       const SweptServer& swept = servers_.emplace_back(sweep_orphans(finder, order));

@@ -211,9 +211,9 @@ class ServerSweep {
 
 }  // namespace
 
-std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
-                                      const std::vector<ServerInUse>& others,
-                                      const SweepOptions& order) {
+std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
+                                                     const std::vector<ServerInUse>& others,
+                                                     const SweepOptions& order) {
   const bool is_redis = order.protocol == cluster::Protocol::kRedis;
   const std::string key = "~q:sweep:" + std::to_string(member::random_number());
   std::map<std::string, std::string> identities;  // by address
@@ -228,11 +228,10 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
   const auto read_identity = [&](const relay::BackendPlan& server) {
     return identify(server, false);
   };
-  std::vector<std::string> refusals;
+  std::vector<std::optional<std::string>> refusals;
   refusals.reserve(finders.size());
   for (const OrphanFinder& finder : finders)
-    refusals.push_back(
-        refusal_by_alias(finder.server(), others, order.protocol, read_identity).value_or(""));
+    refusals.push_back(refusal_by_alias(finder.server(), others, order.protocol, read_identity));
   for (const OrphanFinder& finder : finders) {
     if (is_redis || identify(finder.server(), true).empty()) continue;
     connect_to(finder.server(), order).exchange("delete " + key + "\r\n");

@@ -42,9 +42,9 @@ struct SweptServer {
 /// `others`, or that cannot be ruled out. A Redis is known by its run_id. A memcached has no
 /// identity, so it gets an item with a random key for a moment, and every address is asked for that
 /// item.
-std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
-                                      const std::vector<ServerInUse>& others,
-                                      const SweepOptions& order);
+std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
+                                                     const std::vector<ServerInUse>& others,
+                                                     const SweepOptions& order);
 
 /// Deletes nothing on a server that has, by its mark or its keys, the data of another server.
 SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order);

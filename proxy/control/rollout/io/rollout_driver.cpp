@@ -108,7 +108,7 @@ void RolloutDriver::start(const FenceTask& task) {
   job_.start([this, &visits, served, fence = task.fence, all = std::move(servers)] {
     for (const ServerToFence& server : all) {
       if (job_.interruption()) break;
-      std::string& problem = visits.results[server.serial];
+      std::optional<std::string>& problem = visits.results[server.serial];
       try {
         if (served->protocol == cluster::Protocol::kRedis) {
           fence_redis(server, served->migration.fence_name, fence);

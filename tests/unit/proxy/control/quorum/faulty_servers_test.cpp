@@ -37,9 +37,9 @@ TEST_CASE("damage becomes evidence once, and that of a drill never") {
 
 TEST_CASE("a rollout in a byzantine pool needs the word of three servers") {
   const cluster::ClusterMap map = cluster::byzantine_map_of(4);
-  FenceResults results{{named(map, "a"), ""}, {named(map, "b"), ""}};
+  FenceResults results{{named(map, "a"), std::nullopt}, {named(map, "b"), std::nullopt}};
   CHECK(fencing_problem(map, store(map), results));
-  results[named(map, "c")] = "";
+  results[named(map, "c")] = std::nullopt;
   CHECK_FALSE(fencing_problem(map, store(map), results));
 }
 
