@@ -3,7 +3,6 @@
 
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/input.h"
-#include "proxy/client/keys/item.h"
 #include "proxy/client/keys/item_store.h"
 #include "proxy/client/keys/key_reader.h"
 #include "proxy/client/keys/keyspace.h"

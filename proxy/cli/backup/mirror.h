@@ -29,7 +29,6 @@
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/progress.h"
 #include "proxy/client/keys/change_feed.h"
-#include "proxy/client/keys/stream_names.h"
 
 namespace quorate::backup {
 

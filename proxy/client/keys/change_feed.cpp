@@ -7,6 +7,12 @@
 
 namespace quorate::keys {
 
+namespace {
+
+constexpr size_t kBytesPerName = 80;  // what a set needs besides the name
+
+}  // namespace
+
 void ChangeFeed::catch_up() {
   retry_policy_.run([this] {
     if (!is_subscribed_) subscribe();
@@ -41,9 +47,8 @@ void ChangeFeed::disconnect() {
 }
 
 void ChangeFeed::add(std::string key) {
-  constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
   if (gap_ || (is_wanted_ && !is_wanted_(key))) return;
-  const size_t size = key.size() + kBytesPerKey;
+  const size_t size = key.size() + kBytesPerName;
   if (keys_.insert(std::move(key)).second) bytes_ += size;
   if (bytes_ > max_bytes_)
     open_gap(std::string("more keys have changed than ") + bound_ + " holds");
@@ -105,6 +110,27 @@ void ChangeFeed::open_gap(std::string reason) {
 void ChangeFeed::lose_connection() {
   is_subscribed_ = false;
   open_gap("the connection that reports changes was lost");
+}
+
+void StreamNames::add(uint32_t database, const std::string& key) {
+  if (is_complete() && names_.emplace(database, key).second) bytes_ += key.size() + kBytesPerName;
+  if (!is_complete()) names_.clear();
+}
+
+void StreamNames::remove(uint32_t database, const std::string& key) {
+  if (!names_.empty() && names_.erase({database, key}) != 0) bytes_ -= key.size() + kBytesPerName;
+}
+
+std::vector<std::pair<uint32_t, Words>> StreamNames::pages() const {
+  constexpr size_t kNamesPerPage = 500;
+  std::vector<std::pair<uint32_t, Words>> all;
+  for (const auto& [database, key] : names_) {
+    if (all.empty() || all.back().first != database || all.back().second.size() == kNamesPerPage) {
+      all.emplace_back(database, Words{});
+    }
+    all.back().second.push_back(key);
+  }
+  return all;
 }
 
 }  // namespace quorate::keys

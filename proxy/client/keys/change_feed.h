@@ -10,10 +10,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_set>
 #include <utility>
+#include <vector>
 
+#include "proxy/client/keys/record.h"
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
@@ -73,6 +76,28 @@ class ChangeFeed {
   std::unordered_set<std::string> keys_;
   size_t bytes_ = 0;
   std::optional<std::string> gap_;
+};
+
+/// The keys that a copy has seen as streams. A feed reports no change of a consumer group
+/// (XREADGROUP, XACK, XCLAIM, XGROUP), so the copy must look at these keys again.
+class StreamNames {
+ public:
+  explicit StreamNames(size_t max_bytes) : max_bytes_(max_bytes) {}
+
+  void add(uint32_t database, const std::string& key);
+  void remove(uint32_t database, const std::string& key);
+  bool contains(uint32_t database, const std::string& key) const {
+    return names_.contains({database, key});
+  }
+  /// Returns false if the names have exceeded the bound. Then any key may be a stream.
+  bool is_complete() const { return bytes_ <= max_bytes_; }
+  /// Returns the names in small groups, each with its database.
+  std::vector<std::pair<uint32_t, Words>> pages() const;
+
+ private:
+  size_t max_bytes_;
+  size_t bytes_ = 0;
+  std::set<std::pair<uint32_t, std::string>> names_;
 };
 
 }  // namespace quorate::keys

@@ -3,17 +3,34 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "proxy/client/keys/item.h"
+#include "proxy/client/keys/input.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
 namespace quorate::keys {
+
+struct Item {
+  std::string key;
+  std::string value;
+  uint32_t flags = 0;
+  int64_t expires_s = 0;  ///< since 1970; 0 for never
+  // A backup does not hold these two.
+  uint64_t token = 0;  ///< for CAS; 0 from a server with -C
+  bool is_stale = false;
+};
+
+/// Appends the item in the form of a backup: the meta command "ms" that stores it. With
+/// `only_if_new`, the command leaves an existing item alone.
+void append_item(std::string& out, const Item& item, bool only_if_new);
+/// Reads what append_item() has written.
+Item parse_item(Input& input);
 
 class ItemStore {
  public:

@@ -17,7 +17,6 @@
 #include "proxy/client/keys/change_feed.h"
 #include "proxy/client/keys/dumps.h"
 #include "proxy/client/keys/key_reader.h"
-#include "proxy/client/keys/stream_names.h"
 #include "proxy/control/migration/io/proxy_fence.h"
 #include "proxy/control/migration/server_activity.h"
 
