@@ -220,7 +220,7 @@ void observations(const Call& call) {
   const auto number = base::parse_integer<uint64_t>(query_value(query, "number").value_or(""));
   const auto send = as_json(call.guard_client_data());
   if (!number) return send(400, admin::refusal_json("needs ?number=N"));
-  call.drills.reports().observations(*number, query_value(query, "brief") == "1", send);
+  call.drills.observations(*number, query_value(query, "brief") == "1", send);
 }
 
 /// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
@@ -232,24 +232,24 @@ const std::string* report_named(const admin::Drills& drills, std::string_view pa
 }
 
 void report_as_json(const Call& call) {
-  const std::string* report = report_named(call.drills.reports(), call.request.path, "");
+  const std::string* report = report_named(call.drills, call.request.path, "");
   call.guard_client_data()(
       report != nullptr ? json(200, *report)
                         : json(404, admin::refusal_json("there is no report of that drill")));
 }
 
 void report_as_page(const Call& call) {
-  const admin::Drills& drills = call.drills.reports();
+  const admin::Drills& drills = call.drills;
   const std::string* report = report_named(drills, call.request.path, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
   call.respond(admin::report_file(
       drills.html_of(call.has_token() ? *report : admin::without_client_data(*report))));
 }
 
-void list_reports(const Call& call) { call.respond(json(200, call.drills.reports().list())); }
+void list_reports(const Call& call) { call.respond(json(200, call.drills.list())); }
 
 void keep_report(const Call& call) {
-  const auto refusal = call.drills.reports().keep(call.request.body);
+  const auto refusal = call.drills.keep(call.request.body);
   call.respond(refusal ? json(400, admin::refusal_json(*refusal)) : json(200, admin::kOkJson));
 }
 

@@ -14,6 +14,7 @@ namespace quorate::canary {
 namespace {
 
 using cluster::Protocol;
+using wire::encode_command;
 using wire::RespTree;
 
 constexpr const char* kBadReply = "bad reply";
@@ -33,24 +34,19 @@ const char* verb_of(Protocol protocol, KeyType shape) {
   return is_redis ? "SADD" : "append";
 }
 
-std::string resp(std::initializer_list<std::string_view> words) {
-  std::string bytes;
-  wire::append_command(bytes, words);
-  return bytes;
-}
-
 Request redis_request(const Operation& operation, const std::string& life) {
   const Key& key = operation.key;
-  if (operation.action == Action::kDelete) return {{resp({"DEL", key.name})}};
+  if (operation.action == Action::kDelete) return {{encode_command({"DEL", key.name})}};
   if (operation.action == Action::kRead) {
     // quorate sends a canary's read in lower case to the primary, also if replicas serve reads.
     const std::string verb = key.shape == KeyType::kSet ? "SMEMBERS" : "GET";
-    return {{resp({operation.is_check ? base::lower(verb) : verb, key.name})}};
+    return {{encode_command({operation.is_check ? base::lower(verb) : verb, key.name})}};
   }
   const std::string value = value_of(key, operation.write);
-  if (key.shape == KeyType::kRegister) return {{resp({"SET", key.name, value, "EX", life})}};
-  return {{resp({verb_of(Protocol::kRedis, key.shape), key.name, value}),
-           resp({"EXPIRE", key.name, life})}};
+  if (key.shape == KeyType::kRegister)
+    return {{encode_command({"SET", key.name, value, "EX", life})}};
+  return {{encode_command({verb_of(Protocol::kRedis, key.shape), key.name, value}),
+           encode_command({"EXPIRE", key.name, life})}};
 }
 
 Request memcached_request(const Operation& operation, const std::string& life) {

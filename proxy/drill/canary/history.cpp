@@ -289,22 +289,6 @@ class Search {
 
 }  // namespace
 
-std::optional<std::string> History::read_after_its_time(base::Duration skew) const {
-  for (const Event& read : events_) {
-    if (read.verb != Verb::kGet || read.known != EventOutcome::kSucceeded) continue;
-    for (const Event& write : events_) {
-      if (write.verb != Verb::kSetExpiring || read.began <= write.expires_at + skew) continue;
-      const size_t at = read.reply.find("\n" + write.text);
-      if (at == std::string::npos) continue;
-      // a further digit means another value
-      const char next = read.reply[at + 1 + write.text.size()];
-      if (next >= '0' && next <= '9') continue;
-      return write.text + " was read after its time";
-    }
-  }
-  return std::nullopt;
-}
-
 std::optional<bool> History::is_linearizable(uint64_t steps) const {
   Search search(events_, steps);
   if (search.found(0, Value{})) return true;

@@ -56,6 +56,7 @@ class History {
     return events_.size() - 1;
   }
   Event& at(size_t index) { return events_[index]; }
+  const std::vector<Event>& events() const { return events_; }
   size_t size() const { return events_.size(); }
   /// Returns nullopt if the search has not decided within `steps`. A value with a time to live may
   /// vanish once, because no client sees the moment of expiry. REQUIRES: size() <= kMaxEvents.
@@ -64,8 +65,6 @@ class History {
   std::string describe() const;
   /// Returns a description if the history is not linearizable. The search has no bound.
   std::optional<std::string> violation() const;
-  /// Returns a description if a read returned a value that expired at least `skew` before the read.
-  std::optional<std::string> read_after_its_time(base::Duration skew) const;
 
  private:
   std::vector<Event> events_;

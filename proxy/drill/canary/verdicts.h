@@ -1,12 +1,10 @@
 // Verdicts: the sum of the check results of many keys. Its size is bounded.
 #pragma once
 
-#include <string>
-
 #include "proxy/drill/canary/canary_results.h"
 #include "proxy/drill/canary/canary_stats.h"
 #include "proxy/drill/canary/key_tracker.h"
-#include "proxy/drill/canary/workload_options.h"
+#include "proxy/drill/canary/operation.h"
 
 namespace quorate::canary {
 

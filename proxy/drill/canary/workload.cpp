@@ -4,7 +4,9 @@
 #include <array>
 #include <string>
 
+#include "consensus/base/assert.h"
 #include "consensus/base/text.h"
+#include "proxy/drill/canary/commands.h"
 
 namespace quorate::canary {
 
@@ -33,6 +35,104 @@ base::Duration interval_for(const WorkloadOptions& options) {
 
 }  // namespace
 
+/// The traffic on one key at a time. A client waits for its replies, so a stalled
+/// backend stops only its own clients, and each client measures its own pauses.
+///
+/// A register is read just before each write, so no write is replaced before it was looked for.
+/// Some writes get a follow-up: a second command on the key at the same time, which gives the
+/// search for linearizability something to decide. A client keeps its key during a pause, because
+/// another key might live on a healthy server.
+class CanaryClient {
+ public:
+  bool is_idle() const { return in_flight_ == 0; }
+  /// Returns true if the next command belongs to the previous one, and should leave at once.
+  bool has_follow_up() const { return next_.has_value(); }
+  /// Returns the start of the first command that has not been followed by a success.
+  std::optional<base::Instant> waiting_since() const { return waiting_since_; }
+  const std::optional<TrackedKey>& key() const { return key_; }
+
+  /// Returns true if the client needs open() before its next command. REQUIRES: is_idle().
+  bool needs_key(const WorkloadOptions& options, base::Instant now) const {
+    if (!key_ || now - key_->created > options.watch_for) return true;
+    return !key_->tracker.takes_writes() && !has_failed_;
+  }
+
+  void open(TrackedKey key) { key_ = std::move(key); }
+
+  /// Takes the key away. REQUIRES: is_idle().
+  std::optional<TrackedKey> close() {
+    next_.reset();
+    return std::exchange(key_, std::nullopt);
+  }
+
+  /// REQUIRES: the client has a key, and is idle or has a follow-up.
+  Operation next(bool is_retry, const WorkloadOptions& options, base::Random& random,
+                 base::Instant now) {
+    ASSERT(key_.has_value());
+    if (!next_) is_retrying_ = is_retry;
+    Operation operation{
+        .key = key_->key, .action = choose(random), .began = now, .is_retry = is_retrying_};
+    next_.reset();
+    was_concurrent_ = in_flight_ != 0;
+    if (operation.action == Action::kWrite) {
+      operation.write = key_->tracker.begin_write(now);
+      // A cache may forget a key between two such commands, and their replies need not show that.
+      if (!was_concurrent_ && !waiting_since_ && !options.is_cache && random.below(4) == 0) {
+        const bool may_write = operation.key.shape != KeyType::kRegister && random.below(2) == 0;
+        next_ = may_write ? Action::kWrite : Action::kRead;
+      }
+    }
+    ++in_flight_;
+    if (!waiting_since_) waiting_since_ = now;
+    return operation;
+  }
+
+  void on_reply(const Operation& operation, const Reply& reply, const WorkloadOptions& options,
+                CanaryStats& stats, base::Instant now) {
+    ASSERT(key_.has_value());
+    --in_flight_;
+    next_.reset();
+    KeyTracker& tracker = key_->tracker;
+    const bool is_write = operation.action == Action::kWrite;
+    has_failed_ = reply.known != EventOutcome::kSucceeded;
+    if (is_write) owes_write_ = has_failed_;
+    // A reply that comes so late says nothing about the key.
+    const Reply taken =
+        options.may_have_expired(key_->created, now) ? no_reply(operation, "timeout") : reply;
+    tracker.on_reply(operation, taken, now);
+    // Retries would distort the share of errors. They count only if they may have changed a key.
+    if (!operation.is_retry || (is_write && taken.known != EventOutcome::kFailed)) {
+      stats.on_reply(operation, taken, now);
+    }
+    if (!has_failed_ && !owes_write_ && waiting_since_ && is_idle()) {
+      stats.on_pause(*waiting_since_, now);
+      waiting_since_.reset();
+    }
+    if (operation.key.shape == KeyType::kRegister && !is_write && !has_failed_ &&
+        !was_concurrent_ && tracker.takes_writes()) {
+      next_ = Action::kWrite;
+    }
+  }
+
+ private:
+  Action choose(base::Random& random) const {
+    ASSERT(key_.has_value());
+    if (!key_->tracker.takes_writes()) return Action::kRead;
+    if (next_) return *next_;
+    if (key_->key.shape == KeyType::kRegister) return Action::kRead;
+    return owes_write_ || random.below(3) != 0 ? Action::kWrite : Action::kRead;
+  }
+
+  std::optional<TrackedKey> key_;
+  std::optional<Action> next_;
+  std::optional<base::Instant> waiting_since_;
+  uint32_t in_flight_ = 0;
+  bool is_retrying_ = false;
+  bool was_concurrent_ = false;  ///< the last commands ran at the same time
+  bool has_failed_ = false;      ///< the last command did not succeed
+  bool owes_write_ = false;      ///< the last write did not succeed
+};
+
 Workload::Workload(WorkloadOptions options, uint64_t seed, base::Instant now, int64_t now_ms)
     : options_(std::move(options)),
       random_(seed),
@@ -43,6 +143,8 @@ Workload::Workload(WorkloadOptions options, uint64_t seed, base::Instant now, in
       next_turn_(now) {
   base::append_number(options_.key_prefix, random_.next() >> 24, 36);
 }
+
+Workload::~Workload() = default;
 
 Key Workload::make_key(uint32_t client) {
   constexpr auto kWords = std::to_array({":register:", ":counter:", ":set:"});

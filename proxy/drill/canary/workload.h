@@ -15,16 +15,18 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "proxy/drill/canary/canary_client.h"
 #include "proxy/drill/canary/key_verifier.h"
 
 namespace quorate::canary {
+
+class CanaryClient;
 
 class Workload {
  public:
   /// `now_ms` is the time of `now` in ms since 1970. `seed` makes the key names of this run differ
   /// from those of any other.
   Workload(WorkloadOptions options, uint64_t seed, base::Instant now, int64_t now_ms);
+  ~Workload();
   Workload(const Workload&) = delete;
   Workload& operator=(const Workload&) = delete;
 

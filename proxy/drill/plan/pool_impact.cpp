@@ -127,8 +127,6 @@ class ServerHit {
     return pool_.detection + (is_silent() ? pool_.busy_timeout : base::Duration{});
   }
 
-  void expect_outage() { expect_outage_in(impact_); }
-
   /// The commands on `share` of the keys wait for the ejection. With `fail`, they get errors.
   void expect_gap(double share, bool fail) {
     const base::Duration gap = time_to_eject() + kPauseMargin;
@@ -167,7 +165,7 @@ class ServerHit {
                                    of_some_clients(fault_), share_of_keys(impact_.keys_hit),
                                    is_silent() ? "wait, and may time out" : "fail");
     impact_.notes = {"the health checks do not see this fault, so no backend is ejected"};
-    expect_outage();
+    expect_outage_in(impact_);
   }
 
   /// The health checks fail only by chance, so what a dead server causes is the worst case.
@@ -179,7 +177,7 @@ class ServerHit {
     impact_.expected =
         fmt::format("{} to a server with {} fail{}", failing_requests(),
                     share_of_keys(impact_.keys_hit), is_outvoted ? "; other copies answer" : "");
-    if (!is_outvoted) expect_outage();
+    if (!is_outvoted) expect_outage_in(impact_);
   }
 
   void lose_quorum_replicas() {
@@ -197,7 +195,7 @@ class ServerHit {
       impact_.refusal = fmt::format("{} would keep fewer than {} of {} copies",
                                     share_of_keys(without_majority), majority, pool_.replicas);
       if (is_real()) impact_.hypothesis.lost_writes.reset();
-      return expect_outage();
+      return expect_outage_in(impact_);
     }
     impact_.expected = fmt::format("every key keeps {} of {} copies; {} lose one or more", fewest,
                                    pool_.replicas, share_of_keys(impact_.keys_hit));
@@ -220,7 +218,7 @@ class ServerHit {
       impact_.refusal = impact_.expected = fmt::format(
           "some of the drill's keys would have only {} of {} correct servers, and a quorum is {}",
           fewest, pool_.replicas, pool_.replicas / 2 + 1);
-      expect_outage();
+      expect_outage_in(impact_);
     } else if (pool_.is_byzantine()) {
       impact_.expected = "the other servers outvote the faulty one, and the proxies name it";
       impact_.notes.emplace_back("the server is not excluded");
@@ -258,7 +256,7 @@ class ServerHit {
       impact_.expected = fmt::format("{} get errors: {}", share_of_keys(unserved), why);
       impact_.refusal = fmt::format("{} would have no server: {}", share_of_keys(unserved), why);
       if (is_real()) impact_.hypothesis.lost_writes.reset();
-      expect_outage();
+      expect_outage_in(impact_);
     } else if (failing_over == 0) {
       lose_shard_replicas();
     }
@@ -327,7 +325,7 @@ class ServerHit {
   void lose_owners() {
     if (impact_.keys_hit == 0) {
       impact_.expected = "no key lives on these servers";
-      if (!pool_.discovery.empty()) expect_outage();  // a replica may serve reads
+      if (!pool_.discovery.empty()) expect_outage_in(impact_);  // a replica may serve reads
       return;
     }
     size_t left = 0;
@@ -342,7 +340,7 @@ class ServerHit {
     const std::string keys = share_of_keys(impact_.keys_hit);
     if (pool_.on_eject == "keep") {
       impact_.expected = keys + " get errors until the fault ends: they have no other copy";
-      return expect_outage();
+      return expect_outage_in(impact_);
     }
     impact_.hypothesis.lost_writes.reset();
     impact_.notes.emplace_back(
@@ -350,7 +348,7 @@ class ServerHit {
         "return");
     if (const std::string why = refusal_for_ejection(left, spares); !why.empty()) {
       impact_.expected = fmt::format("up to {} get errors until the fault ends: {}", keys, why);
-      return expect_outage();
+      return expect_outage_in(impact_);
     }
     impact_.expected = fmt::format("{} get errors for up to {}, and are then misses at {}", keys,
                                    base::format_duration(time_to_eject()),
@@ -362,7 +360,7 @@ class ServerHit {
     const char* manager = pool_.discovery == "sentinel" ? "Sentinel" : "Redis Cluster";
     const std::string keys =
         (impact_.keys_hit < 1 ? "about " : "") + share_of_keys(impact_.keys_hit);
-    expect_outage();
+    expect_outage_in(impact_);
     if (is_real()) {
       impact_.expected =
           fmt::format("{} get errors until {} fails over; writes may be lost", keys, manager);

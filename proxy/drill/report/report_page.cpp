@@ -11,7 +11,6 @@
 
 #include "proxy/common/json_fields.h"
 #include "proxy/drill/report/markup.h"
-#include "proxy/drill/report/plot.h"
 #include "proxy/drill/report/report.h"
 #include "proxy/drill/report/report_json.h"
 

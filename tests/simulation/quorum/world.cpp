@@ -28,6 +28,23 @@ void leave_to_one_replica(redis::TransactionBuilder& transaction, std::string_vi
   }
 }
 
+/// Returns a description if a read returned a value that expired at least `skew` before the read.
+std::optional<std::string> read_after_its_time(const History& history, base::Duration skew) {
+  for (const canary::Event& read : history.events()) {
+    if (read.verb != Verb::kGet || read.known != EventOutcome::kSucceeded) continue;
+    for (const canary::Event& write : history.events()) {
+      if (write.verb != Verb::kSetExpiring || read.began <= write.expires_at + skew) continue;
+      const size_t at = read.reply.find("\n" + write.text);
+      if (at == std::string::npos) continue;
+      // a further digit means another value
+      const char next = read.reply[at + 1 + write.text.size()];
+      if (next >= '0' && next <= '9') continue;
+      return write.text + " was read after its time";
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
@@ -320,7 +337,7 @@ void World::check_histories() const {
         throw Violation{"after the faults, " + key.name + " is not served: " + history.at(i).reply};
       }
     }
-    if (const auto violation = key.history.read_after_its_time(kLargestSkew + 1ms)) {
+    if (const auto violation = read_after_its_time(key.history, kLargestSkew + 1ms)) {
       throw Violation{key.name + ": " + *violation};
     }
     if (const auto violation = key.history.violation()) {

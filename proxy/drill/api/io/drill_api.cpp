@@ -224,8 +224,7 @@ void DrillApi::propose(uint64_t id, base::Instant now) {
                                                     .began_ms = waiting.began_ms,
                                                     .ends_ms = waiting.began_ms + request.length_ms,
                                                     .request = request.request_id});
-      waiting.change =
-          cluster::BeginDrill{waiting.nonce, upcalls_.least_number(), request.length_ms, text};
+      waiting.change = cluster::BeginDrill{waiting.nonce, least_number_(), request.length_ms, text};
     } else {
       control::Fault fault = request.fault;
       fault.ends_ms = waiting.began_ms + length_ms_of(fault);

@@ -28,19 +28,15 @@ class DrillApi {
  public:
   using Answer = std::function<void(int status, std::string json)>;
 
-  struct Upcalls {
-    /// Returns the lowest number that a new drill may get, so that no kept report is replaced.
-    std::function<uint64_t()> least_number = [] { return uint64_t{1}; };
-  };
-
-  /// The references must outlive this object.
+  /// The references must outlive this object. `least_number` returns the lowest number that a new
+  /// drill may get, so that no kept report is replaced.
   DrillApi(const config::Settings& settings, const control::Topology& topology, DrillAgent& agent,
-           member::Membership& membership, Upcalls upcalls)
+           member::Membership& membership, std::function<uint64_t()> least_number)
       : settings_(settings),
         topology_(topology),
         agent_(agent),
         membership_(membership),
-        upcalls_(std::move(upcalls)) {}
+        least_number_(std::move(least_number)) {}
 
   void take(const std::string& body, Answer answer);
   /// Goes on with the waiting requests. Called after each update and each message of the
@@ -85,7 +81,7 @@ class DrillApi {
   const control::Topology& topology_;
   DrillAgent& agent_;
   member::Membership& membership_;
-  const Upcalls upcalls_;
+  const std::function<uint64_t()> least_number_;
   std::map<uint64_t, Waiting> waiting_;
   uint64_t last_id_ = 0;
 };

@@ -6,19 +6,26 @@ namespace quorate::drill {
 
 void DrillService::set_membership(member::Membership& membership) {
   agent_.set_membership(membership);
-  reports_.emplace(loop_, settings_, topology_, timeline_, faults_, queries_, membership);
+  recorder_.emplace(loop_, topology_, timeline_, faults_, queries_);
+  collector_.emplace(topology_, faults_, *recorder_, membership);
+  reports_.emplace(loop_, settings_.cluster, membership);
   api_.emplace(settings_, topology_, agent_, membership,
-               DrillApi::Upcalls{[this] { return reports_->highest_number() + 1; }});
+               [this] { return reports_->highest_number() + 1; });
 }
 
 void DrillService::on_message(const member::DrillMessage& message) {
   agent_.on_message(message);
   api_->update();
-  reports_->on_message(message);
+  collector_->on_message(message);
+  reports_->on_message(message, common::monotonic_now());
+}
+
+std::optional<std::string> DrillService::keep(std::string report) {
+  return reports_->publish(std::move(report), common::monotonic_now());
 }
 
 void DrillService::close() {
-  if (reports_) reports_->close();
+  if (recorder_) recorder_->close();
 }
 
 void DrillService::update() {
@@ -26,7 +33,13 @@ void DrillService::update() {
   if (topology_.renew_canary_pass(common::wall_now())) publish_plan_();
   if (!api_) return;
   agent_.update();
-  if (!workers_.empty()) reports_->update(agent_.drill_state().running());
+  if (!workers_.empty()) {
+    const std::optional<control::RunningDrill>& running = agent_.drill_state().running();
+    const base::Instant now = common::monotonic_now();
+    recorder_->update(running);
+    collector_->update(running.has_value(), now);
+    reports_->update(running, now);
+  }
   api_->update();
 }
 

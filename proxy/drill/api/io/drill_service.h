@@ -1,17 +1,21 @@
-// DrillService: this proxy's part in drills. It joins the agent, the API and the reports, and
-// admits canary keys while a drill runs. A component of Process.
+// DrillService: this proxy's part in drills. It joins the agent, the API, the recorder, the
+// collector and the kept reports, and serves the routes of the reports on the admin port. It admits
+// canary keys while a drill runs. A component of Process.
 #pragma once
 
 #include <uv.h>
 
 #include <functional>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/drill/api/io/drill_api.h"
-#include "proxy/drill/record/io/report_service.h"
+#include "proxy/drill/record/io/collector.h"
+#include "proxy/drill/report/io/report_sync.h"
 
 namespace quorate::drill {
 
@@ -28,7 +32,9 @@ struct DrillServiceDependencies {
   const std::function<void()> publish_plan_;
 };
 
-class DrillService final : public control::Component, DrillServiceDependencies {
+class DrillService final : public control::Component,
+                           public admin::Drills,
+                           DrillServiceDependencies {
  public:
   explicit DrillService(const DrillServiceDependencies& dependencies)
       : DrillServiceDependencies(dependencies) {}
@@ -40,16 +46,25 @@ class DrillService final : public control::Component, DrillServiceDependencies {
   void close() override;
 
   DrillAgent& agent() { return agent_; }
-  /// These two REQUIRE that set_membership() was called.
+  /// This and the routes below REQUIRE that set_membership() was called.
   DrillApi& api() { return *api_; }
-  ReportService& reports() { return *reports_; }
+
+  void observations(uint64_t number, bool is_brief, Answer answer) override {
+    collector_->collect(number, is_brief, std::move(answer));
+  }
+  std::optional<std::string> keep(std::string report) override;
+  std::string list() const override { return reports_->store().list(); }
+  const std::string* find(uint64_t number) const override { return reports_->store().find(number); }
+  std::string html_of(std::string_view report) const override { return report_page(report); }
 
  private:
   void update();
 
   DrillAgent agent_{topology_, faults_, timeline_};
   std::optional<DrillApi> api_;
-  std::optional<ReportService> reports_;
+  std::optional<Recorder> recorder_;
+  std::optional<Collector> collector_;
+  std::optional<ReportSync> reports_;
 };
 
 }  // namespace quorate::drill

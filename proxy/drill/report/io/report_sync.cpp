@@ -2,10 +2,19 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <system_error>
 #include <utility>
 
+#include "consensus/base/limits.h"
 #include "consensus/base/text.h"
+#include "consensus/storage/posix_directory.h"
+#include "consensus/storage/replace_file.h"
+#include "proxy/common/background.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/common/log.h"
 
 namespace quorate::drill {
 
@@ -28,22 +37,53 @@ struct ReportOffer {
   JSON_FIELDS(at_most_items(ReportStore::kMaxReports, numbers))
 };
 
+/// An empty report deletes its file. A file gets its name only when it is complete.
+/// Returns the last error, or an empty string.
+std::string write_reports(const std::string& path, const std::map<uint64_t, std::string>& reports) {
+  auto folder = storage::open_directory(path);
+  if (!folder) return storage::to_string(folder.error());
+  std::string problem;
+  for (const auto& [number, report] : reports) {
+    const std::string name = std::to_string(number) + ".json";
+    if (report.empty()) {
+      std::error_code missing;
+      std::filesystem::remove(std::filesystem::path(path) / name, missing);
+      continue;
+    }
+    const auto done = storage::write_and_rename(*folder.value(), "unfinished", name, report);
+    if (!done) problem = storage::to_string(done.error());
+  }
+  const storage::Status synced = folder.value()->sync();
+  return synced ? problem : storage::to_string(synced.error());
+}
+
 }  // namespace
 
 ReportSync::ReportSync(uv_loop_t* loop, const config::ClusterSettings& settings,
                        member::Membership& membership)
-    : membership_(membership),
+    : loop_(loop),
+      membership_(membership),
       is_member_(settings.grouped() && settings.role != config::MemberRole::kObserver) {
   if (settings.data_dir.empty()) return;
-  files_.emplace(loop, settings.data_dir);
-  files_->read([this](uint64_t number, std::string report) {
+  folder_ = settings.data_dir + "/drills";
+  std::map<uint64_t, std::filesystem::path> files;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder_, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const auto number = base::parse_integer<uint64_t>(entry->path().stem().string());
+    if (number && entry->path().extension() == ".json") files[*number] = entry->path();
+  }
+  for (const auto& [number, path] : files) {
+    std::string report;
+    if (std::filesystem::file_size(path, error) <= limits::kMaxReportBytes) {
+      std::ifstream file(path, std::ios::binary);
+      report.assign(std::istreambuf_iterator<char>(file), {});
+    }
     const auto heading = read_summary(report);
-    if (!heading || heading->number != number) return false;
-    const auto change = store_.keep(std::move(report));
-    if (!change.ok()) return false;
-    for (const uint64_t dropped : change.value().dropped) files_->write(dropped, "");
-    return true;
-  });
+    const bool is_kept =
+        heading && heading->number == number && store_report(std::move(report)).ok();
+    if (!is_kept) common::log_warn("cannot read a drill's report", {{"file", path.string()}});
+  }
 }
 
 void ReportSync::update(const std::optional<control::RunningDrill>& running, base::Instant now) {
@@ -75,14 +115,35 @@ uint64_t ReportSync::highest_number() const {
   return awaited_.empty() ? kept : std::max(kept, awaited_.rbegin()->first);
 }
 
-std::optional<std::string> ReportSync::keep(std::string report) {
+base::Result<uint64_t, std::string> ReportSync::store_report(std::string report) {
   const auto change = store_.keep(std::move(report));
-  if (!change.ok()) return change.error();
-  if (!files_) return std::nullopt;
-  for (const uint64_t dropped : change.value().dropped) files_->write(dropped, "");
-  const uint64_t number = change.value().kept;
-  if (const std::string* kept = store_.find(number)) files_->write(number, *kept);
+  if (!change.ok()) return base::Failure{change.error()};
+  for (const uint64_t dropped : change.value().dropped) save(dropped, "");
+  return change.value().kept;
+}
+
+std::optional<std::string> ReportSync::keep(std::string report) {
+  const auto number = store_report(std::move(report));
+  if (!number.ok()) return number.error();
+  if (const std::string* kept = store_.find(number.value())) save(number.value(), *kept);
   return std::nullopt;
+}
+
+void ReportSync::save(uint64_t number, const std::string& report) {
+  if (folder_.empty()) return;
+  unsaved_[number] = report;
+  if (!is_writing_) write_unsaved();
+}
+
+void ReportSync::write_unsaved() {
+  is_writing_ = true;
+  common::run_in_background<std::string>(
+      loop_, [this, batch = std::exchange(unsaved_, {})] { return write_reports(folder_, batch); },
+      [this](const std::string& problem) {
+        is_writing_ = false;
+        if (!problem.empty()) common::log_warn("cannot save a drill's report", {{"why", problem}});
+        if (!unsaved_.empty()) write_unsaved();
+      });
 }
 
 void ReportSync::offer(base::Instant now) {

@@ -1,4 +1,6 @@
-// ReportSync: the kept reports of this proxy. They are also on the disk if there is a data_dir.
+// ReportSync: the kept reports of this proxy. They are also in data_dir/drills/NUMBER.json.
+// The writes run in the thread pool, one batch at a time, so the loop never waits for the disk. A
+// failure is logged; the report stays in memory.
 //
 // A drill's command sends its report to one proxy. Around each drill, that proxy and the members
 // offer their reports, and every proxy fetches what it lacks:
@@ -20,7 +22,6 @@
 
 #include "proxy/config/settings.h"
 #include "proxy/control/plan/running_drill.h"
-#include "proxy/drill/report/io/report_files.h"
 #include "proxy/drill/report/report_store.h"
 #include "proxy/member/membership.h"
 
@@ -28,7 +29,7 @@ namespace quorate::drill {
 
 class ReportSync {
  public:
-  /// Reads the reports of data_dir. The loop and the membership must outlive this object.
+  /// Reads the reports of data_dir. This object must live until the loop has ended.
   ReportSync(uv_loop_t* loop, const config::ClusterSettings& settings,
              member::Membership& membership);
 
@@ -48,15 +49,23 @@ class ReportSync {
     base::Instant until{};
   };
 
+  /// Returns the report's number, or why it is refused. Deletes the files of the dropped reports.
+  base::Result<uint64_t, std::string> store_report(std::string report);
+  /// Stores and saves the report. Returns why it is refused, or nullopt.
   std::optional<std::string> keep(std::string report);
+  void save(uint64_t number, const std::string& report);
+  void write_unsaved();
   void offer(base::Instant now);
   void fetch_next(base::Instant now);
   void hand_out(const member::DrillMessage& message);
 
+  uv_loop_t* loop_;
   member::Membership& membership_;
   const bool is_member_;
   ReportStore store_;
-  std::optional<ReportFiles> files_;
+  std::string folder_;  ///< empty without a data_dir
+  std::map<uint64_t, std::string> unsaved_;
+  bool is_writing_ = false;
   std::map<uint64_t, Awaited> awaited_;  ///< drills that run or have just ended, by number
 
   base::Instant offer_until_{};
