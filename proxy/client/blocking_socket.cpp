@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -251,14 +252,8 @@ std::optional<base::Error> BlockingSocket::receive(size_t size, std::string& byt
     tls_->plain.erase(0, size);
     return problem;
   }
-  bytes.resize(size);
-  size_t filled = 0;
-  while (filled < size) {
-    const ssize_t count = ::recv(descriptor_, bytes.data() + filled, size - filled, 0);
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return reason(errno, timeout_);
-    if (count == 0) return connection_closed();
-    filled += static_cast<size_t>(count);
+  for (bytes.clear(); bytes.size() < size;) {
+    if (auto problem = receive_below(bytes, size - bytes.size())) return problem;
   }
   return std::nullopt;
 }
@@ -271,10 +266,10 @@ std::optional<base::Error> BlockingSocket::receive_more(std::string& bytes) {
   return problem;
 }
 
-std::optional<base::Error> BlockingSocket::receive_below(std::string& bytes) const {
+std::optional<base::Error> BlockingSocket::receive_below(std::string& bytes, size_t max) const {
   std::array<char, 16384> buffer;
   while (true) {
-    const ssize_t count = ::recv(descriptor_, buffer.data(), buffer.size(), 0);
+    const ssize_t count = ::recv(descriptor_, buffer.data(), std::min(buffer.size(), max), 0);
     if (count < 0 && errno == EINTR) continue;
     if (count < 0) return reason(errno, timeout_);
     if (count == 0) return connection_closed();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -57,7 +58,7 @@ class BlockingSocket {
   std::optional<base::Error> shake_hands(const config::Address& address, tls::Party party);
   /// These three work below TLS.
   std::optional<base::Error> send_below(std::string_view bytes) const;
-  std::optional<base::Error> receive_below(std::string& bytes) const;
+  std::optional<base::Error> receive_below(std::string& bytes, size_t max = SIZE_MAX) const;
   bool has_input_below() const;
   /// Reads from the socket once, and opens the records.
   std::optional<base::Error> receive_records() const;

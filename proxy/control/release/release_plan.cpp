@@ -215,9 +215,8 @@ std::optional<std::string> refusal_to_begin(const ReleasePlan& plan, const Relea
 std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
                                              const ReleaseReport& change) {
   const auto is_excused = [&](const ReleaseReport::Problem& problem) {
-    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) !=
-               0 ||
-           mutated(ControlMutation::kFinishDespiteProblem);
+    if (mutated(ControlMutation::kFinishDespiteProblem)) return true;
+    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) != 0;
   };
   if (!change.is_late && std::ranges::all_of(change.problems, is_excused)) return std::nullopt;
   return "the release is not finished, because " +

@@ -17,17 +17,14 @@ void KeyVerifier::add(TrackedKey key, uint32_t client, base::Instant now) {
   const base::Instant last_from = is_finishing_ ? now : key.created + options_.watch_for;
   entries_.emplace(number, Entry{std::move(key), client, now, last_from});
   queues_[client].due.emplace(now, number);
-  make_room();
-}
-
-void KeyVerifier::make_room() {
-  // The rate is chosen so that this bound is met only if nearly every key is suspect or unreadable.
+  // At the bound, the oldest key is given up. The rate is chosen so that this happens only if
+  // nearly every key is suspect or unreadable.
   if (entries_.size() <= kMaxKeys) return;
   Entry& oldest = entries_.begin()->second;
   if (!oldest.is_evaluated) evaluate(oldest, false);
-  const uint64_t number = entries_.begin()->first;
-  std::erase_if(queues_[oldest.client].due, [&](const auto& due) { return due.second == number; });
-  entries_.erase(number);
+  const uint64_t first = entries_.begin()->first;
+  std::erase_if(queues_[oldest.client].due, [&](const auto& due) { return due.second == first; });
+  entries_.erase(first);
 }
 
 void KeyVerifier::finish(base::Instant now) {

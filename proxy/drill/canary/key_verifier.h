@@ -55,8 +55,6 @@ class KeyVerifier {
   base::Instant on_read(Entry& entry, const Operation& operation, const Reply& reply,
                         base::Instant now);
   void evaluate(Entry& entry, bool is_checked);
-  /// Gives up the oldest key if there are too many.
-  void make_room();
 
   const WorkloadOptions& options_;
   const CanaryStats& stats_;

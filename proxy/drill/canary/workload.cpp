@@ -35,8 +35,8 @@ base::Duration interval_for(const WorkloadOptions& options) {
 
 }  // namespace
 
-/// The traffic on one key at a time. A client waits for its replies, so a stalled
-/// backend stops only its own clients, and each client measures its own pauses.
+/// The traffic on one key at a time. A client waits for its replies, so a stalled backend stops
+/// only its own clients, and each client measures its own pauses.
 ///
 /// A register is read just before each write, so no write is replaced before it was looked for.
 /// Some writes get a follow-up: a second command on the key at the same time, which gives the

@@ -33,7 +33,8 @@ class FaultLines {
     add_rows(lines, "detected", noticed());
     add_rows(lines, "named", named());
     add_rows(lines, "ejected", ejected());
-    add_rows(lines, "failover", failovers());
+    add_rows(lines, "failover",
+             backends_that_were("the primary", find("primary_changed", window_.began_ms)));
     add_rows(lines, "ring", rings());
     add_rows(lines, "leader", leaders());
     add_rows(lines, "rejoined", returns());
@@ -134,22 +135,18 @@ class FaultLines {
     return rows;
   }
 
-  Rows ejected() const {
+  /// Returns a row such as "cache: 10.0.1.1:6379 was ejected after 1.2 s" for each event.
+  Rows backends_that_were(std::string_view what, const Events& events) const {
     Rows rows;
-    for (const ObservedEvent* event : firsts("ejected", window_.began_ms)) {
-      rows.push_back(fmt::format("{}: {} was ejected after {}", event->pool, event->backend,
+    for (const ObservedEvent* event : events) {
+      rows.push_back(fmt::format("{}: {} was {} after {}", event->pool, event->backend, what,
                                  after_begin(event->first_ms())));
     }
     return rows;
   }
 
-  Rows failovers() const {
-    Rows rows;
-    for (const ObservedEvent* event : find("primary_changed", window_.began_ms)) {
-      rows.push_back(fmt::format("{}: {} was the primary after {}", event->pool, event->backend,
-                                 after_begin(event->first_ms())));
-    }
-    return rows;
+  Rows ejected() const {
+    return backends_that_were("ejected", firsts("ejected", window_.began_ms));
   }
 
   /// The times come from several clocks, so a small difference says only "at about the same time".

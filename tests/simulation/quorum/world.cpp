@@ -30,9 +30,9 @@ void leave_to_one_replica(redis::TransactionBuilder& transaction, std::string_vi
 
 /// Returns a description if a read returned a value that expired at least `skew` before the read.
 std::optional<std::string> read_after_its_time(const History& history, base::Duration skew) {
-  for (const canary::Event& read : history.events()) {
+  for (const Event& read : history.events()) {
     if (read.verb != Verb::kGet || read.known != EventOutcome::kSucceeded) continue;
-    for (const canary::Event& write : history.events()) {
+    for (const Event& write : history.events()) {
       if (write.verb != Verb::kSetExpiring || read.began <= write.expires_at + skew) continue;
       const size_t at = read.reply.find("\n" + write.text);
       if (at == std::string::npos) continue;

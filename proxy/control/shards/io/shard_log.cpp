@@ -79,7 +79,7 @@ bool was_logged(const cluster::ClusterMap& before, const cluster::Backend& backe
 }  // namespace
 
 void log_shard_changes(const cluster::ClusterMap* before, const cluster::ClusterMap& map) {
-  const cluster::Pool new_pool;
+  const cluster::Pool new_pool{};
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;
     if (before != nullptr) {
