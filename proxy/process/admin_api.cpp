@@ -13,9 +13,11 @@
 #include "proxy/admin/drill_routes.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/replies.h"
+#include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
 #include "proxy/control/changes/io/outcome_page.h"
+#include "proxy/drill/report/report.h"
 
 namespace quorate::process {
 
@@ -220,36 +222,38 @@ void observations(const Call& call) {
   const auto number = base::parse_integer<uint64_t>(query_value(query, "number").value_or(""));
   const auto send = as_json(call.guard_client_data());
   if (!number) return send(400, admin::refusal_json("needs ?number=N"));
-  call.drills.observations(*number, query_value(query, "brief") == "1", send);
+  call.drills.collector().collect(*number, query_value(query, "brief") == "1", send);
 }
 
 /// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
-const std::string* report_named(const admin::Drills& drills, std::string_view path,
-                                std::string_view ending) {
+const std::string* report_named(const Call& call, std::string_view ending) {
+  std::string_view path = call.request.path;
   if (!path.ends_with(ending)) return nullptr;
   path.remove_suffix(ending.size());
-  return drills.find(base::parse_integer<uint64_t>(path.substr(path.rfind('/') + 1)).value_or(0));
+  return call.drills.reports().store().find(
+      base::parse_integer<uint64_t>(path.substr(path.rfind('/') + 1)).value_or(0));
 }
 
 void report_as_json(const Call& call) {
-  const std::string* report = report_named(call.drills, call.request.path, "");
+  const std::string* report = report_named(call, "");
   call.guard_client_data()(
       report != nullptr ? json(200, *report)
                         : json(404, admin::refusal_json("there is no report of that drill")));
 }
 
 void report_as_page(const Call& call) {
-  const admin::Drills& drills = call.drills;
-  const std::string* report = report_named(drills, call.request.path, ".html");
+  const std::string* report = report_named(call, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
   call.respond(admin::report_file(
-      drills.html_of(call.has_token() ? *report : admin::without_client_data(*report))));
+      drill::report_page(call.has_token() ? *report : admin::without_client_data(*report))));
 }
 
-void list_reports(const Call& call) { call.respond(json(200, call.drills.list())); }
+void list_reports(const Call& call) {
+  call.respond(json(200, call.drills.reports().store().list()));
+}
 
 void keep_report(const Call& call) {
-  const auto refusal = call.drills.keep(call.request.body);
+  const auto refusal = call.drills.reports().publish(call.request.body, common::monotonic_now());
   call.respond(refusal ? json(400, admin::refusal_json(*refusal)) : json(200, admin::kOkJson));
 }
 

@@ -20,10 +20,6 @@ void DrillService::on_message(const member::DrillMessage& message) {
   reports_->on_message(message, common::monotonic_now());
 }
 
-std::optional<std::string> DrillService::keep(std::string report) {
-  return reports_->publish(std::move(report), common::monotonic_now());
-}
-
 void DrillService::close() {
   if (recorder_) recorder_->close();
 }

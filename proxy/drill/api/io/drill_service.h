@@ -1,14 +1,11 @@
 // DrillService: this proxy's part in drills. It joins the agent, the API, the recorder, the
-// collector and the kept reports, and serves the routes of the reports on the admin port. It admits
-// canary keys while a drill runs. A component of Process.
+// collector and the kept reports. It admits canary keys while a drill runs. A component of Process.
 #pragma once
 
 #include <uv.h>
 
 #include <functional>
 #include <optional>
-#include <string>
-#include <utility>
 
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
@@ -32,9 +29,7 @@ struct DrillServiceDependencies {
   const std::function<void()> publish_plan_;
 };
 
-class DrillService final : public control::Component,
-                           public admin::Drills,
-                           DrillServiceDependencies {
+class DrillService final : public control::Component, DrillServiceDependencies {
  public:
   explicit DrillService(const DrillServiceDependencies& dependencies)
       : DrillServiceDependencies(dependencies) {}
@@ -46,16 +41,10 @@ class DrillService final : public control::Component,
   void close() override;
 
   DrillAgent& agent() { return agent_; }
-  /// This and the routes below REQUIRE that set_membership() was called.
+  /// These three REQUIRE that set_membership() was called.
   DrillApi& api() { return *api_; }
-
-  void observations(uint64_t number, bool is_brief, Answer answer) override {
-    collector_->collect(number, is_brief, std::move(answer));
-  }
-  std::optional<std::string> keep(std::string report) override;
-  std::string list() const override { return reports_->store().list(); }
-  const std::string* find(uint64_t number) const override { return reports_->store().find(number); }
-  std::string html_of(std::string_view report) const override { return report_page(report); }
+  Collector& collector() { return *collector_; }
+  ReportSync& reports() { return *reports_; }
 
  private:
   void update();

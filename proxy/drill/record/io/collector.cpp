@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "proxy/admin/drill_routes.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/member/random.h"
@@ -63,7 +64,7 @@ void Collector::update(bool is_running, base::Instant now) {
   }
 }
 
-void Collector::collect(uint64_t number, bool is_brief, admin::Drills::Answer answer) {
+void Collector::collect(uint64_t number, bool is_brief, Answer answer) {
   if (number == 0 || number != drill_) {
     return answer(404, admin::refusal_json("this proxy has no observations of that drill"));
   }
@@ -137,7 +138,7 @@ void Collector::end_if_due(std::optional<Open>& open, base::Instant now) {
   const Open ended = std::move(*open);
   open.reset();
   const std::string json = encode(ended.collection.result()) + "\n";
-  for (const admin::Drills::Answer& answer : ended.answers) answer(200, json);
+  for (const Answer& answer : ended.answers) answer(200, json);
 }
 
 }  // namespace quorate::drill

@@ -10,12 +10,12 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "proxy/admin/drill_routes.h"
 #include "proxy/drill/record/collection.h"
 #include "proxy/drill/record/io/recorder.h"
 #include "proxy/member/membership.h"
@@ -24,6 +24,8 @@ namespace quorate::drill {
 
 class Collector {
  public:
+  using Answer = std::function<void(int status, std::string json)>;
+
   /// The arguments must outlive this object.
   Collector(const control::Topology& topology, const control::FaultTracker& faults,
             Recorder& recorder, member::Membership& membership);
@@ -31,7 +33,7 @@ class Collector {
   /// Called after each update of the recorder, and ten times a second.
   void update(bool is_running, base::Instant now);
   void on_message(const member::DrillMessage& message);
-  void collect(uint64_t number, bool is_brief, admin::Drills::Answer answer);
+  void collect(uint64_t number, bool is_brief, Answer answer);
 
  private:
   struct Open {
@@ -40,7 +42,7 @@ class Collector {
     base::Instant earliest_end{};
     base::Instant deadline{};
     base::Instant ask_again{};
-    std::vector<admin::Drills::Answer> answers{};
+    std::vector<Answer> answers{};
   };
 
   void ask(const std::string& proxy, bool is_brief);
