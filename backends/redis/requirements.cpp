@@ -135,10 +135,10 @@ std::vector<std::string_view> write_commands() {
 std::optional<std::vector<std::string>> unknown_writes_in(std::string_view reply) {
   const std::vector<std::string_view> names = write_commands();
   const auto known = wire::parse_resp_tree(reply);
-  if (!known.ok() || known.value().elements.size() != names.size()) return std::nullopt;
+  if (!known || known->elements.size() != names.size()) return std::nullopt;
   std::vector<std::string> unknown;
   for (size_t i = 0; i < names.size(); ++i) {
-    if (known.value().elements[i].kind != wire::RespTree::Kind::kNil) continue;
+    if (known->elements[i].kind != wire::RespTree::Kind::kNil) continue;
     std::ranges::transform(names[i], std::back_inserter(unknown.emplace_back()), base::ascii_upper);
   }
   return unknown;

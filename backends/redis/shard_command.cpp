@@ -135,8 +135,8 @@ CommandResult read_command_result(const failover::ServerCommand& command, const 
   size_t first_queued = 0;
   for (size_t at = 0; at < replies.size(); ++at) {
     const auto parsed = wire::parse_resp_tree(replies[at]);
-    if (!parsed.ok()) return {};
-    const wire::RespTree& reply = parsed.value();
+    if (!parsed) return {};
+    const wire::RespTree& reply = *parsed;
     const std::string& name = commands.names[at];
     if (reply.is_error()) return refusal_of(command, name, reply.text);
     if (name == "MULTI") first_queued = at + 1;

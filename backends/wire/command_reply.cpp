@@ -158,46 +158,19 @@ bool is_usable(const KeySpec& spec, bool has_movable_keys) {
 
 }  // namespace
 
-class DynamicCommandSpec::Builder {
- public:
-  Builder()
-      : built_(new DynamicCommandSpec()) {}  // make_unique cannot call the private constructor
-
-  base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> build(
-      std::string_view reply);
-
- private:
-  /// Returns a copy of `text` that outlives the tree.
-  std::string_view keep(std::string_view text) { return built_->texts_.emplace_back(text); }
-  bool read_command(const RespTree& answer, CommandSpec& spec);
-  void read_key_specs(const RespTree& answer, CommandSpec& spec);
-  bool read_subcommands(const RespTree& answer);
-
-  std::unique_ptr<DynamicCommandSpec> built_;
-};
-
-base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError>
-DynamicCommandSpec::Builder::build(std::string_view reply) {
-  const auto parsed = parse_resp_tree(reply);
-  if (!parsed.ok()) {
-    return base::Failure{parsed.error() == RespTreeError::kIncomplete
-                             ? CommandReplyError::kIncomplete
-                             : CommandReplyError::kMalformed};
-  }
-  const RespTree& tree = parsed.value();
-  if (tree.kind == RespTree::Kind::kError) return base::Failure{CommandReplyError::kRefused};
-  if (tree.kind != RespTree::Kind::kArray || tree.elements.size() != 1) {
-    return base::Failure{CommandReplyError::kMalformed};
-  }
+std::unique_ptr<const DynamicCommandSpec> DynamicCommandSpec::parse(std::string_view reply) {
+  if (reply.size() > kMaxCommandReply) return nullptr;
+  const RespTree tree = tree_of(reply);
+  if (tree.elements.size() != 1) return nullptr;
   const RespTree& answer = tree.elements[0];
-  if (answer.kind == RespTree::Kind::kNil) return base::Failure{CommandReplyError::kUnknownCommand};
-  if (!read_command(answer, built_->spec_) || !read_subcommands(answer)) {
-    return base::Failure{CommandReplyError::kMalformed};
-  }
-  return std::unique_ptr<const DynamicCommandSpec>(std::move(built_));
+  // make_unique cannot call the private constructor.
+  std::unique_ptr<DynamicCommandSpec> command(new DynamicCommandSpec());
+  const bool is_valid =
+      command->read_command(answer, command->spec_) && command->read_subcommands(answer);
+  return is_valid ? std::move(command) : nullptr;
 }
 
-bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSpec& spec) {
+bool DynamicCommandSpec::read_command(const RespTree& answer, CommandSpec& spec) {
   const RespTree* name = element(answer, kName, RespTree::Kind::kText);
   const RespTree* arity = element(answer, kArity, RespTree::Kind::kInteger);
   const RespTree* flags = element(answer, kFlags, RespTree::Kind::kArray);
@@ -215,9 +188,9 @@ bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSp
   return true;
 }
 
-void DynamicCommandSpec::Builder::read_key_specs(const RespTree& answer, CommandSpec& spec) {
+void DynamicCommandSpec::read_key_specs(const RespTree& answer, CommandSpec& spec) {
   const bool has_movable_keys = spec.flags.has(CommandFlag::kMovablekeys);
-  std::vector<KeySpec>& key_specs = built_->key_specs_.emplace_back();
+  std::vector<KeySpec>& key_specs = key_specs_.emplace_back();
   const RespTree* answered = element(answer, kKeySpecsElement, RespTree::Kind::kArray);
   if (answered != nullptr) {
     for (const RespTree& one : answered->elements) key_specs.push_back(key_spec_of(one));
@@ -237,23 +210,16 @@ void DynamicCommandSpec::Builder::read_key_specs(const RespTree& answer, Command
   if (key_specs.size() == 1) spec.single_key = key_specs[0].fixed_position();
 }
 
-bool DynamicCommandSpec::Builder::read_subcommands(const RespTree& answer) {
+bool DynamicCommandSpec::read_subcommands(const RespTree& answer) {
   const RespTree* answered = element(answer, kSubcommands, RespTree::Kind::kArray);
   if (answered == nullptr) return true;
-  std::vector<CommandSpec>& subcommands = built_->subcommands_;
   for (const RespTree& one : answered->elements) {
-    if (!read_command(one, subcommands.emplace_back())) return false;
+    if (!read_command(one, subcommands_.emplace_back())) return false;
   }
-  if (subcommands.size() > std::numeric_limits<uint16_t>::max()) return false;
-  built_->spec_.first_subcommand = subcommands.data();
-  built_->spec_.subcommand_count = static_cast<uint16_t>(subcommands.size());
+  if (subcommands_.size() > std::numeric_limits<uint16_t>::max()) return false;
+  spec_.first_subcommand = subcommands_.data();
+  spec_.subcommand_count = static_cast<uint16_t>(subcommands_.size());
   return true;
-}
-
-base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> parse_command_info(
-    std::string_view reply) {
-  if (reply.size() > kMaxCommandReply) return base::Failure{CommandReplyError::kMalformed};
-  return DynamicCommandSpec::Builder().build(reply);
 }
 
 }  // namespace quorate::wire

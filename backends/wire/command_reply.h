@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <list>
 #include <memory>
 #include <string>
@@ -17,24 +16,20 @@
 #include <vector>
 
 #include "backends/wire/redis_commands.h"
-#include "consensus/base/result.h"
 
 namespace quorate::wire {
+
+struct RespTree;
 
 /// The longest accepted reply, in bytes. The longest reply of Redis 7.0 (CLUSTER) has 7 KiB.
 inline constexpr size_t kMaxCommandReply = size_t{1} << 20;
 
-enum class CommandReplyError : uint8_t {
-  kIncomplete,      ///< a valid beginning: more bytes are needed
-  kMalformed,       ///< not RESP2, beyond a limit, or not an answer to COMMAND INFO <one name>
-  kUnknownCommand,  ///< the server does not know the command either
-  kRefused,         ///< the server replied with an error
-};
-
 /// Owns a learnt command, its subcommands, and the memory that they point to.
 class DynamicCommandSpec {
  public:
-  class Builder;
+  /// Parses the whole reply to COMMAND INFO <one name>. Returns nullptr if the server does not know
+  /// the command either, has replied with an error, or if the reply is malformed or beyond a limit.
+  static std::unique_ptr<const DynamicCommandSpec> parse(std::string_view reply);
 
   DynamicCommandSpec(const DynamicCommandSpec&) = delete;
   DynamicCommandSpec& operator=(const DynamicCommandSpec&) = delete;
@@ -45,14 +40,16 @@ class DynamicCommandSpec {
  private:
   DynamicCommandSpec() = default;
 
+  /// Returns a copy of `text` that outlives the tree.
+  std::string_view keep(std::string_view text) { return texts_.emplace_back(text); }
+  bool read_command(const RespTree& answer, CommandSpec& spec);
+  void read_key_specs(const RespTree& answer, CommandSpec& spec);
+  bool read_subcommands(const RespTree& answer);
+
   std::list<std::string> texts_;  ///< names and keywords point into these strings
   std::vector<std::vector<KeySpec>> key_specs_;
   std::vector<CommandSpec> subcommands_;
   CommandSpec spec_;
 };
-
-/// Parses the whole reply to COMMAND INFO <one name>.
-base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> parse_command_info(
-    std::string_view reply);
 
 }  // namespace quorate::wire

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <optional>
 #include <utility>
 
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/text.h"
 
 namespace quorate::wire {
@@ -14,98 +14,35 @@ constexpr int kMaxDepth = 10;
 /// An element of three bytes takes 72 in the tree.
 constexpr int64_t kMaxElements = 1 << 20;
 
-class Reader {
- public:
-  explicit Reader(std::string_view bytes) : bytes_(bytes) {}
-
-  bool read(RespTree& tree, int depth);
-  bool at_end() const { return position_ == bytes_.size(); }
-  RespTreeError error() const { return error_; }
-
- private:
-  bool fail(RespTreeError error) {
-    error_ = error;
-    return false;
-  }
-  std::optional<std::string_view> read_line();
-  bool read_bulk(RespTree& tree, std::string_view length_text);
-  bool read_array(RespTree& tree, std::string_view count_text, int depth);
-
-  std::string_view bytes_;
-  size_t position_ = 0;
-  int64_t elements_ = 0;
-  RespTreeError error_ = RespTreeError::kMalformed;
-};
-
-std::optional<std::string_view> Reader::read_line() {
-  const size_t end = bytes_.find('\r', position_);
-  if (end == std::string_view::npos || end + 1 == bytes_.size()) {
-    error_ = RespTreeError::kIncomplete;
-    return std::nullopt;
-  }
-  if (bytes_[end + 1] != '\n') {
-    error_ = RespTreeError::kMalformed;
-    return std::nullopt;
-  }
-  const std::string_view line = bytes_.substr(position_, end - position_);
-  position_ = end + 2;
-  return line;
-}
-
-bool Reader::read(RespTree& tree, int depth) {
-  const auto line = read_line();
-  if (!line) return false;
-  if (line->empty()) return fail(RespTreeError::kMalformed);
-  const std::string_view rest = line->substr(1);
-  switch (line->front()) {
+/// Returns false unless a reply of RESP2 comes next. `elements` counts those of the whole reply.
+bool read_tree(RespCursor& cursor, int depth, int64_t& elements, RespTree& tree) {
+  const std::string_view bytes = cursor.rest();
+  RespElement element;
+  if (!cursor.read(element)) return false;
+  tree.text = element.text;
+  tree.is_bulk = element.is_bulk();
+  switch (element.type) {
+    case '_': return bytes.starts_with("$-1\r\n") || bytes.starts_with("*-1\r\n");
     case '+':
-      tree.kind = RespTree::Kind::kText;
-      tree.text = rest;
-      return true;
-    case '-':
-      tree.kind = RespTree::Kind::kError;
-      tree.text = rest;
-      return true;
+    case '$': tree.kind = RespTree::Kind::kText; return true;
+    case '-': tree.kind = RespTree::Kind::kError; return true;
     case ':': {
-      const auto integer = base::parse_integer<int64_t>(rest);
-      if (!integer) return fail(RespTreeError::kMalformed);
+      const auto integer = base::parse_integer<int64_t>(element.text);
       tree.kind = RespTree::Kind::kInteger;
-      tree.integer = *integer;
-      tree.text = rest;
-      return true;
+      tree.integer = integer.value_or(0);
+      return integer.has_value();
     }
-    case '$': return read_bulk(tree, rest);
-    case '*': return read_array(tree, rest, depth);
-    default: return fail(RespTreeError::kMalformed);
+    case '*':
+      if (depth == kMaxDepth) return false;
+      tree.kind = RespTree::Kind::kArray;
+      // The declared count is not trusted, so each element is allocated only when it is read.
+      for (int64_t i = 0; i < element.count; ++i) {
+        if (++elements > kMaxElements) return false;
+        if (!read_tree(cursor, depth + 1, elements, tree.elements.emplace_back())) return false;
+      }
+      return true;
+    default: return false;
   }
-}
-
-bool Reader::read_bulk(RespTree& tree, std::string_view length_text) {
-  const auto length = base::parse_integer<int64_t>(length_text);
-  if (!length || *length < -1) return fail(RespTreeError::kMalformed);
-  if (*length == -1) return true;
-  const auto size = static_cast<size_t>(*length);
-  const size_t available = bytes_.size() - position_;
-  if (available < size || available - size < 2) return fail(RespTreeError::kIncomplete);
-  tree.kind = RespTree::Kind::kText;
-  tree.is_bulk = true;
-  tree.text = bytes_.substr(position_, size);
-  if (bytes_.substr(position_ + size, 2) != "\r\n") return fail(RespTreeError::kMalformed);
-  position_ += size + 2;
-  return true;
-}
-
-bool Reader::read_array(RespTree& tree, std::string_view count_text, int depth) {
-  const auto count = base::parse_integer<int64_t>(count_text);
-  if (!count || *count < -1 || depth == kMaxDepth) return fail(RespTreeError::kMalformed);
-  if (*count == -1) return true;
-  tree.kind = RespTree::Kind::kArray;
-  // The declared count is not trusted, so each element is allocated only when it is read.
-  for (int64_t i = 0; i < *count; ++i) {
-    if (++elements_ > kMaxElements) return fail(RespTreeError::kMalformed);
-    if (!read(tree.elements.emplace_back(), depth + 1)) return false;
-  }
-  return true;
 }
 
 }  // namespace
@@ -131,17 +68,17 @@ std::string RespTree::summary() const {
   return line.append(text, 0, std::min(text.find_first_of("\r\n"), kLongest));
 }
 
-base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes) {
-  Reader reader(bytes);
+std::optional<RespTree> parse_resp_tree(std::string_view bytes) {
+  RespCursor cursor(bytes);
+  int64_t elements = 0;
   RespTree tree;
-  if (!reader.read(tree, 0)) return base::Failure{reader.error()};
-  if (!reader.at_end()) return base::Failure{RespTreeError::kMalformed};
+  if (!read_tree(cursor, 0, elements, tree) || !cursor.at_end()) return std::nullopt;
   return tree;
 }
 
 RespTree tree_of(std::string_view reply) {
   auto tree = parse_resp_tree(reply);
-  if (tree) return std::move(tree).value();
+  if (tree) return *std::move(tree);
   return {.kind = RespTree::Kind::kError, .text = "the reply is not RESP2"};
 }
 

@@ -3,11 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include "consensus/base/result.h"
 
 namespace quorate::wire {
 
@@ -35,11 +34,9 @@ struct RespTree {
   std::string summary() const;
 };
 
-enum class RespTreeError : uint8_t { kIncomplete, kMalformed };
-
-/// Parses exactly one reply of at most 10 levels and 2^20 elements. Allocates only for elements
-/// that are present.
-base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes);
+/// Returns nullopt unless `bytes` are exactly one reply of at most 10 levels and 2^20 elements.
+/// Allocates only for elements that are present.
+std::optional<RespTree> parse_resp_tree(std::string_view bytes);
 /// Like parse_resp_tree(), but any other bytes give the error "the reply is not RESP2".
 RespTree tree_of(std::string_view reply);
 /// Works like RespTree::is_error(), for a reply of RESP2 or RESP3 that is not needed as a tree.

@@ -17,6 +17,7 @@
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/error.h"
 #include "consensus/base/limits.h"
+#include "consensus/base/result.h"
 #include "proxy/client/blocking_faults.h"
 #include "proxy/client/blocking_socket.h"
 

@@ -88,7 +88,7 @@ void rewrite(std::string_view reply) {
     ASSERT(is_one_reply(resp2));
   }
   redis::redirection_of(reply);
-  static_cast<void>(wire::parse_command_info(reply));
+  static_cast<void>(wire::DynamicCommandSpec::parse(reply));
 }
 
 }  // namespace

@@ -119,16 +119,16 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
   }
   const auto text = wire::parse_resp_tree(info);
   const auto tree = wire::parse_resp_tree(slots);
-  if (!text.ok() || !tree.ok() || tree.value().kind != RespTree::Kind::kArray) {
+  if (!text || !tree || tree->kind != RespTree::Kind::kArray) {
     return failed("invalid reply to CLUSTER SLOTS");
   }
   DiscoveryAnswer answer;
-  const redis::Info fields(text.value().text);
+  const redis::Info fields(text->text);
   answer.certain = fields["cluster_state"] == "ok";
   answer.epoch = base::parse_integer<uint64_t>(fields["cluster_current_epoch"]).value_or(0);
   std::map<ServerAddress, FoundPrimary> primaries;
   int64_t slot_count = 0;
-  for (const RespTree& range : tree.value().elements) {
+  for (const RespTree& range : tree->elements) {
     if (range.kind != RespTree::Kind::kArray || range.elements.size() < 3) continue;
     const int64_t first = range.elements[0].integer;
     const int64_t last = range.elements[1].integer;
@@ -172,14 +172,14 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   const auto now = wire::parse_resp_tree(where);
   const auto about = wire::parse_resp_tree(primary);
   const auto list = wire::parse_resp_tree(replicas);
-  if (!now.ok() || !about.ok() || !list.ok()) return failed("invalid reply to SENTINEL");
-  const auto& words = now.value().elements;
+  if (!now || !about || !list) return failed("invalid reply to SENTINEL");
+  const auto& words = now->elements;
   const auto address =
       words.size() == 2 ? address_in(words[0].text, words[1].text) : std::optional<ServerAddress>();
   if (!address) return failed("the reply names no primary");
   DiscoveryAnswer answer;
   answer.certain = true;
-  answer.epoch = base::parse_integer<uint64_t>(about.value().text_of("config-epoch")).value_or(0);
+  answer.epoch = base::parse_integer<uint64_t>(about->text_of("config-epoch")).value_or(0);
   FoundPrimary& found = answer.found.primaries.emplace_back();
   found.address = *address;
   const auto is_down = [](std::string_view flags) {
@@ -188,9 +188,9 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   };
   // Replicas without a link to the primary are a fallback: all replicas lose their link when the
   // primary dies, even before the sentinels agree on the failure.
-  const bool is_alone = is_down(about.value().text_of("flags"));
+  const bool is_alone = is_down(about->text_of("flags"));
   std::vector<ServerAddress> cut_off;
-  for (const RespTree& one : list.value().elements) {
+  for (const RespTree& one : list->elements) {
     const auto replica = address_in(one.text_of("ip"), one.text_of("port"));
     if (!replica || is_down(one.text_of("flags")) || *replica == *address) continue;
     const bool is_linked = one.text_of("master-link-status") == "ok";

@@ -184,9 +184,9 @@ void LearnedCommands::on_answer(Session* session, link::Link& link, const link::
     return;
   }
   inquiry->answered.push_back(link.backend());
-  auto parsed = wire::parse_command_info(answer);
-  if (!parsed.ok()) return;
-  inquiry->descriptions.emplace_back(std::move(parsed).value());
+  auto parsed = wire::DynamicCommandSpec::parse(answer);
+  if (parsed == nullptr) return;
+  inquiry->descriptions.emplace_back(std::move(parsed));
   remember(relay_.backends.of(link), inquiry->name, inquiry->descriptions.back());
 }
 

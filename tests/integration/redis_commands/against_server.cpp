@@ -203,8 +203,8 @@ TEST_CASE("the table knows every command of the server, and what COMMAND INFO sa
     ++top_level;
     CAPTURE(known.name);
     const auto learnt =
-        parse_command_info(server().call_raw({"COMMAND", "INFO", std::string(known.name)}));
-    REQUIRE(learnt.ok());
+        DynamicCommandSpec::parse(server().call_raw({"COMMAND", "INFO", std::string(known.name)}));
+    REQUIRE(learnt != nullptr);
 
     const auto compare = [](const CommandSpec& ours, const CommandSpec& theirs) {
       CAPTURE(ours.name);
@@ -234,11 +234,11 @@ TEST_CASE("the table knows every command of the server, and what COMMAND INFO sa
         CHECK(a.find.first_offset == b.find.first_offset);
       }
     };
-    compare(known, learnt.value()->spec());
-    CHECK(known.subcommands().size() == learnt.value()->spec().subcommands().size());
+    compare(known, learnt->spec());
+    CHECK(known.subcommands().size() == learnt->spec().subcommands().size());
     for (const CommandSpec& subcommand : known.subcommands()) {
       const std::string_view name = subcommand.name.substr(known.name.size() + 1);
-      const CommandSpec* theirs = find_subcommand(learnt.value()->spec(), name);
+      const CommandSpec* theirs = find_subcommand(learnt->spec(), name);
       REQUIRE(theirs != nullptr);
       compare(subcommand, *theirs);
     }
@@ -286,9 +286,9 @@ TEST_CASE("what writes is never taken for a read in pools that keep replicas") {
 }
 
 TEST_CASE("a command that the server does not know is unknown") {
-  const auto learnt = parse_command_info(server().call_raw({"COMMAND", "INFO", "FT.SEARCH"}));
-  REQUIRE_FALSE(learnt.ok());
-  CHECK(learnt.error() == CommandReplyError::kUnknownCommand);
+  const auto learnt =
+      DynamicCommandSpec::parse(server().call_raw({"COMMAND", "INFO", "FT.SEARCH"}));
+  CHECK(learnt == nullptr);
 }
 
 TEST_CASE("KeyWalk finds the keys that COMMAND GETKEYS finds, or those that the command touches") {

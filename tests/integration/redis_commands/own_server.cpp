@@ -109,11 +109,10 @@ std::string OwnServer::call_raw(const Args& args) {
     const ssize_t count = read(connection_->fd, buffer, sizeof buffer);
     if (count <= 0) throw std::runtime_error("redis-server closed the connection");
     reply.append(buffer, static_cast<size_t>(count));
-    const auto parsed = wire::parse_resp_tree(reply);
-    if (parsed.ok()) return reply;
-    if (parsed.error() == wire::RespTreeError::kMalformed) {
-      throw std::runtime_error("not RESP2: " + reply);
-    }
+    const auto progress = wire::ReplyScanner().feed(reply.data(), reply.data() + reply.size());
+    if (!progress.done && !progress.broken) continue;
+    if (!wire::parse_resp_tree(reply)) throw std::runtime_error("not RESP2: " + reply);
+    return reply;
   }
 }
 

@@ -9,6 +9,7 @@
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/result.h"
 #include "consensus/base/text.h"
 #include "proxy/cli/drill/canary/route.h"
 

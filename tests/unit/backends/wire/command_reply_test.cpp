@@ -31,7 +31,7 @@ std::string resp(std::string_view words) {
   return bytes + "\r\n";
 }
 
-auto learn(std::string_view words) { return parse_command_info(resp(words)); }
+auto learn(std::string_view words) { return DynamicCommandSpec::parse(resp(words)); }
 
 std::vector<uint32_t> key_positions(const CommandSpec& spec,
                                     const std::vector<std::string_view>& args) {
@@ -58,8 +58,8 @@ std::string key_spec(std::string_view flags, std::string_view begin, std::string
 
 bool asks_server(std::string_view command) {
   const auto learnt = learn("*1 " + std::string(command));
-  REQUIRE(learnt.ok());
-  return learnt.value()->spec().asks_server;
+  REQUIRE(learnt != nullptr);
+  return learnt->spec().asks_server;
 }
 
 }  // namespace
@@ -68,8 +68,8 @@ TEST_CASE("a module's command of Redis 7 is learnt with its key") {
   const auto learnt =
       learn("*1 *10 $9 FT.CREATE :-1 *3 +write +denyoom +module :1 :1 :1 *0 *0 *1 " +
             std::string(kFixedKeyOfRedis7) + " *0");
-  REQUIRE(learnt.ok());
-  const CommandSpec& spec = learnt.value()->spec();
+  REQUIRE(learnt != nullptr);
+  const CommandSpec& spec = learnt->spec();
   CHECK(spec.name == "FT.CREATE");
   CHECK(spec.id == RedisCommand::kUnknown);
   CHECK(spec.arity == -1);
@@ -81,34 +81,32 @@ TEST_CASE("a module's command of Redis 7 is learnt with its key") {
 
 TEST_CASE("a command without keys has none") {
   const auto learnt = learn("*1 *10 $7 FT.MGET :-1 *2 +readonly +module :0 :0 :0 *0 *0 *0 *0");
-  REQUIRE(learnt.ok());
-  CHECK_FALSE(learnt.value()->spec().asks_server);
-  CHECK(learnt.value()->spec().key_specs().empty());
-  CHECK(key_positions(learnt.value()->spec(), {"FT.MGET", "a", "b"}).empty());
+  REQUIRE(learnt != nullptr);
+  CHECK_FALSE(learnt->spec().asks_server);
+  CHECK(learnt->spec().key_specs().empty());
+  CHECK(key_positions(learnt->spec(), {"FT.MGET", "a", "b"}).empty());
 }
 
 TEST_CASE("commands of Redis 6 and 5 are learnt from first key, last key and step") {
   const auto of_redis6 =
       learn("*1 *7 $4 mget :-2 *2 +readonly +fast :1 :-1 :1 *3 +@read +@string +@fast");
-  REQUIRE(of_redis6.ok());
-  CHECK(of_redis6.value()->spec().categories ==
+  REQUIRE(of_redis6 != nullptr);
+  CHECK(of_redis6->spec().categories ==
         FlagSet<AclCategory>{AclCategory::kRead, AclCategory::kString, AclCategory::kFast});
-  CHECK(key_positions(of_redis6.value()->spec(), {"mget", "a", "b"}) ==
-        std::vector<uint32_t>{1, 2});
+  CHECK(key_positions(of_redis6->spec(), {"mget", "a", "b"}) == std::vector<uint32_t>{1, 2});
 
   const auto of_redis5 = learn("*1 *6 $6 msetnx :-3 *2 +write +denyoom :1 :-1 :2");
-  REQUIRE(of_redis5.ok());
-  CHECK(key_positions(of_redis5.value()->spec(), {"msetnx", "a", "1", "b", "2"}) ==
+  REQUIRE(of_redis5 != nullptr);
+  CHECK(key_positions(of_redis5->spec(), {"msetnx", "a", "1", "b", "2"}) ==
         std::vector<uint32_t>{1, 3});
 
   const auto two_keys = learn("*1 *6 $6 rename :3 *1 +write :1 :2 :1");
-  REQUIRE(two_keys.ok());
-  CHECK(key_positions(two_keys.value()->spec(), {"rename", "a", "b"}) ==
-        std::vector<uint32_t>{1, 2});
+  REQUIRE(two_keys != nullptr);
+  CHECK(key_positions(two_keys->spec(), {"rename", "a", "b"}) == std::vector<uint32_t>{1, 2});
 
   const auto fixed = learn("*1 *6 $3 get :2 *2 +readonly +fast :1 :1 :1");
-  REQUIRE(fixed.ok());
-  CHECK(fixed.value()->spec().single_key == 1);
+  REQUIRE(fixed != nullptr);
+  CHECK(fixed->spec().single_key == 1);
 }
 
 TEST_CASE("movable keys without a word about where ask the server") {
@@ -170,8 +168,8 @@ TEST_CASE("counted keys and keywords are learnt") {
               key_spec("*1 +RO",
                        "$4 type $7 keyword $4 spec *4 $7 keyword $4 FROM $9 startfrom :-1",
                        "$4 type $5 range $4 spec *6 $7 lastkey :-1 $7 keystep :1 $5 limit :0")));
-  REQUIRE(learnt.ok());
-  const CommandSpec& spec = learnt.value()->spec();
+  REQUIRE(learnt != nullptr);
+  const CommandSpec& spec = learnt->spec();
   CHECK(key_positions(spec, {"m.x", "2", "a", "-", "b", "from", "c", "d"}) ==
         std::vector<uint32_t>{2, 4, 6, 7});
   CHECK(KeyWalk(spec, std::vector<std::string_view>{"m.x", "3", "a", "-", "b"}).error() ==
@@ -187,8 +185,8 @@ TEST_CASE("subcommands are learnt and found in any case") {
                                        redis7_command("m.box|put", "*1 +write",
                                                       "*1 " + std::string(kFixedKeyOfRedis7)) +
                                        " " + redis7_command("m.box|help", "*0", "*0")));
-  REQUIRE(learnt.ok());
-  const CommandSpec& spec = learnt.value()->spec();
+  REQUIRE(learnt != nullptr);
+  const CommandSpec& spec = learnt->spec();
   CHECK(spec.subcommands().size() == 2);
   const CommandSpec* put = find_subcommand(spec, "PUT");
   REQUIRE(put != nullptr);
@@ -197,11 +195,11 @@ TEST_CASE("subcommands are learnt and found in any case") {
   CHECK(find_subcommand(spec, "get") == nullptr);
 }
 
-TEST_CASE("what is no description of one command says what it is") {
-  CHECK(learn("*1 $-1").error() == CommandReplyError::kUnknownCommand);
-  CHECK(learn("*1 *-1").error() == CommandReplyError::kUnknownCommand);
-  CHECK(learn("-NOPERM").error() == CommandReplyError::kRefused);
-  for (const std::string_view words : {"+OK",
+TEST_CASE("what is no description of one command is refused") {
+  for (const std::string_view words : {"*1 $-1",
+                                       "*1 *-1",
+                                       "-NOPERM",
+                                       "+OK",
                                        ":1",
                                        "$-1",
                                        "*-1",
@@ -226,23 +224,17 @@ TEST_CASE("what is no description of one command says what it is") {
                                        "*1 $-1 +more",
                                        "x"}) {
     CAPTURE(words);
-    const auto learnt = learn(words);
-    REQUIRE_FALSE(learnt.ok());
-    CHECK((learnt.error() == CommandReplyError::kMalformed ||
-           learnt.error() == CommandReplyError::kIncomplete));
-    if (!words.starts_with("*1 *6 $3 get :2")) {
-      CHECK(learnt.error() == CommandReplyError::kMalformed);
-    }
+    CHECK(learn(words) == nullptr);
   }
 }
 
-TEST_CASE("every beginning of an answer is incomplete, not wrong") {
+TEST_CASE("every beginning of an answer is refused") {
   const std::string whole =
       resp("*1 " + redis7_command("m.x", "*1 +write", "*1 " + std::string(kFixedKeyOfRedis7)));
-  REQUIRE(parse_command_info(whole).ok());
+  REQUIRE(DynamicCommandSpec::parse(whole) != nullptr);
   for (size_t size = 0; size < whole.size(); ++size) {
     CAPTURE(size);
-    CHECK(parse_command_info(whole.substr(0, size)).error() == CommandReplyError::kIncomplete);
+    CHECK(DynamicCommandSpec::parse(whole.substr(0, size)) == nullptr);
   }
 }
 
@@ -266,10 +258,10 @@ TEST_CASE("a damaged answer is refused, or names no position outside of the argu
       constexpr std::string_view kBytes = "0123456789-+:*$\r\nx";
       damaged[place] = kBytes[random.below(kBytes.size())];
     }
-    const auto learnt = parse_command_info(damaged);
-    if (!learnt.ok()) continue;
+    const auto learnt = DynamicCommandSpec::parse(damaged);
+    if (learnt == nullptr) continue;
     ++learnt_count;
-    for (const KeyPosition key : KeyWalk(learnt.value()->spec(), args)) {
+    for (const KeyPosition key : KeyWalk(learnt->spec(), args)) {
       REQUIRE(key.index > 0);
       REQUIRE(key.index < args.size());
     }
@@ -280,12 +272,20 @@ TEST_CASE("a damaged answer is refused, or names no position outside of the argu
 TEST_CASE("neither depth nor declared sizes cost anything before their bytes come") {
   std::string deep;
   for (int i = 0; i < 100'000; ++i) deep += "*1\r\n";
-  CHECK(parse_resp_tree(deep).error() == RespTreeError::kMalformed);
-  CHECK(parse_resp_tree("*9000000000000000000\r\n").error() == RespTreeError::kIncomplete);
-  CHECK(parse_resp_tree("$9000000000000000000\r\n").error() == RespTreeError::kIncomplete);
-  CHECK(parse_resp_tree("*9999999999999999999\r\n").error() == RespTreeError::kMalformed);
-  CHECK(parse_command_info(std::string(kMaxCommandReply + 1, 'x')).error() ==
-        CommandReplyError::kMalformed);
+  CHECK_FALSE(parse_resp_tree(deep));
+  CHECK_FALSE(parse_resp_tree("*9000000000000000000\r\n"));
+  CHECK_FALSE(parse_resp_tree("$9000000000000000000\r\n"));
+  CHECK_FALSE(parse_resp_tree("*9999999999999999999\r\n"));
+  CHECK(DynamicCommandSpec::parse(std::string(kMaxCommandReply + 1, 'x')) == nullptr);
+}
+
+TEST_CASE("a tree is made only of RESP2") {
+  for (const char* nil : {"$-1\r\n", "*-1\r\n"}) {
+    CHECK(tree_of(nil).kind == RespTree::Kind::kNil);
+  }
+  for (const char* other : {"_\r\n", "$-2\r\n", "*-2\r\n", ":1x\r\n", "%0\r\n", "!1\r\nx\r\n"}) {
+    CHECK_FALSE(parse_resp_tree(other));
+  }
 }
 
 TEST_CASE("a tree outlives its bytes, and tells the kind of any reply") {
