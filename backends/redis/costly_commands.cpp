@@ -2,51 +2,15 @@
 
 #include <algorithm>
 
+#include "backends/wire/command_traits.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
 
 bool is_costly(wire::RedisCommand command, std::span<const std::string_view> args) {
-  using enum wire::RedisCommand;
   constexpr uint64_t kHarmlessDraws = 1000;
-  switch (command) {
-    // They visit all keys, compare all pairs, or sort.
-    case kKeys:
-    case kLcs:
-    case kSort:
-    case kSortRo:
-    case kGeoradius:
-    case kGeoradiusRo:
-    case kGeoradiusbymember:
-    case kGeoradiusbymemberRo:
-    case kGeosearch:
-    case kGeosearchstore:
-    // They can name one large key many times.
-    case kSinter:
-    case kSintercard:
-    case kSinterstore:
-    case kSunion:
-    case kSunionstore:
-    case kSdiff:
-    case kSdiffstore:
-    case kZinter:
-    case kZintercard:
-    case kZinterstore:
-    case kZunion:
-    case kZunionstore:
-    case kZdiff:
-    case kZdiffstore:
-    case kBitop:
-    // They decode or run what a client has made.
-    case kPfcount:
-    case kPfmerge:
-    case kRestore:
-    case kFunctionLoad:
-    case kFunctionRestore:
-    case kDebug: return true;
-    default:
-      return glob_factor(command, args) != 0 || repeated_draws(command, args) > kHarmlessDraws;
-  }
+  return has_trait(command, wire::CommandTrait::kCostly) || glob_factor(command, args) != 0 ||
+         repeated_draws(command, args) > kHarmlessDraws;
 }
 
 size_t glob_factor(std::string_view pattern) {

@@ -1,5 +1,6 @@
 #include "backends/wire/acl.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
@@ -26,16 +27,16 @@ class RuleReader {
  public:
   explicit RuleReader(AclUser& user) : user_(user) {}
 
-  /// Returns the error in the rule, or "" after applying the rule.
-  std::string read(std::string_view rule);
+  /// Returns the error in the rule, or nullopt after applying the rule.
+  std::optional<std::string> read(std::string_view rule);
 
  private:
-  std::string add_password(std::string hash);
-  std::string remove_password(std::string_view hash);
-  std::string add_keys(AclUser::KeyPattern pattern);
-  std::string read_word(std::string_view rule);
-  std::string read_key_pattern(std::string_view rule);
-  std::string read_commands(std::string_view rule);
+  std::optional<std::string> add_password(std::string hash);
+  std::optional<std::string> remove_password(std::string_view hash);
+  std::optional<std::string> add_keys(AclUser::KeyPattern pattern);
+  std::optional<std::string> read_word(std::string_view rule);
+  std::optional<std::string> read_key_pattern(std::string_view rule);
+  std::optional<std::string> read_commands(std::string_view rule);
   void set_all(bool allowed) {
     allowed ? user_.commands.set() : user_.commands.reset();
     set_newer_client_commands(allowed);
@@ -62,7 +63,7 @@ class RuleReader {
   AclUser& user_;
 };
 
-std::string RuleReader::read(std::string_view rule) {
+std::optional<std::string> RuleReader::read(std::string_view rule) {
   switch (rule.front()) {
     case '>': return add_password(sha256_hex(rule.substr(1)));
     case '<': return remove_password(sha256_hex(rule.substr(1)));
@@ -78,7 +79,7 @@ std::string RuleReader::read(std::string_view rule) {
       if (rule == "~*") return read_word("allkeys");
       return add_keys({std::string(rule.substr(1)), true, true});
     case '%': return read_key_pattern(rule);
-    case '&': user_.channels.emplace_back(rule.substr(1)); return {};
+    case '&': user_.channels.emplace_back(rule.substr(1)); return std::nullopt;
     case '+':
     case '-': return read_commands(rule);
     case '(': return "is a selector, which quorate does not support";
@@ -86,29 +87,27 @@ std::string RuleReader::read(std::string_view rule) {
   }
 }
 
-std::string RuleReader::add_password(std::string hash) {
+std::optional<std::string> RuleReader::add_password(std::string hash) {
   user_.needs_no_password = false;
   if (std::ranges::find(user_.passwords, hash) == user_.passwords.end()) {
     user_.passwords.push_back(std::move(hash));
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string RuleReader::remove_password(std::string_view hash) {
-  return std::erase(user_.passwords, hash) != 0 ? ""
-                                                : "names a password that the user does not have";
+std::optional<std::string> RuleReader::remove_password(std::string_view hash) {
+  if (std::erase(user_.passwords, hash) == 0) return "names a password that the user does not have";
+  return std::nullopt;
 }
 
-std::string RuleReader::add_keys(AclUser::KeyPattern pattern) {
-  const bool has_all = std::ranges::any_of(user_.keys, [](const AclUser::KeyPattern& one) {
-    return one.read && one.write && one.pattern == "*";
-  });
-  if (has_all) return "has no effect after \"~*\" or \"allkeys\"; begin with \"resetkeys\"";
+std::optional<std::string> RuleReader::add_keys(AclUser::KeyPattern pattern) {
+  if (user_.allows_all_keys())
+    return "has no effect after \"~*\" or \"allkeys\"; begin with \"resetkeys\"";
   user_.keys.push_back(std::move(pattern));
-  return {};
+  return std::nullopt;
 }
 
-std::string RuleReader::read_word(std::string_view rule) {
+std::optional<std::string> RuleReader::read_word(std::string_view rule) {
   if (rule == "on" || rule == "off") {
     user_.enabled = rule == "on";
   } else if (rule == "nopass") {
@@ -133,10 +132,10 @@ std::string RuleReader::read_word(std::string_view rule) {
              rule != "clearselectors") {
     return "is not a Redis ACL rule";
   }
-  return {};
+  return std::nullopt;
 }
 
-std::string RuleReader::read_key_pattern(std::string_view rule) {
+std::optional<std::string> RuleReader::read_key_pattern(std::string_view rule) {
   const size_t tilde = std::min(rule.find('~'), rule.size());
   const std::string marks = base::lower(rule.substr(1, tilde - 1));
   const bool is_valid = marks == "r" || marks == "w" || marks == "rw" || marks == "wr";
@@ -147,29 +146,25 @@ std::string RuleReader::read_key_pattern(std::string_view rule) {
                    marks.find('w') != std::string::npos});
 }
 
-std::string RuleReader::read_commands(std::string_view rule) {
+std::optional<std::string> RuleReader::read_commands(std::string_view rule) {
   const bool allowed = rule.front() == '+';
   const std::string what = base::lower(rule.substr(1));
   if (what == "@all") {
     set_all(allowed);
-    return {};
+    return std::nullopt;
   }
   if (what.starts_with('@')) {
-    FlagSet<AclCategory> category;
-    if (!category.add_word(std::string_view(what).substr(1))) return "is not a command category";
     const auto& words = FlagWords<AclCategory>::words;
-    for (size_t i = 0; i < words.size(); ++i) {
-      if (words[i] != std::string_view(what).substr(1)) continue;
-      user_.group_rules.push_back({static_cast<AclCategory>(i), allowed});
-      for (size_t newer = 0; newer < kNewerClientCommandCount; ++newer) {
-        const CommandSpec& spec = spec_of(static_cast<NewerClientCommand>(newer));
-        if (spec.categories.has(static_cast<AclCategory>(i))) set(spec, allowed);
-      }
-      for (const CommandSpec& spec : redis_command_table()) {
-        if (spec.categories.has(static_cast<AclCategory>(i))) {
-          user_.commands[static_cast<size_t>(spec.id)] = allowed;
-        }
-      }
+    const auto word = std::ranges::find(words, std::string_view(what).substr(1));
+    if (word == words.end()) return "is not a command category";
+    const auto category = static_cast<AclCategory>(word - words.begin());
+    user_.group_rules.push_back({category, allowed});
+    for (size_t newer = 0; newer < kNewerClientCommandCount; ++newer) {
+      const CommandSpec& spec = spec_of(static_cast<NewerClientCommand>(newer));
+      if (spec.categories.has(category)) set(spec, allowed);
+    }
+    for (const CommandSpec& spec : redis_command_table()) {
+      if (spec.categories.has(category)) user_.commands[static_cast<size_t>(spec.id)] = allowed;
     }
   } else {
     const size_t bar = what.find('|');
@@ -184,7 +179,7 @@ std::string RuleReader::read_commands(std::string_view rule) {
     set(*spec, allowed);
   }
   user_.command_rules.append(" ").append(rule.substr(0, 1)).append(what);
-  return {};
+  return std::nullopt;
 }
 
 /// Returns true for a SET without the option GET, which does not reveal the old value.
@@ -230,11 +225,7 @@ bool AclUser::accepts(std::string_view password) const {
   const std::string hash = sha256_hex(password);
   bool accepted = false;
   for (const std::string& one : passwords) {
-    unsigned difference = 0;
-    for (size_t i = 0; i < kHashSize; ++i) {
-      difference |= static_cast<unsigned char>(one[i]) ^ static_cast<unsigned char>(hash[i]);
-    }
-    accepted = accepted || difference == 0;
+    accepted |= CRYPTO_memcmp(one.data(), hash.data(), kHashSize) == 0;
   }
   return accepted;
 }
@@ -381,11 +372,11 @@ base::Result<std::shared_ptr<const AclUsers>, std::string> parse_acl_users(std::
     AclUser user{.name = std::string(name), .command_rules = "-@all"};
     RuleReader rules(user);
     for (std::string_view rule = next_word(line); !rule.empty(); rule = next_word(line)) {
-      const std::string problem = rules.read(rule);
+      const auto problem = rules.read(rule);
       // An error must never show a password.
       const bool is_secret = rule.front() == '>' || rule.front() == '#';
-      if (!problem.empty()) {
-        return wrong((is_secret ? "a password" : "\"" + std::string(rule) + "\"") + " " + problem);
+      if (problem) {
+        return wrong((is_secret ? "a password" : "\"" + std::string(rule) + "\"") + " " + *problem);
       }
     }
     read->users.push_back(std::move(user));

@@ -120,6 +120,9 @@ enum class CommandTrait : uint8_t {
   kFromAnyKey,   ///< pops from the first of its keys that has an element
   kAddsKey,      ///< replies with the key first, unlike its non-blocking form
   kScansKey,     ///< iterates over one key with a cursor
+  /// Can stall or crash a server (redis::is_costly()). It visits all keys, compares all pairs,
+  /// sorts, can name one large key many times, or decodes or runs what a client has made.
+  kCostly,
 
   // Quorum pools: the source of the reply. Writes and transactions run inside Lua.
   kMetaOnly,      ///< needs only the key's meta; redis::finish_read() makes the reply

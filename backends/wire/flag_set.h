@@ -2,7 +2,6 @@
 // for the flags: at compile time for the command table, and at run time for COMMAND INFO.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>

@@ -216,6 +216,8 @@ const CommandSpec* scan_subcommands(const CommandSpec& container, std::string_vi
 
 std::span<const CommandSpec, kRedisCommandCount> redis_command_table() { return kCommands; }
 
+const CommandSpec& spec_of(RedisCommand command) { return kCommands[static_cast<size_t>(command)]; }
+
 const CommandSpec* find_command(std::string_view name) {
   return find_name(kTopLevelNames, kTopLevelMultiplier, 0, name);
 }
@@ -251,6 +253,13 @@ CommandLookup look_up_command(std::span<const std::string_view> args) {
   if (spec->subcommand_count != 0 && args.size() > 1) [[unlikely]]
     return look_up_subcommand(*spec, args);
   return judge_count(*spec, args.size());
+}
+
+bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word) {
+  for (size_t i = from; i < args.size(); ++i) {
+    if (base::equal_ignoring_case(args[i], word)) return true;
+  }
+  return false;
 }
 
 }  // namespace quorate::wire

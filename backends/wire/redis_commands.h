@@ -140,6 +140,8 @@ struct CommandSpec {
 
 /// Returns all built-in commands, indexed by RedisCommand.
 std::span<const CommandSpec, kRedisCommandCount> redis_command_table();
+/// REQUIRES: `command` is not kUnknown.
+const CommandSpec& spec_of(RedisCommand command);
 
 /// Returns the built-in top-level command called `name` (case is ignored), or nullptr.
 const CommandSpec* find_command(std::string_view name);
@@ -158,5 +160,8 @@ struct CommandLookup {
 /// Returns the command that `args` call, after checking its name and arity as a server does. A
 /// container without a subcommand is checked against its own arity. REQUIRES: args is not empty.
 CommandLookup look_up_command(std::span<const std::string_view> args);
+
+/// Returns true if `word` is among the arguments from the index `from` on, in any letter case.
+bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word);
 
 }  // namespace quorate::wire

@@ -4,18 +4,10 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/limits.h"
-#include "consensus/base/text.h"
 
 namespace quorate::wire {
 
 namespace {
-
-bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word) {
-  for (size_t i = from; i < args.size(); ++i) {
-    if (base::equal_ignoring_case(args[i], word)) return true;
-  }
-  return false;
-}
 
 /// Converts one reply, element by element.
 class Downgrade {

@@ -8,7 +8,6 @@
 // pass with a bounded stack, and allocates only for its output.
 #pragma once
 
-#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>

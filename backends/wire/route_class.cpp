@@ -30,12 +30,6 @@ Route route_of_learnt(const CommandSpec& spec) {
   return {RouteClass::kAnyBackend, ReplyJoin::kNone};
 }
 
-/// XREAD and XREADGROUP block only if the option BLOCK precedes STREAMS.
-Route route_of_stream_read(RedisCommand command, std::span<const std::string_view> args) {
-  if (find_stream_options(args).block == 0) return route_of(command);
-  return {RouteClass::kConnectionBound, ReplyJoin::kNone};
-}
-
 const std::array<uint8_t, kRedisCommandCount + 1> kLoneKeys = [] {
   std::array<uint8_t, kRedisCommandCount + 1> keys{};
   for (size_t i = 0; i < kRedisCommandCount; ++i) {
@@ -70,11 +64,11 @@ bool is_denied_to_all(const CommandSpec& spec) {
 }
 
 Route route_of(const CommandSpec& spec, std::span<const std::string_view> args) {
-  switch (spec.id) {
-    case RedisCommand::kXread:
-    case RedisCommand::kXreadgroup: return route_of_stream_read(spec.id, args);
-    default: return route_of(spec);
-  }
+  const bool reads_streams =
+      spec.id == RedisCommand::kXread || spec.id == RedisCommand::kXreadgroup;
+  // Such a read blocks only if the option BLOCK precedes STREAMS.
+  if (reads_streams && find_stream_options(args).block != 0) return {RouteClass::kConnectionBound};
+  return route_of(spec);
 }
 
 }  // namespace quorate::wire

@@ -6,8 +6,7 @@
 namespace quorate::quorum {
 
 bool assign_exists(redis::QuorumCommand& command, std::string_view key) {
-  const auto& exists =
-      wire::redis_command_table()[static_cast<size_t>(wire::RedisCommand::kExists)];
+  const auto& exists = wire::spec_of(wire::RedisCommand::kExists);
   const std::array<std::string_view, 2> words{exists.name, key};
   return !command.assign(exists, words, {});
 }

@@ -23,7 +23,7 @@ bool is_refused_whole(const wire::CommandSpec& spec) {
 /// Returns true if the result of this SET does not depend on the old value.
 bool is_blind_set(std::span<const std::string_view> args) {
   for (const std::string_view option : {"NX", "XX", "GET", "KEEPTTL"}) {
-    if (has_option(args, 3, option)) return false;
+    if (wire::has_word(args, 3, option)) return false;
   }
   return true;
 }
@@ -111,7 +111,7 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
   switch (spec.id) {
     case RedisCommand::kSet:
       for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
-        if (!has_option(args, 3, newer)) continue;
+        if (!wire::has_word(args, 3, newer)) continue;
         return refusal_text(spec, QuorumClass::kUnsupported, pool) + " with " + newer;
       }
       if (!is_blind_set(args)) quorum_class = QuorumClass::kDelta;
@@ -154,12 +154,6 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     default: break;
   }
   return std::nullopt;
-}
-
-bool has_option(std::span<const std::string_view> args, size_t from, std::string_view option) {
-  return std::any_of(args.begin() + static_cast<std::ptrdiff_t>(std::min(from, args.size())),
-                     args.end(),
-                     [&](std::string_view arg) { return base::equal_ignoring_case(arg, option); });
 }
 
 }  // namespace quorate::redis

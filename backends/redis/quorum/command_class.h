@@ -46,7 +46,4 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
                                          std::string_view pool, bool in_transaction,
                                          QuorumClass& quorum_class);
 
-/// Returns true if `option` is among the arguments from the index `from` on, in any letter case.
-bool has_option(std::span<const std::string_view> args, size_t from, std::string_view option);
-
 }  // namespace quorate::redis

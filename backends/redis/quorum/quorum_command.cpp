@@ -163,7 +163,7 @@ bool has_too_long_confirm(const BulkArguments& exec) {
   std::unordered_map<std::string_view, size_t> parts;
   for (size_t at = 0; at < exec.count();) {
     const QueuedCommand queued = QueuedCommand::next(exec, at);
-    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(queued.id)];
+    const wire::CommandSpec& spec = wire::spec_of(queued.id);
     const bool is_split = class_of(spec) == QuorumClass::kSplit || spec.id == RedisCommand::kMset;
     for (const wire::KeyPosition key : wire::KeyWalk(spec, queued.arguments)) {
       size_t& count = parts[queued.arguments[key.index]];
@@ -239,8 +239,8 @@ std::optional<std::string> QuorumCommand::add_command(const wire::CommandSpec& s
   if (arguments_.count() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto error = error_of_pop(spec.id, args)) return error;
   if (auto error = error_of_streams(spec.id, args)) {
-    const bool claims =
-        spec.id == RedisCommand::kXreadgroup && has_option(args.first(keys.front()), 4, "CLAIM");
+    const bool claims = spec.id == RedisCommand::kXreadgroup &&
+                        wire::has_word(args.first(keys.front()), 4, "CLAIM");
     return claims ? refusal_text(spec, QuorumClass::kUnsupported, pool) + " with CLAIM" : error;
   }
   if (auto refusal = classify_call(spec, args, pool, in_transaction, quorum_class)) return refusal;
@@ -370,7 +370,7 @@ void QuorumCommand::add_to_confirm(const QueuedCommand& queued) {
   if (empty()) *this = TransactionBuilder().command();
   step_.kind = Step::Kind::kConfirm;
   arguments_.add(queued.head());
-  const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(queued.id)];
+  const wire::CommandSpec& spec = wire::spec_of(queued.id);
   key_index_ = arguments_.count() + wire::KeyWalk(spec, queued.arguments).front();
   for (const std::string_view argument : queued.arguments) arguments_.add(argument);
 }
@@ -389,7 +389,7 @@ std::vector<std::string_view> QuorumCommand::keys() const {
   std::unordered_set<std::string_view> seen;
   const auto add_keys_of = [&](RedisCommand id, Words words) {
     if (id == RedisCommand::kPublish || id == RedisCommand::kSpublish) return;
-    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(id)];
+    const wire::CommandSpec& spec = wire::spec_of(id);
     for (const wire::KeyPosition key : wire::KeyWalk(spec, words)) {
       if (seen.insert(words[key.index]).second) names.push_back(words[key.index]);
     }

@@ -182,7 +182,7 @@ bool QuorumCommand::decode(std::string_view bytes) {
   if (key_index_ >= arguments_.count() || shown_keys_ >= arguments_.count()) return fail();
   if (kind_ == Kind::kTransaction) classify_reading();
   if (kind_ != Kind::kCommand) return true;
-  const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
+  const auto& spec = wire::spec_of(id_);
   return spec.accepts_count(arguments_.count()) ||
          find_newer_form(id_, arguments_.count()) != nullptr || fail();
 }

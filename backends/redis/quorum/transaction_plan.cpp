@@ -124,7 +124,7 @@ class ExecPlan final : public TransactionPlan {
       add_key(words[1], false);
       return;
     }
-    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(id)];
+    const wire::CommandSpec& spec = wire::spec_of(id);
     for (const wire::KeyPosition position : wire::KeyWalk(spec, words)) {
       const std::string_view name = words[position.index];
       const uint32_t key = add_key(name, !only_reads(id));
@@ -240,8 +240,7 @@ class MovePlan final : public TransactionPlan {
     const bool is_rename = command().id() == RedisCommand::kRename;
     const BaseState& source = findings.states[kSource];
     if (!source.present()) return without_change(is_copy ? ":0\r\n" : "-ERR no such key\r\n");
-    const auto is_replace = [](auto word) { return base::equal_ignoring_case(word, "REPLACE"); };
-    const bool replaces = is_rename || std::any_of(words_.begin() + 3, words_.end(), is_replace);
+    const bool replaces = is_rename || wire::has_word(words_, 3, "REPLACE");
     if (findings.states[destination()].present() && !replaces) return without_change(":0\r\n");
     if (destination() == kSource) return without_change("+OK\r\n");
 

@@ -221,7 +221,7 @@ void WritePlanner::plan_transaction() {
     } else if (queued.id != RedisCommand::kUnknown) {
       // The flag denyoom marks the commands that can create a key. A later write may delete the
       // key.
-      const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
+      const auto flags = wire::spec_of(queued.id).flags;
       out_.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
       has_grown |= flags.has(wire::CommandFlag::kDenyoom);
     }

@@ -65,46 +65,21 @@ enum class FlagKind : uint8_t {
   kMode,
 };
 
-constexpr FlagKind kind_of_letter(unsigned char letter) {
-  switch (letter) {
-    case 'b':
-    case 'k':
-    case 's':
-    case 't':
-    case 'c':
-    case 'f':
-    case 'v':
-    case 'h':
-    case 'l':
-    case 'u':
-    case 'q':
-    case 'I': return FlagKind::kBare;
-    case 'O':
-    case 'P':
-    case 'L': return FlagKind::kText;
-    case 'N':
-    case 'T':
-    case 'R': return FlagKind::kSigned;
-    case 'F': return FlagKind::kUnsigned32;
-    case 'C':
-    case 'J':
-    case 'D': return FlagKind::kUnsigned64;
-    case 'M': return FlagKind::kMode;
-    default:
-      return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z')
-                 ? FlagKind::kForeign
-                 : FlagKind::kInvalid;
-  }
-}
-
-constexpr std::array<FlagKind, 256> make_flag_kinds() {
+/// By letter. Any other byte is kInvalid.
+constexpr std::array<FlagKind, 256> kFlagKinds = [] {
   std::array<FlagKind, 256> kinds{};
-  for (size_t i = 0; i < kinds.size(); ++i)
-    kinds[i] = kind_of_letter(static_cast<unsigned char>(i));
+  const auto set = [&kinds](std::string_view letters, FlagKind kind) {
+    for (const char letter : letters) kinds[static_cast<unsigned char>(letter)] = kind;
+  };
+  set("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", FlagKind::kForeign);
+  set("bkstcfvhluqI", FlagKind::kBare);
+  set("OPL", FlagKind::kText);
+  set("NTR", FlagKind::kSigned);
+  set("F", FlagKind::kUnsigned32);
+  set("CJD", FlagKind::kUnsigned64);
+  set("M", FlagKind::kMode);
   return kinds;
-}
-
-constexpr std::array<FlagKind, 256> kFlagKinds = make_flag_kinds();
+}();
 
 inline FlagKind flag_kind(char letter) { return kFlagKinds[static_cast<unsigned char>(letter)]; }
 

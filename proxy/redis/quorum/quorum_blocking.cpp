@@ -147,9 +147,8 @@ void QuorumBlocking::read_from(Session& session, std::optional<std::string_view>
   const std::string key(asked.key());
   auto read = for_key(RedisCommand::kXread, words, key);
   read.back() = *id;
-  const auto refusal =
-      asked.assign(wire::redis_command_table()[static_cast<size_t>(RedisCommand::kXread)], read,
-                   relay_.pools[session.pool].plan->name);
+  const auto refusal = asked.assign(wire::spec_of(RedisCommand::kXread), read,
+                                    relay_.pools[session.pool].plan->name);
   ASSERT(!refusal);
   relay_.clients.schedule(session);
 }

@@ -13,9 +13,7 @@ namespace {
 
 /// Returns true if a server would track the keys of this command.
 bool is_readonly(RedisCommand id) {
-  return id != RedisCommand::kUnknown &&
-         wire::redis_command_table()[static_cast<size_t>(id)].flags.has(
-             wire::CommandFlag::kReadonly);
+  return id != RedisCommand::kUnknown && wire::spec_of(id).flags.has(wire::CommandFlag::kReadonly);
 }
 
 bool contains_read(const QuorumCommand& command) {
