@@ -21,27 +21,6 @@ constexpr int64_t kDefaultBusyThresholdMs = 5000;
 
 std::string_view first_line(std::string_view reply) { return reply.substr(0, reply.find("\r\n")); }
 
-/// Returns the field "version" of HELLO's reply, in RESP2 or RESP3.
-std::string_view version_in(std::string_view reply) {
-  constexpr std::string_view kKey = "$7\r\nversion\r\n$";
-  const size_t at = reply.find(kKey);
-  if (at == std::string_view::npos) return {};
-  std::string_view rest = reply.substr(at + kKey.size());
-  const size_t line_end = rest.find("\r\n");
-  if (line_end == std::string_view::npos) return {};
-  const auto length = base::parse_integer<size_t>(rest.substr(0, line_end));
-  rest.remove_prefix(line_end + 2);
-  return length && *length <= rest.size() ? rest.substr(0, *length) : std::string_view{};
-}
-
-/// Returns the field "id" of HELLO's reply, or 0 if it is missing. CLIENT UNBLOCK needs this id.
-uint64_t client_id_in(std::string_view reply) {
-  constexpr std::string_view kKey = "$2\r\nid\r\n:";
-  const size_t at = reply.find(kKey);
-  if (at == std::string_view::npos) return 0;
-  return base::parse_integer<uint64_t>(first_line(reply.substr(at + kKey.size()))).value_or(0);
-}
-
 /// Calls `visit` with the bytes of each element of an array. Of a map, these are the keys and the
 /// values in turn.
 template <class Visit>
@@ -94,18 +73,24 @@ link::ServerModule module_in(std::string_view map) {
   return module;
 }
 
-link::ServerDescription description_in(std::string_view reply) {
+/// Takes a field of the reply to HELLO, or to CONFIG GET.
+void take_field(std::string_view key, std::string_view value, link::GreetingVerdict& verdict) {
   constexpr size_t kMaxModules = 64;
-  link::ServerDescription description;
-  for_each_field(reply, [&description](std::string_view key, std::string_view value) {
-    if (key == "server") description.name = text_in(value);
-    if (key == "availability_zone") description.zone = text_in(value);
-    if (key != "modules") return;
-    for_each_element(value, [&](std::string_view map) {
-      if (description.modules.size() < kMaxModules) description.modules.push_back(module_in(map));
-    });
+  const std::string_view text = text_in(value);
+  link::ServerDescription& description = verdict.description;
+  if (key == "version") verdict.server_version = text;
+  // CLIENT UNBLOCK needs this id.
+  if (key == "id") verdict.client_id = base::parse_integer<uint64_t>(text).value_or(0);
+  if (key == "server") description.name = text;
+  if (key == "availability_zone") description.zone = text;
+  if (key == kBusyThreshold) {
+    const int64_t threshold = base::parse_integer<int64_t>(text).value_or(0);
+    verdict.is_busy_late = threshold <= 0 || threshold > kDefaultBusyThresholdMs;
+  }
+  if (key != "modules") return;
+  for_each_element(value, [&](std::string_view map) {
+    if (description.modules.size() < kMaxModules) description.modules.push_back(module_in(map));
   });
-  return description;
 }
 
 }  // namespace
@@ -155,14 +140,7 @@ void append_rename(std::string& out, link::Flavor flavor, std::string_view name)
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply) {
   link::GreetingVerdict verdict;
   if (!reply.starts_with('-')) {
-    verdict.server_version = version_in(reply);
-    verdict.client_id = client_id_in(reply);
-    verdict.description = description_in(reply);
-    for_each_field(reply, [&verdict](std::string_view key, std::string_view value) {
-      if (key != kBusyThreshold) return;
-      const int64_t threshold = base::parse_integer<int64_t>(text_in(value)).value_or(0);
-      verdict.is_busy_late = threshold <= 0 || threshold > kDefaultBusyThresholdMs;
-    });
+    for_each_field(reply, [&verdict](auto key, auto value) { take_field(key, value, verdict); });
     return verdict;
   }
   const std::string_view error = first_line(reply).substr(1);

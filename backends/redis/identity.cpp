@@ -1,7 +1,5 @@
 #include "backends/redis/identity.h"
 
-#include <algorithm>
-
 #include "backends/redis/handshake.h"
 #include "backends/redis/info.h"
 #include "backends/redis/quorum/acceptor.h"
@@ -10,14 +8,6 @@
 #include "consensus/base/format.h"
 
 namespace quorate::redis {
-
-namespace {
-
-bool is_zeros(std::string_view id) {
-  return std::ranges::all_of(id, [](char c) { return c == '0'; });
-}
-
-}  // namespace
 
 Identity read_identity(std::string_view info) {
   const Info fields(info);
@@ -32,7 +22,9 @@ Identity read_identity(std::string_view info) {
   identity.replication_id = word("master_replid");
   identity.second_replication_id = fields["master_replid2"];
   identity.process = identity.run_id;
-  if (!identity.process.empty() && !is_zeros(identity.second_replication_id)) {
+  const bool was_replica =
+      identity.second_replication_id.find_first_not_of('0') != std::string::npos;
+  if (!identity.process.empty() && was_replica) {
     identity.process.append("+").append(identity.replication_id.substr(0, 16));
   }
   identity.eviction_policy = word("maxmemory_policy");

@@ -14,23 +14,31 @@
 namespace quorate::redis {
 namespace {
 
-struct Requirement {
-  std::string_view words;    ///< the command; a subcommand is in capitals
-  std::string_view purpose;  ///< continues "refuses COMMAND, "
+enum class Need : uint8_t {
+  kOfCopy,     ///< without the command, the server can be no copy
+  kOfReplica,  ///< the same, but the proxy's user does not need the right to run it
+  kOfFeature,  ///< without the command, one feature fails
 };
 
-// Without these the server can be no copy.
-constexpr std::string_view kForReplication = "with which the cluster controls replication";
-constexpr std::string_view kForQuorum = "with which a quorum pool stores and copies its keys";
-/// The proxy's user does not need these.
-constexpr std::string_view kForExpiry = "as which a replica receives the expiry of keys";
-// Without these one feature fails.
-constexpr std::string_view kForDrain = "which backend drain needs";
-constexpr std::string_view kForFencing = "with which the cluster fences proxies with an old map";
-constexpr std::string_view kForListing =
-    "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards";
-constexpr std::string_view kForScripts = "without which a script is not retried after a failover";
-constexpr std::string_view kForReadBack = "with which the cluster reads lost writes back";
+struct Purpose {
+  std::string_view text;  ///< continues "refuses COMMAND, "
+  Need need = Need::kOfFeature;
+};
+
+constexpr Purpose kForReplication{"with which the cluster controls replication", Need::kOfCopy};
+constexpr Purpose kForQuorum{"with which a quorum pool stores and copies its keys", Need::kOfCopy};
+constexpr Purpose kForExpiry{"as which a replica receives the expiry of keys", Need::kOfReplica};
+constexpr Purpose kForDrain{"which backend drain needs"};
+constexpr Purpose kForFencing{"with which the cluster fences proxies with an old map"};
+constexpr Purpose kForListing{
+    "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards"};
+constexpr Purpose kForScripts{"without which a script is not retried after a failover"};
+constexpr Purpose kForReadBack{"with which the cluster reads lost writes back"};
+
+struct Requirement {
+  std::string_view words;  ///< the command; a subcommand is in capitals
+  Purpose purpose;
+};
 
 // The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
 constexpr Requirement kOfShard[] = {
@@ -61,56 +69,56 @@ constexpr Requirement kOfShard[] = {
 };
 
 // FLUSHDB is not needed: admit.lua can delete the keys in steps.
-constexpr Requirement kOfQuorum[] = {
-    {"EVALSHA 0 0", kForQuorum},
-    {"SCRIPT LOAD return", kForQuorum},
-    {"GET ~q:0", kForQuorum},
-    {"MGET ~q:0", kForQuorum},
-    {"SET ~q:0 0", kForQuorum},
-    {"MSET ~q:0 0", kForQuorum},
-    {"STRLEN ~q:0", kForQuorum},
-    {"GETRANGE ~q:0 0 0", kForQuorum},
-    {"APPEND ~q:0 0", kForQuorum},
-    {"DEL ~q:0", kForQuorum},
-    {"UNLINK ~q:0", kForQuorum},
-    {"EXISTS ~q:0", kForQuorum},
-    {"TYPE ~q:0", kForQuorum},
-    {"RENAME ~q:0 ~q:0", kForQuorum},
-    {"DUMP ~q:0", kForQuorum},
-    {"RESTORE ~q:0 0 0", kForQuorum},
-    {"PERSIST ~q:0", kForQuorum},
-    {"PEXPIREAT ~q:0 0", kForQuorum},
-    {"PEXPIRETIME ~q:0", kForQuorum},
-    {"MEMORY USAGE ~q:0", kForQuorum},
-    {"SCAN 0", kForQuorum},
-    {"DBSIZE", kForQuorum},
-    {"TIME", kForQuorum},
-    {"HGET ~q:0 0", kForQuorum},
-    {"HMGET ~q:0 0", kForQuorum},
-    {"HSET ~q:0 0 0", kForQuorum},
-    {"HDEL ~q:0 0", kForQuorum},
-    {"HLEN ~q:0", kForQuorum},
-    {"HSCAN ~q:0 0", kForQuorum},
-    {"SADD ~q:0 0", kForQuorum},
-    {"SREM ~q:0 0", kForQuorum},
-    {"SMEMBERS ~q:0", kForQuorum},
-    {"SCARD ~q:0", kForQuorum},
-    {"SSCAN ~q:0 0", kForQuorum},
-    {"RPUSH ~q:0 0", kForQuorum},
-    {"LPOP ~q:0", kForQuorum},
-    {"LRANGE ~q:0 0 0", kForQuorum},
-    {"LLEN ~q:0", kForQuorum},
-    {"ZADD ~q:0 0 0", kForQuorum},
-    {"ZCARD ~q:0", kForQuorum},
-    {"ZSCAN ~q:0 0", kForQuorum},
-    {"XLEN ~q:0", kForQuorum},
-    {"ECHO 0", kForQuorum},
-    {"DISCARD", kForQuorum},
-};
+constexpr std::string_view kOfQuorum[] = {"EVALSHA 0 0",
+                                          "SCRIPT LOAD return",
+                                          "GET ~q:0",
+                                          "MGET ~q:0",
+                                          "SET ~q:0 0",
+                                          "MSET ~q:0 0",
+                                          "STRLEN ~q:0",
+                                          "GETRANGE ~q:0 0 0",
+                                          "APPEND ~q:0 0",
+                                          "DEL ~q:0",
+                                          "UNLINK ~q:0",
+                                          "EXISTS ~q:0",
+                                          "TYPE ~q:0",
+                                          "RENAME ~q:0 ~q:0",
+                                          "DUMP ~q:0",
+                                          "RESTORE ~q:0 0 0",
+                                          "PERSIST ~q:0",
+                                          "PEXPIREAT ~q:0 0",
+                                          "PEXPIRETIME ~q:0",
+                                          "MEMORY USAGE ~q:0",
+                                          "SCAN 0",
+                                          "DBSIZE",
+                                          "TIME",
+                                          "HGET ~q:0 0",
+                                          "HMGET ~q:0 0",
+                                          "HSET ~q:0 0 0",
+                                          "HDEL ~q:0 0",
+                                          "HLEN ~q:0",
+                                          "HSCAN ~q:0 0",
+                                          "SADD ~q:0 0",
+                                          "SREM ~q:0 0",
+                                          "SMEMBERS ~q:0",
+                                          "SCARD ~q:0",
+                                          "SSCAN ~q:0 0",
+                                          "RPUSH ~q:0 0",
+                                          "LPOP ~q:0",
+                                          "LRANGE ~q:0 0 0",
+                                          "LLEN ~q:0",
+                                          "ZADD ~q:0 0 0",
+                                          "ZCARD ~q:0",
+                                          "ZSCAN ~q:0 0",
+                                          "XLEN ~q:0",
+                                          "ECHO 0",
+                                          "DISCARD"};
 
-std::span<const Requirement> requirements_of(cluster::Consistency mode) {
-  if (is_quorum(mode)) return kOfQuorum;
-  return kOfShard;
+std::vector<Requirement> requirements_of(cluster::Consistency mode) {
+  if (!is_quorum(mode)) return {std::begin(kOfShard), std::end(kOfShard)};
+  std::vector<Requirement> requirements;
+  for (const std::string_view words : kOfQuorum) requirements.push_back({words, kForQuorum});
+  return requirements;
 }
 
 /// Returns "CONFIG GET" for "CONFIG GET maxmemory".
@@ -179,20 +187,23 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   struct Refused {
     std::string names;
     std::string error;  // the first
+    Need need{};
   };
   std::map<std::string_view, Refused> by_purpose;
   failover::Capabilities found;
-  const std::span<const Requirement> requirements = requirements_of(mode);
+  const std::vector<Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
     if (is_quorum(mode) && wire::is_error(reply, "NOREPLICAS"))
       found.refusal = base::text_of(base::ErrorKind::kNeedsReplicas);
-    if (!(requirements[i].purpose == kForExpiry ? is_unknown(reply) : is_refused(reply))) continue;
+    Purpose purpose = requirements[i].purpose;
+    if (!(purpose.need == Need::kOfReplica ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
     if (name == "CLIENT LIST") found.denies_client_list = true;
     // The proxy's user needs these two for one feature each, but no replica works without them.
-    const bool is_vital = is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF");
-    Refused& refused = by_purpose[is_vital ? kForReplication : requirements[i].purpose];
+    if (is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF")) purpose = kForReplication;
+    Refused& refused = by_purpose[purpose.text];
+    refused.need = purpose.need;
     refused.names.append(refused.names.empty() ? "" : ", ").append(name);
     if (!refused.error.empty()) continue;
     refused.error = error_in(reply);
@@ -201,9 +212,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
     }
   }
   for (const auto& [purpose, refused] : by_purpose) {
-    std::string& text = purpose == kForReplication || purpose == kForQuorum || purpose == kForExpiry
-                            ? found.refusal
-                            : found.warning;
+    std::string& text = refused.need == Need::kOfFeature ? found.warning : found.refusal;
     text.append(text.empty() ? "refuses " : "; refuses ").append(refused.names).append(", ");
     text.append(purpose).append(" (").append(refused.error).append(")");
   }

@@ -7,12 +7,8 @@
 namespace quorate::redis {
 
 uint32_t release_in(std::string_view version) {
-  const auto first_number = [](std::string_view text) -> uint32_t {
-    return base::parse_integer<uint16_t>(text.substr(0, text.find('.'))).value_or(0);
-  };
-  const size_t dot = std::min(version.find('.'), version.size());
-  return first_number(version) * 100 +
-         first_number(version.substr(std::min(dot + 1, version.size())));
+  const uint32_t first = base::parse_integer<uint16_t>(base::cut_at(version, '.')).value_or(0);
+  return first * 100 + base::parse_integer<uint16_t>(base::cut_at(version, '.')).value_or(0);
 }
 
 ServerRelease ServerRelease::of(std::string_view name, std::string_view version) {
