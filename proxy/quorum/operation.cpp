@@ -5,12 +5,6 @@
 
 namespace quorate::quorum {
 
-bool assign_exists(redis::QuorumCommand& command, std::string_view key) {
-  const auto& exists = wire::spec_of(wire::RedisCommand::kExists);
-  const std::array<std::string_view, 2> words{exists.name, key};
-  return !command.assign(exists, words, {});
-}
-
 bool is_one_reply(std::string_view bytes) {
   wire::RespCursor cursor(bytes);
   return !cursor.skip().empty() && cursor.at_end();

@@ -179,9 +179,6 @@ struct Operation {
   }
 };
 
-/// Returns false if the key's name is reserved. Otherwise makes `command` an EXISTS of the key.
-bool assign_exists(redis::QuorumCommand& command, std::string_view key);
-
 /// Returns true for exactly one RESP value. Any other count would shift the client's later replies.
 bool is_one_reply(std::string_view bytes);
 

@@ -18,7 +18,7 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
-#include "backends/redis/quorum/transaction_builder.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached/memcached_text.h"

@@ -10,7 +10,6 @@
 
 #include "backends/redis/quorum/command_reply.h"
 #include "backends/redis/quorum/quorum_command.h"
-#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/quorum/transaction_plan.h"
 #include "backends/redis/quorum/write_plan.h"
 #include "backends/wire/resp_request.h"

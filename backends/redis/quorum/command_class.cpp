@@ -108,11 +108,11 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
                                          std::span<const std::string_view> args,
                                          std::string_view pool, bool in_transaction,
                                          QuorumClass& quorum_class) {
+  const auto refusal = [&] { return refusal_text(spec, QuorumClass::kUnsupported, pool); };
   switch (spec.id) {
     case RedisCommand::kSet:
       for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
-        if (!wire::has_word(args, 3, newer)) continue;
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " with " + newer;
+        if (wire::has_word(args, 3, newer)) return refusal() + " with " + newer;
       }
       if (!is_blind_set(args)) quorum_class = QuorumClass::kDelta;
       break;
@@ -121,35 +121,28 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     case RedisCommand::kExists:
     case RedisCommand::kTouch: quorum_class = QuorumClass::kRead; break;
     case RedisCommand::kMget:
-      if (!in_transaction) return refusal_text(spec, QuorumClass::kUnsupported, pool);
+      if (!in_transaction) return refusal();
       break;
     case RedisCommand::kXinfoStream:
     case RedisCommand::kXinfoGroups:
     case RedisCommand::kXinfoConsumers:
-      if (in_transaction) {  // Lua would drop the fields that are nil
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " in a transaction";
-      }
+      // Lua would drop the fields that are nil.
+      if (in_transaction) return refusal() + " in a transaction";
       break;
     case RedisCommand::kBitfield:
-      if (has_wide_field(args)) {
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) +
-               " for fields of more than 53 bits";
-      }
+      if (has_wide_field(args)) return refusal() + " for fields of more than 53 bits";
       break;
     // Several replicas run a read at once, so a costly one would stall a majority.
     case RedisCommand::kSscan:
     case RedisCommand::kHscan:
     case RedisCommand::kZscan:
-      if (glob_factor(spec.id, args) > kMaxGlobFactor) {
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) +
-               " for a pattern with more than 64 bytes from its first * or [ on";
-      }
+      if (glob_factor(spec.id, args) > kMaxGlobFactor)
+        return refusal() + " for a pattern with more than 64 bytes from its first * or [ on";
       break;
     case RedisCommand::kSrandmember:
     case RedisCommand::kHrandfield:
     case RedisCommand::kZrandmember:
-      if (repeated_draws(spec.id, args) > 100'000)
-        return refusal_text(spec, QuorumClass::kUnsupported, pool) + " for a count below -100000";
+      if (repeated_draws(spec.id, args) > 100'000) return refusal() + " for a count below -100000";
       break;
     default: break;
   }

@@ -1,6 +1,5 @@
 #include "backends/redis/quorum/latched_script.h"
 
-#include <array>
 #include <vector>
 
 #include "backends/wire/resp_cursor.h"
@@ -45,9 +44,8 @@ std::optional<std::string> LatchedScript::assign(std::string_view body,
   const std::string wrapped = std::string(kBeforeLatched).append(body);
   auto refusal =
       script_.assign_script(wrapped, keys.first(keys.size() - 1), arguments, false, pool);
-  if (refusal) return refusal;
-  const std::array<std::string_view, 2> get{"GET", latch_};
-  return on_latch_.assign(*wire::find_command("GET"), get, pool);
+  on_latch_.assign_own({"GET", latch_});
+  return refusal;
 }
 
 std::optional<std::string> LatchedScript::on_reply(std::string_view reply) {

@@ -6,9 +6,9 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "backends/redis/costly_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/script_effects.h"
-#include "backends/redis/quorum/transaction_builder.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "consensus/base/assert.h"
@@ -25,6 +25,9 @@ using wire::RedisCommand;
 namespace {
 
 using Words = std::span<const std::string_view>;
+
+constexpr std::string_view kTooMany =
+    "ERR too many arguments for a pool that keeps replicas: at most 7900";
 
 bool is_single(QuorumClass quorum_class) {
   switch (quorum_class) {
@@ -274,14 +277,18 @@ std::optional<std::string> QuorumCommand::assign(const wire::CommandSpec& spec, 
   return std::nullopt;
 }
 
+void QuorumCommand::assign_own(std::initializer_list<std::string_view> words) {
+  const auto refusal = assign(*wire::look_up_command(words).spec, words, {});
+  ASSERT(!refusal);
+}
+
 std::optional<std::string> QuorumCommand::assign_move(const wire::CommandSpec& spec, Words args,
                                                       std::string_view pool) {
   if (auto error = error_of_move(spec, args)) return error;
   const bool sets = spec.id == RedisCommand::kMset || spec.id == RedisCommand::kMsetnx;
   if (sets && sets_one_key(args)) {
-    const std::array<std::string_view, 3> words{spec.id == RedisCommand::kMset ? "SET" : "SETNX",
-                                                args[1], args.back()};
-    return assign(*wire::look_up_command(words).spec, words, pool);
+    assign_own({spec.id == RedisCommand::kMset ? "SET" : "SETNX", args[1], args.back()});
+    return std::nullopt;
   }
   size_t bytes = 0;
   for (const std::string_view arg : args) bytes += arg.size();
@@ -433,6 +440,47 @@ void QuorumCommand::set_command_of(acceptor::Read& read) const {
   read.arguments =
       reading_.is_read ? arguments_.bulks(reading_.first, reading_.count) : arguments_.bulks();
   read.argument_count = reading_.is_read ? reading_.count : arguments_.count();
+}
+
+TransactionBuilder::TransactionBuilder() {
+  exec_.kind_ = QuorumCommand::Kind::kTransaction;
+  exec_.class_ = QuorumClass::kState;
+  exec_.id_ = RedisCommand::kExec;
+  exec_.script_key_ = kNoKey;
+}
+
+std::optional<std::string> TransactionBuilder::add(const wire::CommandSpec& spec, Words args,
+                                                   std::string_view pool) {
+  if (spec.id == RedisCommand::kPublish || spec.id == RedisCommand::kSpublish) {
+    if (has_long_channel(spec.id, args)) return std::string(kChannelTooLong);
+    if (exec_.arguments_.count() + args.size() >= acceptor::kMaxArguments)
+      return std::string(kTooMany);
+    exec_.arguments_.add("P3");
+    for (const std::string_view arg : args) exec_.arguments_.add(arg);
+    return std::nullopt;
+  }
+  const uint32_t first_key = exec_.key_index_;
+  QuorumClass quorum_class{};
+  if (auto refusal = exec_.add_command(spec, args, pool, quorum_class, true)) return refusal;
+  if (first_key != 0) exec_.key_index_ = first_key;
+  for (const wire::KeyPosition key : wire::KeyWalk(spec, args)) {
+    exec_.has_several_keys_ |= args[key.index] != exec_.arguments_[exec_.key_index_];
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> TransactionBuilder::end(std::span<const WatchedKey> watched,
+                                                   std::string_view pool) {
+  if (!watched.empty() && exec_.touches_no_key()) exec_.script_key_ = watched.front().name;
+  for (const WatchedKey& one : watched) exec_.has_several_keys_ |= one.name != exec_.key();
+  if (exec_.has_several_keys_) {
+    exec_.script_key_.clear();
+    exec_.watched_keys_.assign(watched.begin(), watched.end());
+  } else if (!watched.empty()) {
+    exec_.watched_ = watched.front().seen;
+  }
+  exec_.classify_reading();
+  return exec_.has_several_keys_ ? exec_.check_bounds(pool) : std::nullopt;
 }
 
 }  // namespace quorate::redis

@@ -3,9 +3,8 @@
 // from it. A command of several keys goes to the pool's transaction coordinator instead, which
 // turns it into steps of one key each (step.h).
 //
-//   transaction_builder.h   makes one command of MULTI … EXEC
-//   write_plan.h            gives the proposal of a write
-//   command_reply.h         gives the client's reply
+//   write_plan.h      gives the proposal of a write
+//   command_reply.h   gives the client's reply
 #pragma once
 
 #include <cstdint>
@@ -56,6 +55,8 @@ class QuorumCommand {
   /// error.
   std::optional<std::string> assign(const wire::CommandSpec& spec,
                                     std::span<const std::string_view> args, std::string_view pool);
+  /// Stores a command that the proxy has made. REQUIRES: a quorum pool serves every such call.
+  void assign_own(std::initializer_list<std::string_view> words);
   /// Works like assign(), for EVAL on one key (key_of_script()). The caller resolves EVALSHA.
   std::optional<std::string> assign_script(std::string_view body,
                                            std::span<const std::string_view> keys,
@@ -128,9 +129,6 @@ class QuorumCommand {
   friend class TransactionBuilder;
   struct Format;
 
-  static constexpr std::string_view kTooMany =
-      "ERR too many arguments for a pool that keeps replicas: at most 7900";
-
   /// The way to read a transaction. The encoded form lacks it, so decode() derives it again.
   struct Reading {
     bool is_read = false;
@@ -164,6 +162,26 @@ class QuorumCommand {
   Step step_;
   Reading reading_;
   BulkArguments arguments_;
+};
+
+/// Collects the commands of MULTI … EXEC into one QuorumCommand. A session of a quorum pool has one
+/// while its transaction is open.
+class TransactionBuilder {
+ public:
+  TransactionBuilder();
+
+  /// Works like QuorumCommand::assign(), but appends the command.
+  std::optional<std::string> add(const wire::CommandSpec& spec,
+                                 std::span<const std::string_view> args, std::string_view pool);
+  /// Ends the transaction, and may be called again. Returns the error if it is too large. It
+  /// becomes a read if it watches nothing and only reads. On one key, at most one of its commands
+  /// may then need the value (MULTI, PTTL k, GET k, EXEC). Any other transaction is a write.
+  std::optional<std::string> end(std::span<const WatchedKey> watched, std::string_view pool);
+
+  const QuorumCommand& command() const { return exec_; }
+
+ private:
+  QuorumCommand exec_;
 };
 
 /// Returns false if no client could have made the command. Commands from untrusted senders need

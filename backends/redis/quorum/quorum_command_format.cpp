@@ -6,9 +6,8 @@
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/script_effects.h"
-#include "backends/redis/quorum/transaction_builder.h"
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/fields.h"
-#include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/record_keys.h"
 
@@ -20,20 +19,6 @@ namespace {
 
 /// The first byte of an encoded command that is_coordinated(). Other commands begin with a Kind.
 constexpr char kCoordinated = 'C';
-
-/// Returns false unless `rest` begins with a bulk string. Moves that string to `bulk`.
-bool take_bulk(std::string_view& rest, std::string_view& bulk) {
-  if (rest.empty() || rest[0] != '$') return false;
-  const size_t line = rest.find("\r\n");
-  if (line == std::string_view::npos) return false;
-  const auto size = base::parse_integer<size_t>(rest.substr(1, line - 1));
-  if (!size || *size > rest.size() - line - 2) return false;
-  bulk = rest.substr(line + 2, *size);
-  rest.remove_prefix(line + 2 + *size);
-  if (!rest.starts_with("\r\n")) return false;
-  rest.remove_prefix(2);
-  return true;
-}
 
 bool is_valid_step(const QuorumCommand& command) {
   using Kind = QuorumCommand::Kind;
@@ -167,10 +152,11 @@ bool QuorumCommand::decode(std::string_view bytes) {
   if (has_prefix) reader(has_several_keys_, watched_keys_, step_);
   reader(*this);
   if (reader.bad()) return fail();
-  bytes = reader.rest();
-  for (std::string_view bulk; !bytes.empty();) {
-    if (!take_bulk(bytes, bulk) || arguments_.count() >= acceptor::kMaxArguments) return fail();
-    arguments_.add(bulk);
+  for (wire::RespCursor bulks(reader.rest()); !bulks.at_end();) {
+    wire::RespElement bulk;
+    if (!bulks.read(bulk) || !bulk.is_bulk()) return fail();
+    if (arguments_.count() >= acceptor::kMaxArguments) return fail();
+    arguments_.add(bulk.text);
   }
   if (has_several_keys_) {  // TransactionPlan relies on valid arguments
     if (kind_ == Kind::kTransaction) classify_reading();

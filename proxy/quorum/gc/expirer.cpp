@@ -69,7 +69,8 @@ void Expirer::check(std::string_view key) {
   const uint16_t slot = context_.table().slot_of(key);
   if (slots_[slot].stage == Slot::Stage::kNotOurs) return;  // the next owner's sweep finds the key
   note_expiry(key, after_pause_ms());  // for a failure; a result replaces this time
-  if (operations_.is_in_use(key) || !assign_exists(exists_, key)) return;
+  if (operations_.is_in_use(key)) return;
+  exists_.assign_own({"exists", key});
   timers_.arm(Timer::kClientDeadline, operations_.add(Origin::kExpiry, 0, exists_),
               context_.options().request_timeout);
   lock_waits_.ask_about_record(key);

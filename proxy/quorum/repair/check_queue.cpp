@@ -18,7 +18,7 @@ bool CheckQueue::advance(bool is_copying) {
   }
   for (; !waiting_.empty() && under_way_ < limits::kSweepKeys && schedule_.may_work();
        waiting_.pop_front()) {
-    if (!assign_exists(exists_, waiting_.front())) continue;
+    exists_.assign_own({"exists", waiting_.front()});
     schedule_.charge(limits::kRepairCost);
     operations_.add(Origin::kSweep, 0, exists_).caller.is_answered = true;  // no client waits
     ++under_way_;

@@ -1,9 +1,7 @@
 #include "proxy/redis/quorum/key_listings.h"
 
-#include <array>
 #include <string>
 
-#include "consensus/base/assert.h"
 #include "proxy/quorum/byzantine/byzantine_listing.h"
 #include "proxy/quorum/limits.h"
 
@@ -75,10 +73,8 @@ void KeyListings::read_unconfirmed_keys() {
   while (!unconfirmed_keys_.empty()) {
     const UnconfirmedKey& next = unconfirmed_keys_.front();
     if (RunningListing* listing = listings_.find(next.listing)) {
-      const std::array<std::string_view, 2> words{listing->flushes ? "DEL" : "TYPE", next.read.key};
       QuorumCommand read;
-      const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
-      ASSERT(!refusal);
+      read.assign_own({listing->flushes ? "DEL" : "TYPE", next.read.key});
       listing->has_deleted = listing->flushes;
       if (!operations_.read_for_listing(listing->pool, next.listing, next.read.tag, read)) return;
     }

@@ -1,6 +1,5 @@
 #include "proxy/redis/quorum/quorum_blocking.h"
 
-#include <array>
 #include <memory>
 #include <set>
 #include <utility>
@@ -55,15 +54,15 @@ DispatchResult QuorumBlocking::block(const Command& command) {
       return replies_.refuse(session, kWaitsWithTooMuch);
     }
     if (!relay_.memory.fits(bytes)) return replies_.refuse(session, kNoMemoryForCommand);
-    auto refusal = quorum_command_.assign(spec, pop, pool);
-    if (!refusal && spec.id == RedisCommand::kXread && reads_from_now(pop)) {
-      refusal = ask_for_last_id(quorum_command_.key(), pool);
+    if (const auto refusal = quorum_command_.assign(spec, pop, pool))
+      return replies_.refuse(session, *refusal);
+    if (spec.id == RedisCommand::kXread && reads_from_now(pop)) {
+      quorum_command_.assign_own({"XINFO", "STREAM", arguments[key.index]});  // for the last ID
       if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
+    } else if (quorum_command_.has_several_keys()) {
+      blocked->move = std::exchange(quorum_command_, {});
+      quorum_command_.assign_own({"LLEN", arguments[key.index]});
     }
-    if (!refusal && quorum_command_.has_several_keys()) {
-      refusal = prepare_move(*blocked, arguments[key.index], pool);
-    }
-    if (refusal) return replies_.refuse(session, *refusal);
     blocked->pops.push_back(std::exchange(quorum_command_, {}));
     blocked->keys.emplace_back(arguments[key.index]);
     if (blocked->move) break;  // the command does not wait for its destination
@@ -121,21 +120,6 @@ void QuorumBlocking::on_tried(Session& session, bool got_nothing, std::string_vi
   blocked.is_moving = is_length && reply != ":0\r\n";
   if (!blocked.is_moving) ++blocked.next;
   relay_.clients.schedule(session);
-}
-
-std::optional<std::string> QuorumBlocking::prepare_move(BlockedCommand& blocked,
-                                                        std::string_view source,
-                                                        const std::string& pool) {
-  blocked.move = std::exchange(quorum_command_, {});
-  const std::array<std::string_view, 2> words{"LLEN", source};
-  return quorum_command_.assign(*wire::look_up_command(words).spec, words, pool);
-}
-
-std::optional<std::string> QuorumBlocking::ask_for_last_id(std::string_view key,
-                                                           const std::string& pool) {
-  const std::string name(key);  // `key` may point into quorum_command_
-  const std::array<std::string_view, 3> words{"XINFO", "STREAM", name};
-  return quorum_command_.assign(*wire::look_up_command(words).spec, words, pool);
 }
 
 void QuorumBlocking::read_from(Session& session, std::optional<std::string_view> id,

@@ -50,12 +50,6 @@ class QuorumBlocking : QuorumBlockingDependencies {
   void on_tried(Session& session, bool got_nothing, std::string_view reply);
 
  private:
-  /// Returns the error, if any. Makes quorum_command_, which is BLMOVE between two keys, the move
-  /// of `blocked`, and then the command that reads the length of `source`.
-  std::optional<std::string> prepare_move(session::BlockedCommand& blocked, std::string_view source,
-                                          const std::string& pool);
-  /// Returns the error, if any. Makes quorum_command_ the command that reads the stream's last ID.
-  std::optional<std::string> ask_for_last_id(std::string_view key, const std::string& pool);
   /// Replaces "$" by the stream's last ID. Without an ID, `reply` ends the command.
   void read_from(Session& session, std::optional<std::string_view> id, std::string_view reply);
   /// Returns false if the client is still there. Otherwise ends the command and closes the session.

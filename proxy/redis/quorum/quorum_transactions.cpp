@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "backends/redis/quorum/command_reply.h"
-#include "backends/redis/quorum/transaction_builder.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/script_effects.h"
-#include "backends/redis/quorum/transaction_builder.h"
 #include "consensus/base/assert.h"
 #include "tests/simulation/quorum/world.h"
 

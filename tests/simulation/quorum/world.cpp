@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "backends/redis/quorum/transaction_builder.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_version.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "backends/redis/quorum/command_reply.h"
-#include "backends/redis/quorum/transaction_builder.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::test {

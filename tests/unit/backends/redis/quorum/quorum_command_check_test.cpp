@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include "backends/redis/quorum/quorum_command.h"
-#include "backends/redis/quorum/transaction_builder.h"
 
 namespace quorate::redis {
 namespace {
