@@ -21,7 +21,7 @@
 
 namespace quorate::quorum {
 
-/// Builds the list of a request about many keys (backends/redis/quorum/bulk_requests.h).
+/// Builds the list of a request about many keys (backends/redis/quorum/acceptor.h).
 struct BulkList {
   std::string bytes;
   uint32_t count = 0;

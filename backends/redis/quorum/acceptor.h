@@ -28,7 +28,6 @@
 #include <utility>
 #include <variant>
 
-#include "backends/redis/quorum/bulk_requests.h"
 #include "backends/wire/redis_commands.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/topology.h"
@@ -258,6 +257,61 @@ struct Scan {
   bool with_sizes = false;  ///< see ScannedKeys::size()
 };
 
+// ---- Requests about many keys, which sweeps and the garbage collector send. Unless stated
+// otherwise, the keys may belong to any slots, and Target names neither a slot nor a key.
+
+/// A sequence of RESP bulk strings.
+struct Bulks {
+  std::string_view bytes;
+  uint32_t count = 0;
+};
+
+/// Reads the fences of slots. Answer::reply has "T:S|C" or nil for each slot.
+struct ReadFences {
+  Bulks slots;
+};
+/// Lists the next keys that have a meta. Answer::reply has the names of their metas.
+struct ListKeys {
+  std::string_view cursor = "0";
+  uint32_t count = 100;  ///< a hint
+};
+/// Reads metas. Answer::reply has a meta or nil for each key. The answer is kTorn if the number of
+/// the keys' values does not fit the metas. REQUIRES: at least one key, and no key twice.
+struct ReadMetas {
+  Bulks keys;
+};
+/// Reads states. Answer::reply has a meta and a state for each key: nothing for a tombstone, the
+/// value of a string, or else a dump. Both are empty if the key is blank or torn, or if the state
+/// is larger than `largest` bytes. The reply ends early once it has more than `largest` bytes of
+/// states.
+struct DumpKeys {
+  Bulks keys;
+  uint64_t largest = 0;
+};
+/// Stores chosen states under their own versions. Each key has five bulks: its slot, the term, its
+/// name, and the meta and the state from DumpKeys. Answer::reply has "1" for each key that has the
+/// version now. It has "0" if the slot has another term, the key has a newer version, the key is
+/// blank at a watermark that is not older, or the dump is refused. REQUIRES: no meta holds a lock.
+struct CopyKeys {
+  Bulks keys;
+};
+/// Drops keys and their slots' GC watermarks from a former replica. Each key has three bulks: its
+/// slot, the term and its name. Answer::elements counts the keys whose slot had that term.
+struct Purge {
+  Bulks keys;
+};
+/// Declares that a blank key of the target's slot counts as deleted, up to `counter` of this term.
+/// Only complete replicas get it. Then drops the tombstones of the given keys, unless they are
+/// newer or locked. Answer::elements counts the dropped tombstones.
+struct RaiseWatermark {
+  Term term;
+  uint64_t counter = 0;
+  Bulks tombstones{};
+  /// For an incomplete replica, once a quorum has the watermark: the replica keeps its own
+  /// watermark, and only refuses late writes up to `counter`.
+  bool only_drops = false;
+};
+
 struct Request {
   Target target;
   std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseWatermark, Purge,
@@ -327,7 +381,7 @@ struct Answer {
   ///   Install        bulks: the names of the slot's locked keys; `elements` counts them
   ///   kOk of Scan    the input of ScannedKeys
   ///   kOk of Part    bulks: each member or field, followed by its score or value
-  ///   kOk of a request about many keys   see bulk_requests.h; `elements` counts the elements
+  ///   kOk of a request about many keys   see that request; `elements` counts the elements
   ///   kError, kNack, kForeign, kBroken   the error line, if any, without '-' and CR LF
   std::string_view reply;
   std::string_view state;   ///< kOk of DumpAt, or has_result: the state, encoded as `form`

@@ -45,26 +45,20 @@ bool is_type(char letter) {
 
 Answer broken() { return {}; }
 
-Answer nacked(Nack nack, std::string_view error) {
-  return {.kind = AnswerKind::kNack, .nack = nack, .reply = error};
+/// Decodes a command's error. Every replica gives the same error, unless the error is a Nack.
+Answer failed(std::string_view error) {
+  const Nack nack = nack_of(error);
+  return {.kind = nack != Nack::kNone ? AnswerKind::kNack : AnswerKind::kError,
+          .nack = nack,
+          .reply = error};
 }
 
 /// Decodes an error of the server itself. An unknown error could mean anything, so it is kBroken.
 Answer refused(std::string_view error) {
-  const Nack nack = nack_of(error);
-  if (nack != Nack::kNone) return nacked(nack, error);
-  Answer answer = broken();
+  Answer answer = failed(error);
   // A server kills only a script that has written nothing.
-  if (tells_of_kill(error)) answer.kind = AnswerKind::kError;
-  answer.reply = error;
+  if (answer.kind == AnswerKind::kError && !tells_of_kill(error)) answer.kind = AnswerKind::kBroken;
   return answer;
-}
-
-/// Decodes a command's error. Every replica gives the same error, unless the error is a Nack.
-Answer failed(std::string_view error) {
-  const Nack nack = nack_of(error);
-  if (nack != Nack::kNone) return nacked(nack, error);
-  return {.kind = AnswerKind::kError, .reply = error};
 }
 
 // ---- Replies of scripts: an array that begins with a status word.
@@ -416,7 +410,7 @@ std::optional<Answer> ReadAnswers::next() {
   if (parts.exists.is_error()) return refused(parts.exists.text);
   if (parts.reply.starts_with('-')) {
     const std::string_view error = parts.reply.substr(1, parts.reply.size() - 3);
-    if (const Nack nack = nack_of(error); nack != Nack::kNone) return nacked(nack, error);
+    if (nack_of(error) != Nack::kNone) return failed(error);
   }
   const bool is_blank = parts.meta.is_nil();
   if (!read.reads_slot() && (is_blank || generation_ != list_.generation)) return std::nullopt;

@@ -65,12 +65,7 @@ class Encoder : public RequestWriter {
     reads.encode(out_);
   }
   void operator()(const Adopt& it) {
-    begin(Script::kAdopt, 4, 2 + 6);
-    add(FenceKey(target_.pool));
-    add_meta_key();
-    add(target_.key);
-    add_staging_key();
-    add_slot();
+    about_key_and_staging(Script::kAdopt, 6);
     add_version(it.version);
     add(Digits(it.copy));
     add(Digits(it.elements));
@@ -91,12 +86,7 @@ class Encoder : public RequestWriter {
     add(Digits(it.largest));
   }
   void operator()(const Piece& it) {
-    begin(Script::kPiece, 4, 2 + 5);
-    add(FenceKey(target_.pool));
-    add_meta_key();
-    add(target_.key);
-    add_staging_key();
-    add_slot();
+    about_key_and_staging(Script::kPiece, 5);
     add(VersionText(it.version));
     add(it.cursor);
     add(Digits(uint64_t{it.size}));
@@ -178,15 +168,18 @@ class Encoder : public RequestWriter {
     out_.append("|").append(expiry).append("|").append(it.recorded).append("\r\n");
   }
   void add_get_incarnation() { wire::append_command(out_, {"HGET", FenceKey(target_.pool), "i"}); }
-  void add_staging_key() {
-    const Digits slot(uint64_t{target_.slot});
-    const std::string_view digits = slot;
-    begin_bulk(kStagingPrefix.size() + digits.size());
-    out_.append(kStagingPrefix).append(digits).append("\r\n");
-  }
+  void add_staging_key() { add(kStagingPrefix, Digits(uint64_t{target_.slot})); }
   void about_staging(Script script, size_t arguments) {
     begin(script, 2, 2 + arguments);
     add(FenceKey(target_.pool));
+    add_staging_key();
+    add_slot();
+  }
+  void about_key_and_staging(Script script, size_t arguments) {
+    begin(script, 4, 2 + arguments);
+    add(FenceKey(target_.pool));
+    add_meta_key();
+    add(target_.key);
     add_staging_key();
     add_slot();
   }

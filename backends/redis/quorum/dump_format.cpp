@@ -6,6 +6,7 @@
 namespace quorate::redis {
 namespace {
 
+// The first bytes of specially encoded strings.
 constexpr unsigned kRdbInt8 = 0xc0;  // the next two values stand for 16 and 32 bits
 constexpr unsigned kRdbCompressed = 0xc3;
 
@@ -98,6 +99,7 @@ class RdbReader {
  private:
   unsigned byte() { return static_cast<unsigned>(little_endian(1)); }
 
+  /// LZF is a sequence of literal runs and of references to earlier output.
   std::string expand_lzf(uint64_t size) {
     if (size > kLargestExpansion) fail();
     std::string text;
@@ -138,8 +140,6 @@ class RdbReader {
   bool ok_ = true;
 };
 
-// The first bytes of specially encoded strings.
-// LZF is a sequence of literal runs and of references to earlier output.
 // RDB formats, by the release that introduced them.
 constexpr uint16_t kFormat70 = 10;
 constexpr uint16_t kFormat72 = 11;
@@ -163,7 +163,12 @@ constexpr size_t kRdbFooterBytes = 2 + 8;
 constexpr size_t kRdbStreamIdBytes = 16;
 constexpr size_t kRdbTimeBytes = 8;
 
-constexpr std::string_view kDamagedDump = "its dump is damaged";
+/// Why a value cannot be rewritten.
+struct DumpProblem {
+  std::string_view text;
+  bool is_damage = false;  ///< no other format helps
+};
+constexpr DumpProblem kDamagedDump{"its dump is damaged", true};
 
 uint16_t dump_format_of(uint32_t release) {
   if (release >= 808) return kFormat88;
@@ -197,9 +202,9 @@ void append_rdb_number(uint64_t number, std::string& out) {
   for (int shift = 24; shift >= 0; shift -= 8) out.push_back(static_cast<char>(number >> shift));
 }
 
-// Each rewrite returns "" or the reason for failure, and appends the type byte and value to `out`.
+// Each rewrite returns the problem, if any, and appends the type byte and value to `out`.
 
-std::string_view rewrite_listpack_set(RdbReader in, std::string& out) {
+std::optional<DumpProblem> rewrite_listpack_set(RdbReader in, std::string& out) {
   const std::string listpack = in.blob();
   RdbReader entries(listpack);
   entries.take(4 + 2);  // the size in bytes, and a capped count
@@ -214,7 +219,7 @@ std::string_view rewrite_listpack_set(RdbReader in, std::string& out) {
   out.push_back(kRdbSet);
   append_rdb_number(count, out);
   out += members;
-  return {};
+  return std::nullopt;
 }
 
 /// Copies a stream, and leaves out the fields that an older type does not have.
@@ -223,7 +228,7 @@ class StreamRewrite {
   StreamRewrite(RdbReader in, uint8_t from, uint8_t to, std::string& out)
       : in_(in), uncopied_(in.rest()), from_(from), to_(to), out_(out) {}
 
-  std::string_view run() {
+  std::optional<DumpProblem> run() {
     out_.push_back(static_cast<char>(to_));
     for_each([this] {  // node: its first id, its entries
       in_.skip_string();
@@ -274,7 +279,7 @@ class StreamRewrite {
     if (from_ < kRdbStream88) return;
     since(kRdbStream88, [this] {
       if (skip_ids() != 0)
-        incompatibility_ = "a stream with entries released by XNACK needs Redis 8.8";
+        incompatibility_ = DumpProblem{"a stream with entries released by XNACK needs Redis 8.8"};
     });
   }
 
@@ -287,7 +292,8 @@ class StreamRewrite {
         skip_numbers(2);
       });
       if (ids != 0 && to_ < kRdbStream86) {
-        incompatibility_ = "a stream with idempotent producers (XADD IDMP) needs Redis 8.6";
+        incompatibility_ =
+            DumpProblem{"a stream with idempotent producers (XADD IDMP) needs Redis 8.6"};
       }
     });
     skip_numbers(2);  // statistics
@@ -298,19 +304,19 @@ class StreamRewrite {
   const uint8_t from_;
   const uint8_t to_;
   std::string& out_;
-  std::string_view incompatibility_;
+  std::optional<DumpProblem> incompatibility_;
 };
 
-std::string_view rewrite_value(std::string_view value, uint16_t from, uint16_t to,
-                               std::string& out) {
+std::optional<DumpProblem> rewrite_value(std::string_view value, uint16_t from, uint16_t to,
+                                         std::string& out) {
   RdbReader in(value);
   const auto type = static_cast<uint8_t>(in.little_endian(1));
   if (type > (from >= kFormatValkey ? kRdbStream72 : kRdbStream88)) {
-    return "its encoding is newer than this quorate knows";
+    return DumpProblem{"its encoding is newer than this quorate knows"};
   }
   if (type == kRdbListpackSet && to < kFormat72) return rewrite_listpack_set(in, out);
   if ((type == kRdbExpiringHash || type == kRdbExpiringListpackHash) && to < kFormat74) {
-    return "a hash with fields that expire needs Redis 7.4";
+    return DumpProblem{"a hash with fields that expire needs Redis 7.4"};
   }
   const uint8_t newest_stream = to >= kFormat88   ? kRdbStream88
                                 : to >= kFormat86 ? kRdbStream86
@@ -319,31 +325,32 @@ std::string_view rewrite_value(std::string_view value, uint16_t from, uint16_t t
   const bool is_stream = type == kRdbStream72 || type >= kRdbStream86;
   if (is_stream && type > newest_stream) return StreamRewrite(in, type, newest_stream, out).run();
   out.append(value);
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace
 
 std::optional<std::string_view> rewrite_dump_for(uint32_t release, std::string& dump) {
-  if (dump.size() <= kRdbFooterBytes) return kDamagedDump;
+  if (dump.size() <= kRdbFooterBytes) return kDamagedDump.text;
   RdbReader in(dump);
   const std::string_view value = in.take(dump.size() - kRdbFooterBytes);
   const auto from = static_cast<uint16_t>(in.little_endian(2));
   const uint16_t wanted = dump_format_of(release);
   if (from <= wanted) return std::nullopt;
   // A new checksum must not cover up damage.
-  if (in.little_endian(8) != dump_checksum({dump.data(), value.size() + 2})) return kDamagedDump;
+  if (in.little_endian(8) != dump_checksum({dump.data(), value.size() + 2}))
+    return kDamagedDump.text;
   std::optional<std::string_view> incompatibility;
   for (uint16_t to = wanted; to < from && to <= kFormat88; ++to) {
     std::string older;
-    const std::string_view why = rewrite_value(value, from, to, older);
-    if (why == kDamagedDump) return why;
-    if (why.empty()) {
+    const auto problem = rewrite_value(value, from, to, older);
+    if (problem && problem->is_damage) return problem->text;
+    if (!problem) {
       append_dump_footer(to, older);
       dump = std::move(older);
       break;
     }
-    incompatibility = why;
+    incompatibility = problem->text;
   }
   return incompatibility;
 }

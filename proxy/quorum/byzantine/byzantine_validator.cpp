@@ -45,9 +45,8 @@ acceptor::Answer ByzantineValidator::validate_read(const AcceptorRequest& reques
                                                    acceptor::Answer answer) {
   Operation* operation = operations_.find(request.operation);
   if (operation == nullptr) return answer;  // only its term is used
-  const std::string_view damage = damage_in(answer, operation->key->name, *request.read_form);
-  if (!damage.empty()) {
-    evidence_.accuse(request.backend, *operation->key, damage);
+  if (const auto damage = damage_in(answer, operation->key->name, *request.read_form)) {
+    evidence_.accuse(request.backend, *operation->key, *damage);
     if (operation->step != request.step) return kRefusal;
     const bool is_first = std::ranges::none_of(operation->votes, &Vote::is_forged);
     operation->votes[request.replica].is_forged = true;
@@ -67,18 +66,20 @@ acceptor::Answer ByzantineValidator::validate_read(const AcceptorRequest& reques
   return answer;
 }
 
-std::string_view ByzantineValidator::damage_in(const acceptor::Answer& answer, std::string_view key,
-                                               acceptor::ReadForm form) const {
+std::optional<std::string_view> ByzantineValidator::damage_in(const acceptor::Answer& answer,
+                                                              std::string_view key,
+                                                              acceptor::ReadForm form) const {
   using Kind = acceptor::AnswerKind;
   // One command reads the meta and the value, so a concurrent write does not tear them.
   if (answer.kind == Kind::kTorn) return "a value is missing, or does not belong to its meta";
   if (answer.kind == Kind::kBroken && answer.reply.empty()) return "a meta cannot be read";
   // A meta without its value counts only if a quorum has the same.
-  if (answer.kind != Kind::kOk || answer.blank || form == acceptor::ReadForm::kMeta) return {};
+  if (answer.kind != Kind::kOk || answer.blank || form == acceptor::ReadForm::kMeta)
+    return std::nullopt;
   const auto value = answer.meta.present() ? wire::text_of_bulk(answer.reply) : std::string_view();
-  const bool is_authentic =
-      value && context_.faults().mac()->is_authentic(context_.table(), key, answer.meta, *value);
-  return is_authentic ? std::string_view() : "a value or its meta has a wrong MAC";
+  if (value && context_.faults().mac()->is_authentic(context_.table(), key, answer.meta, *value))
+    return std::nullopt;
+  return "a value or its meta has a wrong MAC";
 }
 
 }  // namespace quorate::quorum

@@ -11,6 +11,8 @@
 // So that server is repaired even while another one is down. Further forged states are refusals.
 #pragma once
 
+#include <optional>
+
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/parts.h"
 
@@ -27,9 +29,9 @@ class ByzantineValidator {
 
  private:
   acceptor::Answer validate_read(const AcceptorRequest& request, acceptor::Answer answer);
-  /// Returns what is wrong with the answer to a read of this key, or "".
-  std::string_view damage_in(const acceptor::Answer& answer, std::string_view key,
-                             acceptor::ReadForm form) const;
+  /// Returns what is wrong with the answer to a read of this key, or nullopt.
+  std::optional<std::string_view> damage_in(const acceptor::Answer& answer, std::string_view key,
+                                            acceptor::ReadForm form) const;
 
   const Context& context_;
   Operations& operations_;
