@@ -56,8 +56,7 @@ void ProposalSender::send(Operation& operation, uint8_t replica) {
 }
 
 void ProposalSender::transfer(Operation& operation, ReplicaMask lagging) {
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if ((lagging & 1u << i) == 0) continue;
+  for (const uint8_t i : operation.set.each(lagging)) {
     ++counters_.transfers;
     send(operation, i);
   }

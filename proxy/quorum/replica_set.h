@@ -21,6 +21,17 @@ using ReplicaMask = uint16_t;
 
 constexpr ReplicaMask bit_of(uint8_t replica) { return static_cast<ReplicaMask>(1u << replica); }
 
+/// The indexes of a mask's replicas, ascending. It is the range of a `for`, and its own iterator.
+struct ReplicaIndexes {
+  unsigned mask = 0;
+
+  ReplicaIndexes begin() const { return *this; }
+  ReplicaIndexes end() const { return {}; }
+  uint8_t operator*() const { return static_cast<uint8_t>(std::countr_zero(mask)); }
+  void operator++() { mask &= mask - 1; }
+  bool operator==(const ReplicaIndexes&) const = default;
+};
+
 struct ReplicaSet {
   struct Replica {
     cluster::BackendSerial serial{};
@@ -40,6 +51,8 @@ struct ReplicaSet {
   ReplicaSet(const cluster::ReplicaTable& table, uint16_t slot) { assign(table, slot); }
 
   ReplicaMask all() const { return static_cast<ReplicaMask>((1u << count) - 1); }
+  /// Returns the indexes of those replicas of the set that are in `mask`.
+  ReplicaIndexes each(unsigned mask) const { return {mask & all()}; }
   /// Returns the replicas for whose index `test` returns true.
   template <class Test>
   ReplicaMask where(Test test) const {

@@ -11,11 +11,9 @@
 namespace quorate::quorum {
 
 void Servers::adopt() {
-  const auto& backends = context_.table().backends();
-  avoided_until_.assign(backends.size(), base::Instant{});
+  avoided_until_.assign(context_.table().backends().size(), base::Instant{});
   const auto is_removed = [&](const auto& entry) {
-    return std::ranges::find(backends, entry.first, &cluster::ReplicaBackend::serial) ==
-           backends.end();
+    return context_.table().find_backend(entry.first) == nullptr;
   };
   std::erase_if(silent_since_, is_removed);
   std::erase_if(faulty_until_, is_removed);
@@ -87,8 +85,7 @@ std::optional<uint32_t> Servers::oldest_of_mixed_releases() const {
 uint8_t Servers::oldest_of(const ReplicaSet& set, ReplicaMask replicas) const {
   ASSERT(replicas != 0);
   auto oldest = static_cast<uint8_t>(std::countr_zero(replicas));
-  for (uint8_t i = oldest; i < set.count; ++i) {
-    if ((replicas & 1u << i) == 0) continue;
+  for (const uint8_t i : set.each(replicas)) {
     if (release_of(set.replicas[i]) < release_of(set.replicas[oldest])) oldest = i;
   }
   return oldest;

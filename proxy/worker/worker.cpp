@@ -272,14 +272,18 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
     for (cluster::PoolId id = 0; id < plan.pools.size(); ++id) {
       if (plan.pools[id] == nullptr || plan.pools[id]->presence != relay::Presence::kServed)
         continue;
-      report.pools.push_back({.id = id,
-                              .counters = core_.pools[id].counters,
-                              .replication = redis_.quorum_driver().pools().counters(id),
-                              .alarms = redis_.quorum_driver().pools().alarms(id),
-                              .owned_slots = redis_.quorum_driver().pools().owned_slots(id),
-                              .sweep = redis_.quorum_driver().pools().sweep_progress(id)});
+      relay::WorkerReport::Pool& pool = report.pools.emplace_back();
+      pool.id = id;
+      pool.counters = core_.pools[id].counters;
+      if (const redis::QuorumPool* quorum_pool = redis_.quorum_driver().pools().find(id)) {
+        const quorum::Coordinator& coordinator = quorum_pool->coordinator;
+        pool.replication = coordinator.counters();
+        pool.alarms = coordinator.alarms();
+        pool.owned_slots = coordinator.owned_slots();
+        pool.sweep = coordinator.sweep_progress();
+      }
       if (number_ == 0 && plan.pools[id]->replays_deletes())
-        report.pools.back().counters.kept_deletes = facts_.kept_deletes->count_keys(id);
+        pool.counters.kept_deletes = facts_.kept_deletes->count_keys(id);
     }
     if (with_clients) {
       core_.clients.for_each([&report](const Session& session) { report.add_client(session); });

@@ -160,8 +160,7 @@ void Tombstones::send(uint32_t id, Drop& drop, uint16_t slot, ReplicaMask replic
     replicas = static_cast<ReplicaMask>(replicas & ~silent);
   }
   drop.awaited |= replicas;
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if ((replicas & bit_of(i)) == 0) continue;
+  for (const uint8_t i : set.each(replicas)) {
     const ReplicaSet::Replica& to = set.replicas[i];
     requests_.send(
         {.about = About::kCollect, .replica = i, .slot = slot, .step = id, .backend = to.serial},

@@ -332,8 +332,7 @@ void SlotOwnership::send_installs(uint16_t slot) {
   const ReplicaSet set(context_.table(), slot);
   // If one STALE is not believed, the replicas that have accepted the term may have to confirm it.
   const unsigned done = context_.faults().waits_for_every_replica() ? state.installed : 0u;
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (((done | state.asked) & 1u << i) != 0) continue;
+  for (const uint8_t i : set.each(~(done | state.asked))) {
     state.asked |= bit_of(i);
     send_install(slot, set.replicas[i]);
   }
@@ -406,9 +405,7 @@ void SlotOwnership::check_ownership() {
 
 void SlotOwnership::check_fence(uint16_t slot, cluster::BackendSerial backend) {
   const ReplicaSet set(context_.table(), slot);
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (set.replicas[i].serial == backend) send_install(slot, set.replicas[i]);
-  }
+  for (const uint8_t i : set.each(set.mask_of(backend))) send_install(slot, set.replicas[i]);
 }
 
 void SlotOwnership::check_fences(uint16_t slot) {

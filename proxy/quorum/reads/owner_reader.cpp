@@ -50,9 +50,7 @@ void OwnerReader::start(Operation& operation, int preferred) {
 void OwnerReader::withdraw(Operation& operation, ReplicaMask full) {
   operation.enter<OwnerReading>().is_for_withdrawal = true;
   operation.votes.fill({});
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if ((full & 1u << i) != 0) ask(operation, i);
-  }
+  for (const uint8_t i : operation.set.each(full)) ask(operation, i);
 }
 
 void OwnerReader::ask(Operation& operation, uint8_t replica) {
@@ -208,8 +206,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
   ++counters_.owner_reads;
   if (!operation.command.is_read() || is_present) {
     key.base = {vote.version, vote.type, vote.expires_at_ms};
-    for (uint8_t i = 0; i < operation.set.count; ++i) {
-      if ((agreeing & 1u << i) == 0) continue;
+    for (const uint8_t i : operation.set.each(agreeing)) {
       key.base.gc_watermark = std::max(key.base.gc_watermark, operation.votes[i].gc_watermark);
     }
     if (vote.has_mark) key.base.mark = operation.marks[replica];

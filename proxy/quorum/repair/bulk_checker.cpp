@@ -172,8 +172,7 @@ bool BulkChecker::find_chosen(Entry& entry, uint32_t turn) const {
     return false;
   }
   ReplicaMask holders = 0;
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if ((read & bit_of(i)) == 0) continue;
+  for (const uint8_t i : set.each(read)) {
     const Vote& vote = entry.votes[i];
     if (hold_the_same(vote, newest)) {
       holders |= bit_of(i);
@@ -213,8 +212,7 @@ void BulkChecker::on_dumps(const Request& request, std::string_view dumps) {
     } else {
       const std::string slot = std::to_string(entry->slot);
       const std::string term = base::to_string(sweep_state_[entry->slot].term);
-      for (uint8_t i = 0; i < entry->set.count; ++i) {
-        if ((entry->lagging & bit_of(i)) == 0) continue;
+      for (const uint8_t i : entry->set.each(entry->lagging)) {
         ++counters_.transfers;
         add_item(copies, *entry, i).add(slot, term, entry->key, meta.text, state.text);
       }

@@ -55,8 +55,7 @@ void CopyErrorTracker::note_missing_value(const Operation& operation, ReplicaMas
 }
 
 void CopyErrorTracker::note_given_up(const Operation& operation, ReplicaMask lagging) {
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if ((lagging & bit_of(i)) == 0) continue;
+  for (const uint8_t i : operation.set.each(lagging)) {
     problems_.note_failure(operation.set.replicas[i].serial, operation.key->slot,
                            sweep_state_.pass(), operation.key->name, {});
   }

@@ -72,8 +72,7 @@ void LargeValueCopier::on_part_answer(const AcceptorRequest& request,
                              .offset = copy_.offset,
                              .elements = copy_.elements,
                              .element_count = copy_.element_count};
-  for (uint8_t i = 0; i < operation->set.count; ++i) {
-    if ((copy_.receivers & 1u << i) == 0) continue;
+  for (const uint8_t i : operation->set.each(copy_.receivers)) {
     requests_.ask(*operation, i, part, About::kStage, copy_.step());
   }
 }
@@ -100,8 +99,7 @@ void LargeValueCopier::on_stage_answer(const AcceptorRequest& request,
   operation->proposal.copy = copy_.number;
   operation->proposal.staged = copy_.receivers;
   operation->proposal.pieces = copy_.is_dump ? copy_.offset : 0;
-  for (uint8_t i = 0; i < operation->set.count; ++i) {
-    if ((copy_.receivers & 1u << i) == 0) continue;
+  for (const uint8_t i : operation->set.each(copy_.receivers)) {
     ++counters_.copies;
     ask_adopt(*operation, i);
   }
@@ -180,8 +178,7 @@ void LargeValueCopier::drop_staged(ReplicaMask receivers) {
   acceptor::Stage nothing;
   nothing.term = copy_.version.term;
   nothing.copy = slots_.next_counter();
-  for (uint8_t i = 0; i < copy_.set.count; ++i) {
-    if ((receivers & 1u << i) == 0) continue;
+  for (const uint8_t i : copy_.set.each(receivers)) {
     const ReplicaSet::Replica& replica = copy_.set.replicas[i];
     requests_.send({.about = About::kUnawaited}, replica.serial,
                    {context_.options().pool, copy_.slot, replica.incarnation, {}}, nothing);

@@ -36,8 +36,7 @@ void Reconciler::reconcile(Operation& operation) {
   operation.attempt.verdict = End::kUnknown;
   if (operation.attempt.damage.torn != 0 && !pass_over_torn(operation)) return;
   const Newest newest = newest_of(operation);
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if ((newest.refuted & 1u << i) == 0) continue;
+  for (const uint8_t i : operation.set.each(newest.refuted)) {
     suspects_.report_damage({operation.set.replicas[i].serial, operation.key->slot,
                              "the server has lost or changed a key that a majority holds"},
                             context_.now());
@@ -104,8 +103,7 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     proposer_.propose_deleted(operation, Purpose::kReconcile);
     return false;
   }
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if (!is_torn(i)) continue;
+  for (const uint8_t i : set.each(set.where(is_torn))) {
     Vote& vote = operation.votes[i];  // treat the replica as if it never had the key
     vote.is_blank = true;
     vote.has_mark = false;

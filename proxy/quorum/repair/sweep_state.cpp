@@ -33,9 +33,7 @@ void SweepState::note_missed(uint16_t slot, ReplicaMask replicas) {
   const ReplicaSet set(context_.table(), slot);
   const ReplicaMask silent = servers_.silent_of(set) & replicas;
   if (silent != replicas) schedule_.want_pass_soon();
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if ((silent & bit_of(i)) != 0) awaited_.insert(set.replicas[i].serial);
-  }
+  for (const uint8_t i : set.each(silent)) awaited_.insert(set.replicas[i].serial);
 }
 
 void SweepState::on_server_back(cluster::BackendSerial backend) {

@@ -52,12 +52,10 @@ SweepProgress Sweeper::progress() const {
     if (!slots_.is_owned(slot)) continue;
     const bool is_joint = context_.table().slot(slot).phase == cluster::SlotPhase::kJoint;
     ++progress.slots;
-    progress.slots_in_sync += sweep_state_[slot].was_swept &&
-                                      (sweep_state_[slot].lacking | sweep_state_[slot].missed) == 0
-                                  ? 1u
-                                  : 0u;
-    progress.slots_joint += is_joint ? 1u : 0u;
-    progress.slots_moved += is_joint && sweep_state_[slot].has_moved ? 1u : 0u;
+    const SlotSweep& record = sweep_state_[slot];
+    if (record.was_swept && (record.lacking | record.missed) == 0) ++progress.slots_in_sync;
+    if (is_joint) ++progress.slots_joint;
+    if (is_joint && record.has_moved) ++progress.slots_moved;
   }
   return progress;
 }
@@ -111,8 +109,7 @@ void Sweeper::raise_watermark(uint16_t slot) {
   }
   sweep_state_.note_watermark_sent(slot, record.watermark);
   const ReplicaSet set(context_.table(), slot);
-  for (uint8_t i = 0; i < set.count; ++i) {
-    if ((sweep_state_.complete_through(slot, record.watermark.counter) & bit_of(i)) == 0) continue;
+  for (const uint8_t i : set.each(sweep_state_.complete_through(slot, record.watermark.counter))) {
     const ReplicaSet::Replica& replica = set.replicas[i];
     ++watermarks_;
     requests_.send({.about = About::kWatermark, .slot = slot, .backend = replica.serial},

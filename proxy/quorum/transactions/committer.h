@@ -19,8 +19,7 @@
 #include "consensus/base/problem.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
-#include "proxy/quorum/transactions/attempt_listener.h"
-#include "proxy/quorum/transactions/prepared.h"
+#include "proxy/quorum/transactions/attempt.h"
 #include "proxy/quorum/transactions/record_key_table.h"
 #include "proxy/quorum/transactions/steps.h"
 

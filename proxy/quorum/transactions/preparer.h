@@ -20,7 +20,7 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/parts.h"
-#include "proxy/quorum/transactions/attempt_listener.h"
+#include "proxy/quorum/transactions/attempt.h"
 #include "proxy/quorum/transactions/committer.h"
 #include "proxy/quorum/transactions/steps.h"
 

@@ -22,7 +22,7 @@
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/parts.h"
-#include "proxy/quorum/transactions/attempt_listener.h"
+#include "proxy/quorum/transactions/attempt.h"
 #include "proxy/quorum/transactions/key_queues.h"
 
 namespace quorate::quorum {

@@ -126,24 +126,4 @@ bool QuorumPools::is_quiescent(quorum::OwnerWork work) const {
   });
 }
 
-quorum::Counters QuorumPools::counters(cluster::PoolId pool) const {
-  if (find(pool) == nullptr) return {};
-  return pools_[pool]->coordinator.counters();
-}
-
-quorum::SweepProgress QuorumPools::sweep_progress(cluster::PoolId pool) const {
-  if (find(pool) == nullptr) return {};
-  return pools_[pool]->coordinator.sweep_progress();
-}
-
-quorum::Alarms QuorumPools::alarms(cluster::PoolId pool) const {
-  if (find(pool) == nullptr) return {};
-  return pools_[pool]->coordinator.alarms();
-}
-
-uint32_t QuorumPools::owned_slots(cluster::PoolId pool) const {
-  if (find(pool) == nullptr) return 0;
-  return pools_[pool]->coordinator.owned_slots();
-}
-
 }  // namespace quorate::redis

@@ -104,12 +104,6 @@ class QuorumPools {
   void set_drain_stage(quorum::DrainStage drain_stage);
   bool is_quiescent(quorum::OwnerWork work) const;
 
-  // These functions return zeros for any other kind of pool.
-  quorum::Counters counters(cluster::PoolId pool) const;
-  quorum::SweepProgress sweep_progress(cluster::PoolId pool) const;
-  quorum::Alarms alarms(cluster::PoolId pool) const;
-  uint32_t owned_slots(cluster::PoolId pool) const;
-
  private:
   Core& relay_;
   const CarryOut carry_out_;

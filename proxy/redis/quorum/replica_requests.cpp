@@ -160,15 +160,10 @@ bool ReplicaRequests::admits_script(const QuorumPool& pool, link::Link& link,
   return false;
 }
 
-ReplicaRequests::Batch* ReplicaRequests::find_batch(cluster::PoolId pool,
-                                                    cluster::BackendSerial backend) {
-  const auto known = std::ranges::find(batches_[pool], backend, &Batch::backend);
-  return known == batches_[pool].end() ? nullptr : known->get();
-}
-
 ReplicaRequests::Batch& ReplicaRequests::batch_for(QuorumPool& pool,
                                                    cluster::BackendSerial backend) {
-  if (Batch* known = find_batch(pool.id, backend)) return *known;
+  const auto known = std::ranges::find(batches_[pool.id], backend, &Batch::backend);
+  if (known != batches_[pool.id].end()) return **known;
   Batch& batch = *batches_[pool.id].emplace_back(std::make_unique<Batch>());
   batch.backend = backend;
   return batch;
@@ -199,10 +194,13 @@ void ReplicaRequests::add(QuorumPool& pool, std::span<const quorum::Output::Aske
   for (size_t i = 0; i < requests.size();) {
     const auto& [id, backend, request] = requests[i++];
     Batch& first = batch_for(pool, backend);
-    if (!add_write(pool, first, request, id)) {
+    const auto kind = acceptor::Writes::kind_of(request);
+    if (!kind) {
       add(pool, backend, request, id);
       continue;
     }
+    if (!first.writes.has_room_for(request.target)) close_writes(pool, first);
+    first.writes.add(request, *kind, static_cast<uint64_t>(id));
     // A proposal goes to all replicas, and is encoded only once.
     for (; i < requests.size() && requests[i].backend != backend &&
            are_same_write(request, requests[i].request);
@@ -213,15 +211,6 @@ void ReplicaRequests::add(QuorumPool& pool, std::span<const quorum::Output::Aske
       batch.writes.add_last_of(first.writes, target, static_cast<uint64_t>(requests[i].id));
     }
   }
-}
-
-bool ReplicaRequests::add_write(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
-                                quorum::RequestId id) {
-  const auto kind = acceptor::Writes::kind_of(request);
-  if (!kind) return false;
-  if (!batch.writes.has_room_for(request.target)) close_writes(pool, batch);
-  batch.writes.add(request, *kind, static_cast<uint64_t>(id));
-  return true;
 }
 
 void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,

@@ -112,13 +112,9 @@ class ReplicaRequests final : public Receiver {
     std::optional<std::string> refusal;
   };
 
-  Batch* find_batch(cluster::PoolId pool, cluster::BackendSerial backend);
   Batch& batch_for(QuorumPool& pool, cluster::BackendSerial backend);
   /// Returns true if the request passes a client's command of an unknown form to the server.
   bool has_unknown_form(const acceptor::Request& request);
-  /// Returns true if the request has joined `batch.writes`.
-  bool add_write(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
-                 quorum::RequestId id);
   void add_read(QuorumPool& pool, Batch& batch, const acceptor::Request& request, uint64_t id,
                 bool is_repeated);
   /// These functions encode the collected writes or reads as one request.
