@@ -69,56 +69,56 @@ constexpr Requirement kOfShard[] = {
 };
 
 // FLUSHDB is not needed: admit.lua can delete the keys in steps.
-constexpr std::string_view kOfQuorum[] = {"EVALSHA 0 0",
-                                          "SCRIPT LOAD return",
-                                          "GET ~q:0",
-                                          "MGET ~q:0",
-                                          "SET ~q:0 0",
-                                          "MSET ~q:0 0",
-                                          "STRLEN ~q:0",
-                                          "GETRANGE ~q:0 0 0",
-                                          "APPEND ~q:0 0",
-                                          "DEL ~q:0",
-                                          "UNLINK ~q:0",
-                                          "EXISTS ~q:0",
-                                          "TYPE ~q:0",
-                                          "RENAME ~q:0 ~q:0",
-                                          "DUMP ~q:0",
-                                          "RESTORE ~q:0 0 0",
-                                          "PERSIST ~q:0",
-                                          "PEXPIREAT ~q:0 0",
-                                          "PEXPIRETIME ~q:0",
-                                          "MEMORY USAGE ~q:0",
-                                          "SCAN 0",
-                                          "DBSIZE",
-                                          "TIME",
-                                          "HGET ~q:0 0",
-                                          "HMGET ~q:0 0",
-                                          "HSET ~q:0 0 0",
-                                          "HDEL ~q:0 0",
-                                          "HLEN ~q:0",
-                                          "HSCAN ~q:0 0",
-                                          "SADD ~q:0 0",
-                                          "SREM ~q:0 0",
-                                          "SMEMBERS ~q:0",
-                                          "SCARD ~q:0",
-                                          "SSCAN ~q:0 0",
-                                          "RPUSH ~q:0 0",
-                                          "LPOP ~q:0",
-                                          "LRANGE ~q:0 0 0",
-                                          "LLEN ~q:0",
-                                          "ZADD ~q:0 0 0",
-                                          "ZCARD ~q:0",
-                                          "ZSCAN ~q:0 0",
-                                          "XLEN ~q:0",
-                                          "ECHO 0",
-                                          "DISCARD"};
+constexpr Requirement kOfQuorum[] = {
+    {"EVALSHA 0 0", kForQuorum},
+    {"SCRIPT LOAD return", kForQuorum},
+    {"GET ~q:0", kForQuorum},
+    {"MGET ~q:0", kForQuorum},
+    {"SET ~q:0 0", kForQuorum},
+    {"MSET ~q:0 0", kForQuorum},
+    {"STRLEN ~q:0", kForQuorum},
+    {"GETRANGE ~q:0 0 0", kForQuorum},
+    {"APPEND ~q:0 0", kForQuorum},
+    {"DEL ~q:0", kForQuorum},
+    {"UNLINK ~q:0", kForQuorum},
+    {"EXISTS ~q:0", kForQuorum},
+    {"TYPE ~q:0", kForQuorum},
+    {"RENAME ~q:0 ~q:0", kForQuorum},
+    {"DUMP ~q:0", kForQuorum},
+    {"RESTORE ~q:0 0 0", kForQuorum},
+    {"PERSIST ~q:0", kForQuorum},
+    {"PEXPIREAT ~q:0 0", kForQuorum},
+    {"PEXPIRETIME ~q:0", kForQuorum},
+    {"MEMORY USAGE ~q:0", kForQuorum},
+    {"SCAN 0", kForQuorum},
+    {"DBSIZE", kForQuorum},
+    {"TIME", kForQuorum},
+    {"HGET ~q:0 0", kForQuorum},
+    {"HMGET ~q:0 0", kForQuorum},
+    {"HSET ~q:0 0 0", kForQuorum},
+    {"HDEL ~q:0 0", kForQuorum},
+    {"HLEN ~q:0", kForQuorum},
+    {"HSCAN ~q:0 0", kForQuorum},
+    {"SADD ~q:0 0", kForQuorum},
+    {"SREM ~q:0 0", kForQuorum},
+    {"SMEMBERS ~q:0", kForQuorum},
+    {"SCARD ~q:0", kForQuorum},
+    {"SSCAN ~q:0 0", kForQuorum},
+    {"RPUSH ~q:0 0", kForQuorum},
+    {"LPOP ~q:0", kForQuorum},
+    {"LRANGE ~q:0 0 0", kForQuorum},
+    {"LLEN ~q:0", kForQuorum},
+    {"ZADD ~q:0 0 0", kForQuorum},
+    {"ZCARD ~q:0", kForQuorum},
+    {"ZSCAN ~q:0 0", kForQuorum},
+    {"XLEN ~q:0", kForQuorum},
+    {"ECHO 0", kForQuorum},
+    {"DISCARD", kForQuorum},
+};
 
-std::vector<Requirement> requirements_of(cluster::Consistency mode) {
-  if (!is_quorum(mode)) return {std::begin(kOfShard), std::end(kOfShard)};
-  std::vector<Requirement> requirements;
-  for (const std::string_view words : kOfQuorum) requirements.push_back({words, kForQuorum});
-  return requirements;
+std::span<const Requirement> requirements_of(cluster::Consistency mode) {
+  if (is_quorum(mode)) return kOfQuorum;
+  return kOfShard;
 }
 
 /// Returns "CONFIG GET" for "CONFIG GET maxmemory".
@@ -191,7 +191,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   };
   std::map<std::string_view, Refused> by_purpose;
   failover::Capabilities found;
-  const std::vector<Requirement> requirements = requirements_of(mode);
+  const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
     if (is_quorum(mode) && wire::is_error(reply, "NOREPLICAS"))

@@ -99,17 +99,15 @@ void KeyWalk::resolve(const CommandSpec& spec, Args args) {
 
 void KeyWalk::resolve_specs(const CommandSpec& spec, Args args) {
   const bool needs_a_key = must_have_keys(spec);
-  for (const KeySpec& key_spec : spec.key_specs()) resolve_spec(key_spec, needs_a_key, args);
-}
-
-void KeyWalk::resolve_spec(const KeySpec& spec, bool needs_a_key, Args args) {
-  if (spec.flags.has(KeyFlag::kNotKey)) return;
-  const auto first = begin_of_keys(spec.begin, args);
-  if (!first) return;
-  if (spec.find.kind == FindKeys::Kind::kCounted) {
-    resolve_counted(spec, *first, needs_a_key, args);
-  } else {
-    resolve_range(spec, *first, args);
+  for (const KeySpec& key_spec : spec.key_specs()) {
+    if (key_spec.flags.has(KeyFlag::kNotKey)) continue;
+    const auto first = begin_of_keys(key_spec.begin, args);
+    if (!first) continue;
+    if (key_spec.find.kind == FindKeys::Kind::kCounted) {
+      resolve_counted(key_spec, *first, needs_a_key, args);
+    } else {
+      resolve_range(key_spec, *first, args);
+    }
   }
 }
 

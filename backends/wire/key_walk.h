@@ -71,7 +71,6 @@ class KeyWalk {
 
   void resolve(const CommandSpec& spec, Args args);
   void resolve_specs(const CommandSpec& spec, Args args);
-  void resolve_spec(const KeySpec& spec, bool needs_a_key, Args args);
   void resolve_range(const KeySpec& spec, int64_t first, Args args);
   void resolve_counted(const KeySpec& spec, int64_t first, bool needs_a_key, Args args);
   void resolve_sort(const CommandSpec& spec, Args args);

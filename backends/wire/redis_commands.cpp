@@ -255,11 +255,4 @@ CommandLookup look_up_command(std::span<const std::string_view> args) {
   return judge_count(*spec, args.size());
 }
 
-bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word) {
-  for (size_t i = from; i < args.size(); ++i) {
-    if (base::equal_ignoring_case(args[i], word)) return true;
-  }
-  return false;
-}
-
 }  // namespace quorate::wire

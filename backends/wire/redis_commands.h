@@ -18,6 +18,7 @@
 
 #include "backends/wire/flag_set.h"
 #include "backends/wire/key_spec.h"
+#include "consensus/base/text.h"
 
 namespace quorate::wire {
 
@@ -162,6 +163,11 @@ struct CommandLookup {
 CommandLookup look_up_command(std::span<const std::string_view> args);
 
 /// Returns true if `word` is among the arguments from the index `from` on, in any letter case.
-bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word);
+inline bool has_word(std::span<const std::string_view> args, size_t from, std::string_view word) {
+  for (size_t i = from; i < args.size(); ++i) {
+    if (base::equal_ignoring_case(args[i], word)) return true;
+  }
+  return false;
+}
 
 }  // namespace quorate::wire

@@ -12,6 +12,7 @@
 #include "proxy/quorum/reads/owner_reader.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/large_value_copier.h"
+#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/repair/sweeper.h"
 #include "proxy/quorum/reply_validator.h"
 #include "proxy/quorum/servers.h"
@@ -37,7 +38,7 @@ void AnswerDispatcher::on_answer(const AcceptorRequest& request, const acceptor:
   if (answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack) {
     copy_errors_.note_error(request, answer.reply);
   }
-  if (servers_.note_answer(request.backend)) sweeper_.on_server_back(request.backend);
+  if (servers_.note_answer(request.backend)) sweep_state_.on_server_back(request.backend);
   if (is_validated || validator_.is_plausible(request, answer)) {
     return dispatch(request, &answer, false);
   }

@@ -26,6 +26,7 @@ struct AnswerDispatcherDependencies {
   ProposalSender& sender_;
   Proposer& proposer_;
   OwnerReader& owner_reader_;
+  SweepState& sweep_state_;
   Sweeper& sweeper_;
   WriteTracker& writes_;
   Tombstones& tombstones_;

@@ -221,8 +221,8 @@ class Coordinator final : private Operations::Listener,
                         proposer_, checker_, owner_reader_, transactions_, terms_}};
   AnswerDispatcher dispatcher_{{context_, counters_, operations_, requests_, servers_, slots_,
                                 copy_errors_, validator_, byzantine_validator_, direct_reader_,
-                                copier_, sender_, proposer_, owner_reader_, sweeper_, writes_,
-                                tombstones_}};
+                                copier_, sender_, proposer_, owner_reader_, sweep_state_, sweeper_,
+                                writes_, tombstones_}};
 };
 
 }  // namespace quorate::quorum

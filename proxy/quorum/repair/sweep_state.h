@@ -40,6 +40,7 @@ class SweepState {
   /// Records that a proposal has not reached these replicas, and requests a pass to repair them.
   /// For silent servers, that request waits for on_server_back().
   void note_missed(uint16_t slot, ReplicaMask replicas);
+  /// Requests a pass if the server, which was silent, may lack a key.
   void on_server_back(cluster::BackendSerial backend);
   /// Returns the replicas that may get this counter as their watermark. REQUIRES: no write up to it
   /// is open.

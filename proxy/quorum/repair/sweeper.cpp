@@ -39,10 +39,6 @@ void Sweeper::on_answer(const AcceptorRequest& request, const acceptor::Answer* 
   schedule_.wake_now();
 }
 
-void Sweeper::on_server_back(cluster::BackendSerial backend) {
-  sweep_state_.on_server_back(backend);
-}
-
 SweepProgress Sweeper::progress() const {
   SweepProgress progress;
   progress.is_under_way = stage_ != Stage::kResting;

@@ -41,8 +41,6 @@ class Sweeper : SweeperDependencies {
   void on_time();
   /// Handles the answer to a kScan, kBulk, kPurge or kWatermark. A pass awaits all its answers.
   void on_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
-  /// Requests a pass if the server, which was silent, may lack a key.
-  void on_server_back(cluster::BackendSerial backend);
   SweepProgress progress() const;
 
  private:

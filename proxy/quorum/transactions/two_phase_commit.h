@@ -23,11 +23,11 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/transactions/attempt.h"
 #include "proxy/quorum/transactions/committer.h"
 #include "proxy/quorum/transactions/lock_waits.h"
 #include "proxy/quorum/transactions/preparer.h"
 #include "proxy/quorum/transactions/record_key_table.h"
-#include "proxy/quorum/transactions/reply_budget.h"
 #include "proxy/quorum/transactions/steps.h"
 #include "proxy/quorum/transactions/transaction_coordinator.h"
 
