@@ -215,10 +215,6 @@ TextReplyScanner::Progress TextReplyScanner::feed(const char* begin, const char*
   }
 }
 
-bool hides_reply(const TextRequest& request, TextReplyKind kind) {
-  return request.noreply || (request.quiet && hides_quiet_reply(request.verb, kind));
-}
-
 bool hides_quiet_reply(TextVerb verb, TextReplyKind kind) {
   switch (verb) {
     case TextVerb::kMetaGet: return kind == TextReplyKind::kMetaMiss;

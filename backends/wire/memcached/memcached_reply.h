@@ -74,13 +74,11 @@ class TextReplyScanner {
 /// Returns the kind of a reply, by its first line. `line` may continue after the line end.
 TextReplyKind classify_text_reply(std::string_view line);
 
-/// Returns true if the client has asked not to get this reply. `noreply` hides every reply. The
-/// flag `q` hides EN of mg, HD of the other meta commands, and VA of ma.
+/// Returns true if the flag `q` hides this reply: EN of mg, HD of the other meta commands, and VA
+/// of ma.
 ///
 /// memcached does send the HD or VA of a quiet `ma` that created its item. The reply does not show
 /// this case, so the proxy hides it.
-bool hides_reply(const TextRequest& request, TextReplyKind kind);
-/// Returns hides_reply() for a request with `q` and without `noreply`.
 bool hides_quiet_reply(TextVerb verb, TextReplyKind kind);
 
 /// One hit in a retrieval's reply.

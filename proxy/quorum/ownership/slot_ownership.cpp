@@ -122,8 +122,7 @@ bool SlotOwnership::is_term_over(const Operation& operation) const {
 }
 
 uint32_t SlotOwnership::count_owned() const {
-  return static_cast<uint32_t>(std::ranges::count_if(
-      slots_, [](const Slot& slot) { return slot.stage == Slot::Stage::kOwned; }));
+  return static_cast<uint32_t>(std::ranges::count(slots_, Slot::Stage::kOwned, &Slot::stage));
 }
 
 uint32_t SlotOwnership::count_unowned() const {

@@ -46,9 +46,9 @@ ReplicaMask agreeing_with(const Operation& operation, uint8_t replica, bool exac
 
 base::Version version_of_absent(const Operation& operation, uint8_t replica, ReplicaMask agreeing) {
   base::Version version = operation.votes[replica].version;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
+  for (const uint8_t i : operation.set.each(agreeing)) {
     const Vote& vote = operation.votes[i];
-    if ((agreeing & 1u << i) != 0 && vote.is_blank) version = std::max(version, vote.gc_watermark);
+    if (vote.is_blank) version = std::max(version, vote.gc_watermark);
   }
   return version;
 }

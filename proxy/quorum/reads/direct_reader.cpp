@@ -99,9 +99,8 @@ void DirectReader::judge(Operation& operation) {
   }
   if (mutated(Mutation::kMaximumOfMajority) && operation.set.is_read_quorum(read)) {
     uint8_t best = operation.round().value_replica;
-    for (uint8_t i = 0; i < operation.set.count; ++i) {
-      if ((read & 1u << i) != 0 &&
-          operation.votes[i].effective_version() >= operation.votes[best].effective_version()) {
+    for (const uint8_t i : operation.set.each(read)) {
+      if (operation.votes[i].effective_version() >= operation.votes[best].effective_version()) {
         best = i;
       }
     }
@@ -119,13 +118,9 @@ void DirectReader::judge(Operation& operation) {
     const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
     return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
   }
-  bool asked_more = false;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if (operation.votes[i].kind != Vote::Kind::kNotAsked) continue;
-    ask(operation, i, false);
-    asked_more = true;
-  }
-  if (!asked_more) return leave_to_owner(operation);
+  const ReplicaMask others = operation.voted(Vote::Kind::kNotAsked);
+  if (others == 0) return leave_to_owner(operation);
+  for (const uint8_t i : operation.set.each(others)) ask(operation, i, false);
   if (!context_.faults().waits_for_every_replica()) timers_.judge_later(operation);
 }
 

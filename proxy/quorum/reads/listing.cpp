@@ -173,11 +173,8 @@ void Listing::begin(const Answers& answers) {
     server_ = server_from(server - 1);
     if (server_ == server - 1) place_ = std::to_string(wanted_.cursor % kPlaces);
   }
-  if (server_ == kNone) {
-    is_done_ = true;
-    return;
-  }
-  ask_part();
+  is_done_ = server_ == kNone;
+  if (!is_done_) ask_part();
 }
 
 bool Listing::require_replicas() {
@@ -353,11 +350,8 @@ void Listing::go_on() {
   if (!is_enough && server_ == kNone && wanted_.kind == Kind::kRandomKey && laps_++ == 0) {
     server_ = server_from(0);
   }
-  if (is_enough || server_ == kNone) {
-    is_done_ = true;
-    return;
-  }
-  ask_part();
+  is_done_ = is_enough || server_ == kNone;
+  if (!is_done_) ask_part();
 }
 
 void Listing::give_up() {

@@ -80,7 +80,9 @@ void forward(const TextRequest& request, std::string_view frame, Backend& backen
   TextReplyScanner scanner;
   const std::string reply = backend.ask(forwarded, scanner);
   outcome.forwarded = true;
-  if (!hides_reply(request, scanner.kind())) outcome.bytes += reply;
+  const bool is_hidden =
+      request.noreply || (request.quiet && hides_quiet_reply(request.verb, scanner.kind()));
+  if (!is_hidden) outcome.bytes += reply;
 }
 
 /// Returns false if the block does not end at its declared length. Drops a refused data block.

@@ -206,15 +206,8 @@ TEST_CASE("the hits of a retrieval come out one by one") {
   CHECK(!nothing.next(block));
 }
 
-TEST_CASE("noreply hides everything, q what was hoped for") {
+TEST_CASE("q hides what was hoped for") {
   using Kind = TextReplyKind;
-  TextRequest request;
-  request.verb = TextVerb::kSet;
-  CHECK(!hides_reply(request, Kind::kOther));
-  request.noreply = true;
-  CHECK(hides_reply(request, Kind::kOther));
-  CHECK(hides_reply(request, Kind::kError));
-
   const struct {
     TextVerb verb;
     std::vector<Kind> hidden;
@@ -228,14 +221,10 @@ TEST_CASE("noreply hides everything, q what was hoped for") {
                                  Kind::kMetaNotStored, Kind::kMetaExists, Kind::kMetaNotFound,
                                  Kind::kError};
   for (const auto& expected : cases) {
-    TextRequest meta;
-    meta.verb = expected.verb;
-    for (const Kind kind : all) CHECK(!hides_reply(meta, kind));
-    meta.quiet = true;
     for (const Kind kind : all) {
       const bool hidden =
           std::find(expected.hidden.begin(), expected.hidden.end(), kind) != expected.hidden.end();
-      CHECK(hides_reply(meta, kind) == hidden);
+      CHECK(hides_quiet_reply(expected.verb, kind) == hidden);
     }
   }
 }
