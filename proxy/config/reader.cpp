@@ -149,7 +149,7 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
           const Owner defaults{};
           example = toml_of(field_of(defaults, member));
         }
-        read(entry.value, Field{key.name, key.traits, full, example}, owner.secrets, target);
+        read(entry.value, Field{entry.key, key.traits, full, example}, owner.secrets, target);
       },
       key.member);
 }

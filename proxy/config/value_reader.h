@@ -21,7 +21,7 @@ namespace quorate::config {
 
 /// The key whose value is being read.
 struct Field {
-  std::string_view key;
+  std::string_view key;  // as the file has it, which may be a former name
   const KeyTraits& traits;
   std::string path;          // in Locations
   std::string default_text;  // an example of the right form

@@ -253,11 +253,12 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
                       Findings& findings) {
   const bool is_alone =
       scope == Scope::kProxy && !settings.cluster.grouped() && locations.is_valid("cluster.member");
+  check_probe_failures(settings, locations, findings);
   for (const PoolSettings& pool : settings.pools) {
     const TableFindings table("pool." + pool.name, locations, findings);
     check_rules(settings, scope, pool, table);
     check_pool(pool, table);
-    check_probes(pool, settings.cluster, table, is_alone);
+    if (is_alone) check_probe_times(pool, table);
     check_consistency(pool, scope, table, is_alone);
     check_policies(settings, scope, pool, table);
     check_dns_names(pool, table);

@@ -326,26 +326,35 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
   check_unused(pool, table);
 }
 
-void check_probes(const PoolSettings& pool, const ClusterSettings& cluster,
-                  const TableFindings& table, bool is_alone) {
-  if (is_alone && table.are_valid({"probe_timeout", "probe_interval"}) &&
-      pool.probe_timeout > pool.probe_interval) {
-    table.error(table.first_set("probe_timeout", "probe_interval"),
-                "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
-                    ") is longer than probe_interval (" +
-                    shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
-  }
-  const bool reaches_voters =
-      cluster.may_vote() || pool.probe_keys_to_apply.contains("probe_failures");
-  if (!reaches_voters || pool.discovery != Discovery::kNone) return;
-  if (pool.probe_failures == 1 || pool.probe_failures > 100) {
-    table.error("probe_failures",
-                "probe_failures: in a cluster, it must be 0 (never eject) or 2 to 100; with 1, one "
-                "slow reply would eject a backend");
-  } else if (pool.probe_failures == 0 && table.is_set("probe_failures")) {
-    table.warning("probe_failures",
-                  "probe_failures: with 0, the cluster ejects no dead server, and no replica "
-                  "replaces a dead primary");
+void check_probe_times(const PoolSettings& pool, const TableFindings& table) {
+  if (!table.are_valid({"probe_timeout", "probe_interval"})) return;
+  if (pool.probe_timeout <= pool.probe_interval) return;
+  table.error(table.first_set("probe_timeout", "probe_interval"),
+              "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
+                  ") is longer than probe_interval (" +
+                  shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
+}
+
+void check_probe_failures(const Settings& settings, const Locations& locations,
+                          Findings& findings) {
+  const bool may_vote = settings.cluster.may_vote();
+  // The key in [cluster], where release 0.3.0 had it, gives its value to all pools.
+  const bool is_shared = may_vote && locations.is_set("cluster.probe_failures");
+  for (const PoolSettings& pool : settings.pools) {
+    const bool reaches_voters = may_vote || pool.probe_keys_to_apply.contains("probe_failures");
+    if (!reaches_voters || pool.discovery != Discovery::kNone) continue;
+    const TableFindings table(is_shared ? "cluster" : "pool." + pool.name, locations, findings);
+    if (pool.probe_failures == 1 || pool.probe_failures > 100) {
+      table.error(
+          "probe_failures",
+          "probe_failures: in a cluster, it must be 0 (never eject) or 2 to 100; with 1, one "
+          "slow reply would eject a backend");
+    } else if (pool.probe_failures == 0 && !is_shared && table.is_set("probe_failures")) {
+      table.warning("probe_failures",
+                    "probe_failures: with 0, the cluster ejects no dead server, and no replica "
+                    "replaces a dead primary");
+    }
+    if (is_shared) return;
   }
 }
 

@@ -11,9 +11,10 @@ namespace quorate::config {
 // pool_checks.cpp
 void check_pool(const PoolSettings& pool, const TableFindings& table);
 
-/// `is_alone` is true if the file describes a proxy without a cluster.
-void check_probes(const PoolSettings& pool, const ClusterSettings& cluster,
-                  const TableFindings& table, bool is_alone);
+/// Only for a proxy without a cluster.
+void check_probe_times(const PoolSettings& pool, const TableFindings& table);
+/// Checks the values of `probe_failures` that the voters would get.
+void check_probe_failures(const Settings& settings, const Locations& locations, Findings& findings);
 
 /// Reports any remaining reason why ring::Placement could not build the ring.
 /// REQUIRES: no other check has found an error.

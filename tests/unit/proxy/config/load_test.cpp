@@ -91,6 +91,30 @@ bootstrap = ["a=127.0.0.1:7400"]
   CHECK(probes("probe_failures = 0", voter).starts_with("200ms 250ms 0: probe_failures: with 0"));
 }
 
+TEST_CASE("a bad value of an old key is reported once, at its place and under its name") {
+  const std::string start = std::string(kSmallPool) + R"([pool.b]
+protocol = "redis"
+listen = "127.0.0.1:7001"
+backends = ["127.0.0.1:6380"]
+[cluster]
+member = "a"
+listen = "127.0.0.1:7400"
+data_dir = "/tmp/q"
+bootstrap = ["a=127.0.0.1:7400"]
+)";
+  for (const std::string key : {"probe_failures", "max_rules"}) {
+    for (const char* value : {key == "max_rules" ? "70000" : "1", "-1"}) {
+      const LoadResult loaded = load_text(std::string(start).append(key).append(" = ") + value);
+      REQUIRE_FALSE(loaded.ok());
+      REQUIRE(loaded.error().size() == 1);
+      const Diagnostic& error = loaded.error().front();
+      CHECK(error.line == 14);
+      CHECK(error.column == key.size() + 4);
+      CHECK(error.message.starts_with(key + ": "));
+    }
+  }
+}
+
 TEST_CASE("a reload of a file for another role keeps the probe settings") {
   const std::string pool = std::string(kSmallPool) + "eject_after = 0\n";
   const Settings alone = settings_of(pool);
