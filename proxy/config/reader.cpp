@@ -85,13 +85,10 @@ class SettingsReader : public ValueReader {
   void refuse_keys_of_other_protocol(Protocol protocol, const std::string& path);
 
   using ValueReader::read;
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::vector<Address>& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::vector<BackendSettings>& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::vector<RuleSettings>& target);
-  std::optional<Address> read_listener(const Value& value, const Field& field, SecretKeys& secrets);
+  void read(const Value& value, const Field& field, std::vector<Address>& target);
+  void read(const Value& value, const Field& field, std::vector<BackendSettings>& target);
+  void read(const Value& value, const Field& field, std::vector<RuleSettings>& target);
+  std::optional<Address> read_listener(const Value& value, const Field& field);
   BackendSettings read_backend(const Value& value, const Field& field);
 
   /// A list inside `backends`, as a range of PoolSettings::backends.
@@ -125,8 +122,7 @@ void SettingsReader::read_keys(const Table& table, Owner& owner, const std::stri
       const auto of_pool = keys_of<PoolSettings>();
       read_entry(entry, *std::ranges::find(of_pool, entry.key, &Key<PoolSettings>::name),
                  voters_probes_, path);
-    } else if (!kIsTop<Owner> ||
-               std::find(kTables.begin(), kTables.end(), entry.key) == kTables.end()) {
+    } else if (!kIsTop<Owner> || std::ranges::count(kTables, entry.key) == 0) {
       report_unknown<Owner>(entry, path, where);
     }
   }
@@ -149,7 +145,7 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
           const Owner defaults{};
           example = toml_of(field_of(defaults, member));
         }
-        read(entry.value, Field{entry.key, key.traits, full, example}, owner.secrets, target);
+        read(entry.value, Field{entry.key, key.traits, full, owner.secrets, example}, target);
       },
       key.member);
 }
@@ -161,12 +157,9 @@ void SettingsReader::report_unknown(const Entry& entry, const std::string& path,
   std::vector<std::string_view> known = names_of_keys<Owner>();
   if (kIsTop<Owner>) known.insert(known.end(), kTables.begin(), kTables.end());
 
-  std::string message;
-  if (table) {
-    message = "unknown table [" + (path.empty() ? "" : path + ".") + entry.key + "]";
-  } else {
-    message = "unknown key " + toml_string(entry.key) + (where.empty() ? "" : " in " + where);
-  }
+  const std::string message =
+      table ? "unknown table [" + (path.empty() ? "" : path + ".") + entry.key + "]"
+            : "unknown key " + toml_string(entry.key) + (where.empty() ? "" : " in " + where);
   findings_.error(entry.key_location, message + hint_for(entry, known, kIsTop<Owner>));
 }
 
@@ -341,8 +334,7 @@ void SettingsReader::refuse_keys_of_other_protocol(Protocol protocol, const std:
 
 // ---- addresses and backends
 
-void SettingsReader::read(const Value& value, const Field& field, SecretKeys& secrets,
-                          std::vector<Address>& target) {
+void SettingsReader::read(const Value& value, const Field& field, std::vector<Address>& target) {
   const Array* list = value.array();
   const auto is_listener = [&](const Value& one) {
     return field.traits.takes_listeners && one.table() != nullptr;
@@ -359,15 +351,15 @@ void SettingsReader::read(const Value& value, const Field& field, SecretKeys& se
   for (const Value& element : list == nullptr ? single : *list) {
     const std::string path = field.path + "." + std::to_string(target.size());
     locations_.set(path, element.location);
-    const Field own{field.key, field.traits, path, field.default_text};
-    const auto address = is_listener(element) ? read_listener(element, own, secrets)
-                                              : read_address(element, own, secrets);
+    const Field own{field.key, field.traits, path, field.secrets, field.default_text};
+    const auto address =
+        is_listener(element) ? read_listener(element, own) : read_address(element, own);
     if (!address) locations_.mark_invalid(field.path);
     target.push_back(address.value_or(Address{}));
   }
 }
 
-void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
+void SettingsReader::read(const Value& value, const Field& field,
                           std::vector<BackendSettings>& target) {
   const Array* list = value.array();
   if (list == nullptr) {
@@ -377,7 +369,7 @@ void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
   target.clear();
   const auto add = [&](const Value& element) {
     const std::string path = field.path + "." + std::to_string(target.size());
-    target.push_back(read_backend(element, Field{field.key, field.traits, path, ""}));
+    target.push_back(read_backend(element, Field{field.key, field.traits, path, field.secrets}));
   };
   for (const Value& element : *list) {
     const Array* servers = element.array();
@@ -391,7 +383,7 @@ void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
   }
 }
 
-void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
+void SettingsReader::read(const Value& value, const Field& field,
                           std::vector<RuleSettings>& target) {
   const std::string wanted = "tables, each written [[" + field.path + "]]";
   const Array* list = value.array();
@@ -430,12 +422,11 @@ void SettingsReader::join_listed_shards(PoolSettings& pool, const std::string& p
   }
 }
 
-std::optional<Address> SettingsReader::read_listener(const Value& value, const Field& field,
-                                                     SecretKeys& secrets) {
+std::optional<Address> SettingsReader::read_listener(const Value& value, const Field& field) {
   ListenerTable listener;
   read_keys(*value.table(), listener, field.path, "a listener");
   report_missing<ListenerTable>(*value.table(), value.location, field.path, "this listener");
-  if (!listener.secrets.names.empty()) secrets.names.emplace(field.key);
+  if (!listener.secrets.names.empty()) field.secrets.names.emplace(field.key);
   if (!locations_.is_valid(field.path + ".address")) {
     locations_.mark_invalid(field.path);
     return std::nullopt;
@@ -453,9 +444,8 @@ BackendSettings SettingsReader::read_backend(const Value& value, const Field& fi
   } else if (std::holds_alternative<std::string>(value.content)) {
     locations_.set(field.path + ".address", value.location);
     const Key<BackendSettings>& key = keys_of<BackendSettings>().front();
-    const Field address{field.key, key.traits, field.path + ".address", ""};
     SecretKeys secrets;  // receives the list's key, "backends", in place of "address"
-    if (auto parsed = read_address(value, address, secrets)) backend.address = *parsed;
+    read(value, Field{field.key, key.traits, field.path + ".address", secrets}, backend.address);
     if (!secrets.names.empty()) backend.secrets.names.insert(std::string(key.name));
   } else {
     refuse_type(value, field, "addresses or tables with an \"address\"");

@@ -23,8 +23,9 @@ namespace quorate::config {
 struct Field {
   std::string_view key;  // as the file has it, which may be a former name
   const KeyTraits& traits;
-  std::string path;          // in Locations
-  std::string default_text;  // an example of the right form
+  std::string path;            // in Locations
+  SecretKeys& secrets;         // of the key's table
+  std::string default_text{};  // an example of the right form
 };
 
 /// A string of the file with its substitutions made.
@@ -45,33 +46,28 @@ class ValueReader {
       : environment_(environment), findings_(findings), locations_(locations) {}
 
  protected:
-  void read(const Value& value, const Field& field, SecretKeys& secrets, bool& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::optional<bool>& target) {
-    read(value, field, secrets, target.emplace());
+  void read(const Value& value, const Field& field, bool& target);
+  void read(const Value& value, const Field& field, std::optional<bool>& target) {
+    read(value, field, target.emplace());
   }
-  void read(const Value& value, const Field& field, SecretKeys& secrets, uint32_t& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, uint64_t& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, Duration& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, FileMode& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, std::string& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::vector<std::string>& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, Address& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::optional<Address>& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets,
-            std::vector<BootstrapMember>& target);
+  void read(const Value& value, const Field& field, uint32_t& target);
+  void read(const Value& value, const Field& field, uint64_t& target);
+  void read(const Value& value, const Field& field, Duration& target);
+  void read(const Value& value, const Field& field, FileMode& target);
+  void read(const Value& value, const Field& field, std::string& target);
+  void read(const Value& value, const Field& field, std::vector<std::string>& target);
+  void read(const Value& value, const Field& field, Address& target);
+  void read(const Value& value, const Field& field, std::optional<Address>& target);
+  void read(const Value& value, const Field& field, std::vector<BootstrapMember>& target);
   /// Reads only the name.
-  void read(const Value& value, const Field& field, SecretKeys& secrets, tls::Choice& target);
-  void read(const Value& value, const Field& field, SecretKeys& secrets, tls::Verify& target);
+  void read(const Value& value, const Field& field, tls::Choice& target);
+  void read(const Value& value, const Field& field, tls::Verify& target);
   template <class Enumeration>
   requires std::is_enum_v<Enumeration>
-  void read(const Value& value, const Field& field, SecretKeys& secrets, Enumeration& target);
+  void read(const Value& value, const Field& field, Enumeration& target);
 
-  std::optional<Text> read_text(const Value& value, const Field& field, SecretKeys& secrets,
-                                std::string_view wanted);
-  std::optional<Address> read_address(const Value& value, const Field& field, SecretKeys& secrets);
+  std::optional<Text> read_text(const Value& value, const Field& field, std::string_view wanted);
+  std::optional<Address> read_address(const Value& value, const Field& field);
 
   void fail(const Value& value, const Field& field, const std::string& message);
   void refuse_type(const Value& value, const Field& field, std::string_view wanted);
@@ -87,9 +83,8 @@ class ValueReader {
 
 template <class Enumeration>
 requires std::is_enum_v<Enumeration>
-void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
-                       Enumeration& target) {
-  const auto text = read_text(value, field, secrets, "a string");
+void ValueReader::read(const Value& value, const Field& field, Enumeration& target) {
+  const auto text = read_text(value, field, "a string");
   if (!text) return;
   std::vector<std::string_view> words;
   std::string list;
