@@ -7,7 +7,6 @@
 #include "backends/tls/profile.h"
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
-#include "proxy/config/expiry.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 
@@ -244,12 +243,10 @@ void Comparison::compare_profiles(const Settings& before, const Settings& after)
 
 void Comparison::compare_pools(const Settings& before, const Settings& after) {
   const auto summary = [](const PoolSettings& pool) {
-    std::string listen = pool.secrets.contains("listen") ? std::string(kSecret) : "";
-    if (listen.empty()) {
-      for (const Address& address : pool.listen) {
-        listen += (listen.empty() ? "" : ", ") + description(address);
-      }
-    }
+    std::string listen;
+    for (const Address& address : pool.listen)
+      listen += (listen.empty() ? "" : ", ") + description(address);
+    if (pool.secrets.contains("listen")) listen = kSecret;
     const size_t count = pool.backends.size();
     return text_of(pool.protocol) + (listen.empty() ? "" : " on " + listen) + ", " +
            std::to_string(count) + (count == 1 ? " backend" : " backends");

@@ -39,32 +39,6 @@ std::string shown(const std::vector<BootstrapMember>& list, const KeyTraits&, bo
   return text + "]";
 }
 
-bool is_plain(const BackendSettings& backend, Distribution distribution) {
-  BackendSettings plain;
-  plain.address = backend.address;
-  plain.name = default_backend_name(backend.address, distribution);
-  return backend == plain && backend.secrets.names.empty();
-}
-
-// Returns the address alone, or an inline table of the values that differ from the defaults.
-std::string shown(const BackendSettings& backend, Distribution distribution) {
-  if (is_plain(backend, distribution)) return toml_of(backend.address);
-  BackendSettings defaults;
-  defaults.name = default_backend_name(backend.address, distribution);
-  std::string text;
-  for (const Key<BackendSettings>& key : keys_of<BackendSettings>()) {
-    std::visit(
-        [&](auto member) {
-          const bool secret = backend.secrets.contains(key.name);
-          if (!secret && field_of(backend, member) == field_of(defaults, member)) return;
-          text += (text.empty() ? "" : ", ") + std::string(key.name) + " = " +
-                  shown(field_of(backend, member), key.traits, secret);
-        },
-        key.member);
-  }
-  return "{ " + text + " }";
-}
-
 template <class Owner, class Member>
 std::string shown_member(const Owner& owner, Member member, const Key<Owner>& key) {
   return shown(field_of(owner, member), key.traits, owner.secrets.contains(key.name));
@@ -74,7 +48,7 @@ std::string shown_member(const PoolSettings& pool, std::vector<BackendSettings> 
                          const Key<PoolSettings>&) {
   std::string text = "[\n";
   for (const BackendSettings& backend : pool.*list) {
-    text += "  " + shown(backend, pool.distribution) + ",\n";
+    text += "  " + to_toml(backend, pool.distribution) + ",\n";
   }
   return text + "]";
 }
@@ -126,7 +100,23 @@ std::string keys_as_toml(const Owner& owner) {
 }  // namespace
 
 std::string to_toml(const BackendSettings& backend, Distribution distribution) {
-  return shown(backend, distribution);
+  BackendSettings defaults;
+  defaults.name = default_backend_name(backend.address, distribution);
+  BackendSettings plain = defaults;
+  plain.address = backend.address;
+  if (backend == plain && backend.secrets.names.empty()) return toml_of(backend.address);
+  std::string text;
+  for (const Key<BackendSettings>& key : keys_of<BackendSettings>()) {
+    std::visit(
+        [&](auto member) {
+          const bool secret = backend.secrets.contains(key.name);
+          if (!secret && field_of(backend, member) == field_of(defaults, member)) return;
+          text += (text.empty() ? "" : ", ") + std::string(key.name) + " = " +
+                  shown(field_of(backend, member), key.traits, secret);
+        },
+        key.member);
+  }
+  return "{ " + text + " }";
 }
 
 std::string to_toml(const Settings& settings) {

@@ -11,7 +11,8 @@ namespace quorate::config {
 
 std::string to_toml(const Settings& settings);
 
-/// Returns one entry of `backends`, with secrets redacted.
+/// Returns one entry of `backends`: the address alone, or an inline table of the values that differ
+/// from the defaults. Secrets are redacted.
 std::string to_toml(const BackendSettings& backend, Distribution distribution);
 
 }  // namespace quorate::config

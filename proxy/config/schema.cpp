@@ -57,8 +57,7 @@ std::optional<std::string> cipher_list(std::string_view text) { return short_lin
 
 std::optional<std::string> hash_tag(std::string_view text) {
   if (text.empty()) return std::nullopt;
-  const bool ascii =
-      std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7F; });
+  const bool ascii = std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
   if (text.size() == 2 && ascii) return std::nullopt;
   return "takes the opening and the closing character, as in \"{}\", or \"\" for none";
 }
@@ -418,8 +417,7 @@ constexpr std::array<Foreign, 45> kForeign{{
 
 template <class Owner>
 bool has_key(std::string_view name) {
-  const auto names = names_of_keys<Owner>();
-  return std::find(names.begin(), names.end(), name) != names.end();
+  return std::ranges::count(keys_of<Owner>(), name, &Key<Owner>::name) != 0;
 }
 
 }  // namespace

@@ -15,6 +15,8 @@
 #include <system_error>
 #include <utility>
 
+#include "consensus/base/text.h"
+
 namespace quorate::config {
 namespace {
 
@@ -26,12 +28,8 @@ constexpr size_t kLargestSecret = 65536;
 constexpr size_t kLargestPemFile = size_t{4} << 20;
 
 bool is_variable_name(std::string_view name) {
-  const auto letter = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
-  };
-  return !name.empty() && letter(name[0]) && std::all_of(name.begin(), name.end(), [&](char c) {
-    return letter(c) || (c >= '0' && c <= '9');
-  });
+  const auto is_allowed = [](char c) { return base::is_name_character(c) && c != '-'; };
+  return !name.empty() && !base::is_digit(name[0]) && std::ranges::all_of(name, is_allowed);
 }
 
 Found value_of_variable(const std::string& name, const Environment& environment) {
@@ -145,16 +143,9 @@ Found read_file(const std::string& path, size_t limit) {
   // Opening a FIFO without a writer must not block. A FIFO with a writer is read to its end.
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (descriptor < 0) return Failure{why()};
-  struct stat status {};
+  ::fcntl(descriptor, F_SETFL, O_RDONLY);
   std::string content;
   std::string error;
-  if (::fstat(descriptor, &status) != 0) {
-    error = why();
-  } else if (S_ISDIR(status.st_mode)) {
-    error = std::strerror(EISDIR);
-  } else {
-    ::fcntl(descriptor, F_SETFL, O_RDONLY);
-  }
   std::array<char, 16384> buffer;
   while (error.empty()) {
     const ssize_t count = ::read(descriptor, buffer.data(), buffer.size());

@@ -1,20 +1,18 @@
 #include "proxy/config/text_of.h"
 
-#include <array>
-#include <cstdio>
+#include <fmt/format.h>
+
+#include "proxy/config/utf8.h"
 
 namespace quorate::config {
 
 std::string toml_string(std::string_view text) {
   std::string result = "\"";
   for (char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
     if (c == '"' || c == '\\') {
       result.append(1, '\\').append(1, c);
-    } else if (byte < 0x20 || byte == 0x7F) {
-      std::array<char, 8> escape{};
-      std::snprintf(escape.data(), escape.size(), "\\u%04X", static_cast<unsigned>(byte));
-      result += escape.data();
+    } else if (is_control_character(c)) {
+      result += fmt::format("\\u{:04X}", static_cast<int>(c));
     } else {
       result += c;
     }
@@ -31,10 +29,6 @@ std::string literal(std::string_view text) {
   return toml_string(escaped);
 }
 
-std::string octal_text(FileMode mode) {
-  std::array<char, 16> digits{};
-  std::snprintf(digits.data(), digits.size(), "%04o", mode.bits);
-  return digits.data();
-}
+std::string octal_text(FileMode mode) { return fmt::format("{:04o}", mode.bits); }
 
 }  // namespace quorate::config

@@ -142,6 +142,11 @@ const TlsSettings* find_profile(const Settings& settings, std::string_view name)
   return found == settings.tls.end() ? nullptr : &*found;
 }
 
+bool requires_certificate(const Settings& settings, const tls::Choice& listener) {
+  const TlsSettings* profile = find_profile(settings, listener.name);
+  return profile != nullptr && profile->clients == tls::Clients::kRequired;
+}
+
 void make_profiles(Settings& settings, std::string_view file_name, const Environment& environment,
                    const Locations& locations, Findings& findings) {
   const std::filesystem::path folder = std::filesystem::path(file_name).parent_path();

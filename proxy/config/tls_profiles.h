@@ -14,6 +14,9 @@ namespace quorate::config {
 /// Returns nullptr if there is no such profile.
 const TlsSettings* find_profile(const Settings& settings, std::string_view name);
 
+/// Returns true if a listener with this Choice refuses a client without a certificate.
+bool requires_certificate(const Settings& settings, const tls::Choice& listener);
+
 /// Sets each TlsSettings::loaded. Its Profile is null after an error, and if `environment` reads no
 /// certificates. A relative path starts from the folder of `file_name`.
 void make_profiles(Settings& settings, std::string_view file_name, const Environment& environment,

@@ -102,7 +102,7 @@ void check_founders(const ClusterSettings& cluster, const TableFindings& table) 
 void check_port(const ClusterSettings& cluster, const TableFindings& table) {
   if (!table.are_valid({"listen", "advertise", "bootstrap"}) || !cluster.listen) return;
   const Address own = *cluster.own_address();
-  if (own.host == "0.0.0.0" || own.host == "::") {
+  if (is_wildcard_host(own)) {
     table.error(
         table.is_set("advertise") ? "advertise" : "listen",
         own.text() + " is a wildcard, which other members cannot connect to: set \"advertise\"");

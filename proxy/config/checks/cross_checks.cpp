@@ -190,8 +190,7 @@ void check_sentinel_emulation(const Settings& settings, const PoolSettings& pool
 void check_admin(const Settings& settings, const Locations& locations, Findings& findings) {
   const auto& listen = settings.admin.listen;
   if (!listen || !locations.is_valid("admin.listen") || is_loopback(*listen)) return;
-  const TlsSettings* profile = find_profile(settings, settings.admin.tls.name);
-  if (profile != nullptr && profile->clients == tls::Clients::kRequired) return;
+  if (requires_certificate(settings, settings.admin.tls)) return;
   findings.warning(
       locations.of("admin.listen", "admin"),
       "the admin address has no password: anyone who can connect to it sees the pools");
@@ -221,9 +220,7 @@ void check_open_listeners(const Settings& settings, const PoolSettings& pool,
   const std::string advice = advice_on_login(pool);
   if (advice.empty()) return;
   const auto is_open = [&settings](const Address& address) {
-    const TlsSettings* profile = find_profile(settings, address.tls.name);
-    return !is_loopback(address) &&
-           (profile == nullptr || profile->clients != tls::Clients::kRequired);
+    return !is_loopback(address) && !requires_certificate(settings, address.tls);
   };
   if (std::ranges::none_of(pool.listen, is_open)) return;
   table.warning("listen",

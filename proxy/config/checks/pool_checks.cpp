@@ -11,31 +11,29 @@
 namespace quorate::config {
 namespace {
 
-std::string shown_duration(const PoolSettings& pool, std::string_view key, Duration value) {
-  return pool.secrets.contains(key) ? "(secret)" : duration_text(value);
+/// Returns "probe_timeout (2s)".
+std::string with_value(const PoolSettings& pool, const std::string& key, Duration value) {
+  return key + " (" + (pool.secrets.contains(key) ? "(secret)" : duration_text(value)) + ")";
 }
 
 void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
+  const PoolLimits& times = pool.limits;
   if (table.are_valid({"reconnect_backoff", "reconnect_backoff_max"}) &&
-      pool.limits.reconnect_backoff > pool.limits.reconnect_backoff_max) {
-    table.error(
-        table.first_set("reconnect_backoff", "reconnect_backoff_max"),
-        "reconnect_backoff (" +
-            shown_duration(pool, "reconnect_backoff", pool.limits.reconnect_backoff) +
-            ") is longer than reconnect_backoff_max (" +
-            shown_duration(pool, "reconnect_backoff_max", pool.limits.reconnect_backoff_max) + ")");
+      times.reconnect_backoff > times.reconnect_backoff_max) {
+    table.error(table.first_set("reconnect_backoff", "reconnect_backoff_max"),
+                with_value(pool, "reconnect_backoff", times.reconnect_backoff) +
+                    " is longer than " +
+                    with_value(pool, "reconnect_backoff_max", times.reconnect_backoff_max));
   }
-  if (table.are_valid({"keepalive"}) && pool.limits.keepalive % 1s != 0s) {
+  if (table.are_valid({"keepalive"}) && times.keepalive % 1s != 0s) {
     table.error("keepalive", "keepalive: must be a whole number of seconds");
   }
-  if (table.are_valid({"connect_timeout", "request_timeout"}) && pool.limits.request_timeout > 0s &&
-      pool.limits.connect_timeout > pool.limits.request_timeout) {
+  if (table.are_valid({"connect_timeout", "request_timeout"}) && times.request_timeout > 0s &&
+      times.connect_timeout > times.request_timeout) {
     table.warning(table.first_set("connect_timeout", "request_timeout"),
-                  "connect_timeout (" +
-                      shown_duration(pool, "connect_timeout", pool.limits.connect_timeout) +
-                      ") is longer than request_timeout (" +
-                      shown_duration(pool, "request_timeout", pool.limits.request_timeout) +
-                      "): commands time out while the connection is still being made");
+                  with_value(pool, "connect_timeout", times.connect_timeout) + " is longer than " +
+                      with_value(pool, "request_timeout", times.request_timeout) +
+                      ": commands time out while the connection is still being made");
   }
 }
 
@@ -268,23 +266,13 @@ void check_credentials(const PoolSettings& pool, const TableFindings& table, siz
   }
 }
 
-void check_backends(const PoolSettings& pool, const TableFindings& table) {
-  if (table.are_valid({"backends"})) {
-    check_names(pool, table);
-    check_addresses(pool, table);
-  }
-  for (size_t i = 0; i < pool.backends.size(); ++i) check_credentials(pool, table, i);
-}
-
 // A memcached pool cannot enforce permissions, so it rejects rules that grant any.
 void check_users(const PoolSettings& pool, const TableFindings& table) {
   if (pool.users.empty() || !table.are_valid({"protocol", "users", "password"})) return;
   const auto users = wire::parse_acl_users(pool.users);
   if (!users.ok()) return;
   if (pool.protocol != Protocol::kMemcached) {
-    const bool has_default = std::ranges::find(users.value()->users, "default",
-                                               &wire::AclUser::name) != users.value()->users.end();
-    if (has_default || !pool.password.empty()) return;
+    if (users.value()->find("default") != nullptr || !pool.password.empty()) return;
     return table.warning("users",
                          "users: user \"default\" is not listed, so clients without AUTH may read "
                          "and write every key; \"user default off\" keeps them out");
@@ -304,8 +292,7 @@ void check_unused(const PoolSettings& pool, const TableFindings& table) {
     table.warning("points", "points has no effect: distribution " + toml_of(pool.distribution) +
                                 " sets the number of points itself");
   }
-  const bool unix_socket = std::any_of(pool.listen.begin(), pool.listen.end(),
-                                       [](const Address& address) { return address.is_unix(); });
+  const bool unix_socket = std::ranges::any_of(pool.listen, &Address::is_unix);
   if (table.are_valid({"unix_mode", "listen"}) && pool.unix_mode != defaults.unix_mode &&
       !unix_socket) {
     table.warning("unix_mode", "unix_mode has no effect: this pool listens on no unix socket");
@@ -321,7 +308,11 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
   check_database(pool, table);
   check_placement(pool, table);
   check_ejection(pool, table);
-  check_backends(pool, table);
+  if (table.are_valid({"backends"})) {
+    check_names(pool, table);
+    check_addresses(pool, table);
+  }
+  for (size_t i = 0; i < pool.backends.size(); ++i) check_credentials(pool, table, i);
   check_users(pool, table);
   check_unused(pool, table);
 }
@@ -330,9 +321,8 @@ void check_probe_times(const PoolSettings& pool, const TableFindings& table) {
   if (!table.are_valid({"probe_timeout", "probe_interval"})) return;
   if (pool.probe_timeout <= pool.probe_interval) return;
   table.error(table.first_set("probe_timeout", "probe_interval"),
-              "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
-                  ") is longer than probe_interval (" +
-                  shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
+              with_value(pool, "probe_timeout", pool.probe_timeout) + " is longer than " +
+                  with_value(pool, "probe_interval", pool.probe_interval));
 }
 
 void check_probe_failures(const Settings& settings, const Locations& locations,

@@ -36,8 +36,7 @@ void check_consistency_of_rule(const PoolSettings& pool, const RuleSettings& rul
 /// the pool refuses such a client.
 std::optional<wire::AclUser> anonymous_user(const Settings& settings, const PoolSettings& pool) {
   const auto needs_certificate = [&settings](const Address& address) {
-    const TlsSettings* profile = find_profile(settings, address.tls.name);
-    return profile != nullptr && profile->clients == tls::Clients::kRequired;
+    return requires_certificate(settings, address.tls);
   };
   if (!pool.listen.empty() && std::ranges::all_of(pool.listen, needs_certificate)) {
     return std::nullopt;
@@ -93,7 +92,7 @@ void check_target_of_rule(const Settings& settings, const PoolSettings& pool,
     const std::string_view near = is_secret ? std::string_view() : nearest(rule.pool, others);
     table.error("pool", "pool: there is no pool " + name +
                             (near.empty() ? "" : "; did you mean " + toml_string(near) + "?"));
-  } else if (&*target == &pool) {
+  } else if (target == &pool) {
     table.error("pool", "pool: a rule cannot name its own pool");
   } else if (target->protocol != pool.protocol) {
     table.error("pool", "pool: " + name + " is a " + text_of(target->protocol) +

@@ -174,10 +174,8 @@ void remove_key(Table& table, const Location& location) {
 }  // namespace
 
 const Entry* Table::find(std::string_view key) const {
-  for (const Entry& entry : entries) {
-    if (entry.key == key) return &entry;
-  }
-  return nullptr;
+  const auto found = std::ranges::find(entries, key, &Entry::key);
+  return found != entries.end() ? &*found : nullptr;
 }
 
 std::string_view Value::kind() const {

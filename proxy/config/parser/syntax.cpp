@@ -1,8 +1,9 @@
 #include "proxy/config/parser/syntax.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 
 #include "consensus/base/text.h"
 #include "proxy/config/utf8.h"
@@ -131,10 +132,8 @@ constexpr std::array<ParserScope, 19> kScopes{{
 }};
 
 ParserScope scope_of(std::string_view parser) {
-  for (const ParserScope& scope : kScopes) {
-    if (scope.parser == parser) return scope;
-  }
-  return {parser, {}, false};
+  const auto found = std::ranges::find(kScopes, parser, &ParserScope::parser);
+  return found != kScopes.end() ? *found : ParserScope{parser, {}, false};
 }
 
 std::string plain_words(const Complaint& complaint) {
@@ -156,9 +155,7 @@ std::string outside_quotes(uint32_t point) {
   if ((point >= 0x2018 && point <= 0x201F) || point == 0xAB || point == 0xBB) {
     return "syntax: TOML needs straight quotes, \" or '";
   }
-  std::array<char, 16> number{};
-  std::snprintf(number.data(), number.size(), "U+%04X", static_cast<unsigned>(point));
-  return std::string("syntax: ") + number.data() + " is not allowed outside quotes";
+  return fmt::format("syntax: U+{:04X} is not allowed outside quotes", point);
 }
 
 }  // namespace

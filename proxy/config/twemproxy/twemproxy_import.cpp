@@ -8,7 +8,6 @@
 #include "consensus/ring/ring_name.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/twemproxy/twemproxy_pool.h"
-#include "proxy/config/twemproxy/yaml_passwords.h"
 
 namespace quorate::config {
 namespace {
@@ -121,10 +120,7 @@ class PoolWriter {
 
   void keepalive() {
     if (!pool_.tcpkeepalive) return;
-    if (!*pool_.tcpkeepalive) {
-      set("keepalive", toml_string("0s"));
-      return;
-    }
+    if (!*pool_.tcpkeepalive) return set("keepalive", toml_string("0s"));
     remark({"tcpkeepalive probes after the system's idle time, often two hours. quorate uses",
             "keepalive (default \"60s\") for clients and backends."});
   }

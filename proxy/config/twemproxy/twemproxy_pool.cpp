@@ -227,26 +227,6 @@ class PoolReader {
   std::vector<const YamlText*> server_locations_;
 };
 
-/// Checks that one kind of value, such as the name, is unique among the pools.
-class Distinct {
- public:
-  Distinct(std::string_view kind, std::vector<ImportError>& errors)
-      : kind_(kind), errors_(errors) {}
-
-  void add(const std::string& value, const YamlText& location) {
-    const auto [first, fresh] = line_of_.emplace(value, location.line);
-    if (fresh || value.empty()) return;
-    errors_.push_back(location.error("two pools have the " + std::string(kind_) + " " +
-                                     in_quotes(value) + "; the other is on line " +
-                                     std::to_string(first->second)));
-  }
-
- private:
-  std::string_view kind_;
-  std::vector<ImportError>& errors_;
-  std::map<std::string, uint32_t> line_of_;
-};
-
 }  // namespace
 
 ring::PlacementSpec TwemproxyPool::spec() const {
@@ -269,13 +249,19 @@ base::Result<std::vector<TwemproxyPool>, std::vector<ImportError>> read_twemprox
   YamlPools yaml = read_yaml_pools(yaml_text);
   std::vector<ImportError> errors = std::move(yaml.errors);
   std::vector<TwemproxyPool> pools;
-  Distinct names("name", errors);
-  Distinct addresses("listening address", errors);
+  std::map<std::pair<std::string, std::string>, uint32_t> line_of;  // by kind and value
+  const auto require_unique = [&](const std::string& kind, const std::string& value,
+                                  const YamlText& location) {
+    const auto [first, fresh] = line_of.emplace(std::pair(kind, value), location.line);
+    if (fresh || value.empty()) return;
+    errors.push_back(location.error("two pools have the " + kind + " " + in_quotes(value) +
+                                    "; the other is on line " + std::to_string(first->second)));
+  };
   for (const YamlPool& each : yaml.pools) {
     PoolReader reader(each, errors);
     pools.push_back(reader.read());
-    names.add(pools.back().name, each.name);
-    addresses.add(pools.back().listen, reader.location_of("listen"));
+    require_unique("name", pools.back().name, each.name);
+    require_unique("listening address", pools.back().listen, reader.location_of("listen"));
   }
   if (errors.empty()) return pools;
   std::ranges::stable_sort(

@@ -5,6 +5,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/ring/ring_name.h"
+#include "proxy/config/settings.h"
 
 namespace quorate::config {
 namespace {
@@ -28,8 +29,7 @@ std::optional<uint16_t> port_number(std::string_view text) {
 }
 
 std::string tcp_address(std::string_view host, uint16_t port) {
-  const bool v6 = host.find(':') != std::string_view::npos;
-  return (v6 ? "[" + std::string(host) + "]" : std::string(host)) + ":" + std::to_string(port);
+  return Address{std::string(host), port}.text();
 }
 
 std::string form_of_server() {

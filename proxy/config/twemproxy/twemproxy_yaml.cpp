@@ -8,29 +8,15 @@
 #include <optional>
 #include <sstream>
 
+#include "proxy/config/parser/excerpt.h"
+#include "proxy/config/utf8.h"
+
 namespace quorate::config {
 namespace {
 
 constexpr size_t kLargestFile = size_t{1} << 20;
 
 bool is_continuation(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
-
-/// Returns the length of the first UTF-8 sequence of `text`, or 0 if the sequence is invalid.
-size_t sequence_length(std::string_view text) {
-  const auto byte = [text](size_t i) { return static_cast<unsigned char>(text[i]); };
-  if (byte(0) < 0x80) return 1;
-  const size_t length = byte(0) >= 0xf0 ? 4 : byte(0) >= 0xe0 ? 3 : 2;
-  if (byte(0) < 0xc2 || byte(0) > 0xf4 || text.size() < length) return 0;
-  for (size_t i = 1; i < length; ++i) {
-    if (!is_continuation(text[i])) return 0;
-  }
-  // Reject overlong forms, surrogates and values beyond U+10FFFF.
-  const unsigned first_two = byte(0) << 8 | byte(1);
-  const bool wrong =
-      (byte(0) == 0xe0 && first_two < 0xe0a0) || (byte(0) == 0xed && first_two > 0xed9f) ||
-      (byte(0) == 0xf0 && first_two < 0xf090) || (byte(0) == 0xf4 && first_two > 0xf48f);
-  return wrong ? 0 : length;
-}
 
 /// Converts the parser's byte columns to the character columns of messages.
 class Lines {
@@ -58,7 +44,7 @@ class Lines {
     for (size_t line = 0; line < lines_.size(); ++line) {
       std::string_view rest = lines_[line];
       while (!rest.empty()) {
-        const size_t length = sequence_length(rest);
+        const size_t length = code_point_length(rest);
         const auto column = static_cast<int>(lines_[line].size() - rest.size());
         if (length == 0) return location(static_cast<int>(line), column).error("this is not UTF-8");
         rest.remove_prefix(length);
@@ -191,14 +177,52 @@ class DocumentStarts : public YAML::EventHandler {
 
 YamlPools only_error(ImportError error) { return {.pools = {}, .errors = {std::move(error)}}; }
 
+// Returns the offset after the ':' of a password key, or npos. The ':' of an address does not
+// count, because a digit follows it.
+size_t password_on(std::string_view line) {
+  for (size_t colon = line.find(':'); colon != std::string_view::npos;
+       colon = line.find(':', colon + 1)) {
+    const char next = colon + 1 < line.size() ? line[colon + 1] : ' ';
+    if (next != ' ' && next != '\t' && next != '\r' && next != '"' && next != '\'') continue;
+    const size_t key = line.find_last_of(" \t{,", colon == 0 ? 0 : colon - 1);
+    const size_t begin = key == std::string_view::npos ? 0 : key + 1;
+    if (begin < colon && looks_like_password(line.substr(begin, colon - begin))) return colon + 1;
+  }
+  return std::string_view::npos;
+}
+
 }  // namespace
+
+std::string without_passwords(std::string_view yaml) {
+  std::string shown;
+  // The indentation of a password key whose value may continue.
+  size_t inside = std::string_view::npos;
+  while (true) {
+    const size_t end = yaml.find('\n');
+    const std::string_view line = yaml.substr(0, end);
+    const size_t indentation = std::min(line.find_first_not_of(" \t\r"), line.size());
+    const bool blank = indentation == line.size();
+    if (!blank && inside != std::string_view::npos && indentation <= inside)
+      inside = std::string_view::npos;
+    if (inside != std::string_view::npos && !blank) {
+      shown.append(line.substr(0, indentation)).append(kMask);
+    } else if (const size_t value = password_on(line); value != std::string_view::npos) {
+      inside = indentation;
+      shown.append(line.substr(0, value)).append(1, ' ').append(kMask);
+    } else {
+      shown.append(line);
+    }
+    if (end == std::string_view::npos) return shown;
+    shown += '\n';
+    yaml.remove_prefix(end + 1);
+  }
+}
 
 std::string in_quotes(std::string_view text) {
   constexpr size_t kLongest = 100;
   std::string quoted = "\"";
   while (!text.empty() && quoted.size() < kLongest) {
-    const auto byte = static_cast<unsigned char>(text.front());
-    const size_t length = byte < 0x20 || byte == 0x7f ? 0 : sequence_length(text);
+    const size_t length = is_control_character(text.front()) ? 0 : code_point_length(text);
     quoted += length == 0 ? "?" : text.substr(0, length);
     text.remove_prefix(std::max<size_t>(length, 1));
   }

@@ -49,6 +49,10 @@ struct YamlPools {
 /// Returns `text` quoted for a message: one line of valid UTF-8, cut after about 100 bytes.
 std::string in_quotes(std::string_view text);
 
+/// Returns the text with password values masked, for display under a message. The line numbers do
+/// not change. This also works for values of several lines, and for text that is not valid YAML.
+std::string without_passwords(std::string_view yaml);
+
 YamlPools read_yaml_pools(std::string_view text);
 
 }  // namespace quorate::config

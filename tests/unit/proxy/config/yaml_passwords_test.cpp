@@ -1,6 +1,6 @@
-#include "proxy/config/twemproxy/yaml_passwords.h"
-
 #include <doctest/doctest.h>
+
+#include "proxy/config/twemproxy/twemproxy_yaml.h"
 
 namespace quorate::config {
 
