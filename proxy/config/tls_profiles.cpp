@@ -48,92 +48,86 @@ class ProfileMaker {
                const Environment& environment, const TableFindings& table)
       : settings_(settings), folder_(folder), environment_(environment), table_(table) {}
 
-  void make();
+  void make() {
+    const auto material = read_material();
+    if (!material) return;
+    auto made = tls::Profile::make(*material);
+    if (!made) return report(made.error());
+    if (const auto mistakes = made.value()->mistakes_at(environment_.now);
+        !mistakes.empty() && !environment_.running_profiles.contains(made.value()->fingerprint())) {
+      return report(mistakes);
+    }
+    settings_.loaded.profile = std::move(made).value();
+    for (const Expiry& expiry : expiries_of(settings_, environment_.now)) {
+      if (!expiry.is_near(environment_.now)) continue;
+      table_.warning(expiry.file, std::string(expiry.file) + ": " + expiry.text(environment_.now));
+    }
+  }
 
  private:
-  std::optional<tls::Material> read_material() const;
+  std::optional<tls::Material> read_material() const {
+    const auto certificate = read_pem("certificate", settings_.certificate);
+    const bool is_joined = settings_.key.empty();  // one file has both, as for HAProxy
+    const auto key = is_joined ? certificate : read_pem("key", settings_.key);
+    const auto ca = read_pem("ca", settings_.ca);
+    if (!certificate || !key || !ca) return std::nullopt;
+    if (is_joined && !key->content.empty() &&
+        key->content.find("PRIVATE KEY-----") == std::string::npos) {
+      table_.error("certificate", "certificate: needs a \"key\"; this file has none");
+      return std::nullopt;
+    }
+    if (key->is_public && settings_.key_password.empty()) {
+      const std::string holder = is_joined ? "certificate" : "key";
+      table_.warning(holder,
+                     holder + ": every user of this machine can read the key; use chmod o-r");
+    }
+    return tls::Material{.name = settings_.name,
+                         .certificate = certificate->content,
+                         .key = key->content,
+                         .key_password = settings_.key_password,
+                         .ca = ca->content,
+                         .clients = settings_.clients,
+                         .min_version = settings_.min_version,
+                         .ciphers = settings_.ciphers,
+                         .server_name = settings_.server_name,
+                         .verify = settings_.verify,
+                         .user_from = settings_.user_from};
+  }
+
   /// Returns an empty file for an empty path, and nothing after an error.
-  std::optional<PemFile> read_pem(const std::string& key, const std::string& written) const;
-  void report(const std::vector<tls::Mistake>& mistakes) const;
+  std::optional<PemFile> read_pem(const std::string& key, const std::string& written) const {
+    const bool is_secret = settings_.secrets.contains(key);
+    if (written.empty() && !is_secret) return PemFile{};
+    // An empty `ca` would mean the authorities of the system, so neither may be empty by accident.
+    if (written.empty()) {
+      table_.error(key, key + ": the path is empty");
+      return std::nullopt;
+    }
+    const std::string path = folder_ / written;
+    const std::string shown = is_secret ? "the file" : path;
+    auto file = environment_.pem_file(path);
+    if (file && environment_.is_writable_by_all && environment_.is_writable_by_all(path))
+      table_.warning(key, key + ": " + writable_file_warning(shown));
+    if (file && !file.value().content.empty()) return std::move(file).value();
+    table_.error(
+        key,
+        key + ": " + (file ? shown + " is empty" : "cannot read " + shown + ": " + file.error()));
+    return std::nullopt;
+  }
+
+  void report(const std::vector<tls::Mistake>& mistakes) const {
+    for (const tls::Mistake& mistake : mistakes) {
+      const std::string_view key =
+          mistake.key == "key_password" ? table_.first_set("key_password", "key") : mistake.key;
+      table_.error(key, std::string(mistake.key) + ": " + mistake.message);
+    }
+  }
 
   TlsSettings& settings_;
   const std::filesystem::path& folder_;
   const Environment& environment_;
   const TableFindings& table_;
 };
-
-void ProfileMaker::make() {
-  const auto material = read_material();
-  if (!material) return;
-  auto made = tls::Profile::make(*material);
-  if (!made) return report(made.error());
-  if (const auto mistakes = made.value()->mistakes_at(environment_.now);
-      !mistakes.empty() && !environment_.running_profiles.contains(made.value()->fingerprint())) {
-    return report(mistakes);
-  }
-  settings_.loaded.profile = std::move(made).value();
-  for (const Expiry& expiry : expiries_of(settings_, environment_.now)) {
-    if (!expiry.is_near(environment_.now)) continue;
-    table_.warning(expiry.file, std::string(expiry.file) + ": " + expiry.text(environment_.now));
-  }
-}
-
-std::optional<tls::Material> ProfileMaker::read_material() const {
-  const auto certificate = read_pem("certificate", settings_.certificate);
-  const bool is_joined = settings_.key.empty();  // one file has both, as for HAProxy
-  const auto key = is_joined ? certificate : read_pem("key", settings_.key);
-  const auto ca = read_pem("ca", settings_.ca);
-  if (!certificate || !key || !ca) return std::nullopt;
-  if (is_joined && !key->content.empty() &&
-      key->content.find("PRIVATE KEY-----") == std::string::npos) {
-    table_.error("certificate", "certificate: needs a \"key\"; this file has none");
-    return std::nullopt;
-  }
-  if (key->is_public && settings_.key_password.empty()) {
-    const std::string holder = is_joined ? "certificate" : "key";
-    table_.warning(holder, holder + ": every user of this machine can read the key; use chmod o-r");
-  }
-  return tls::Material{.name = settings_.name,
-                       .certificate = certificate->content,
-                       .key = key->content,
-                       .key_password = settings_.key_password,
-                       .ca = ca->content,
-                       .clients = settings_.clients,
-                       .min_version = settings_.min_version,
-                       .ciphers = settings_.ciphers,
-                       .server_name = settings_.server_name,
-                       .verify = settings_.verify,
-                       .user_from = settings_.user_from};
-}
-
-std::optional<PemFile> ProfileMaker::read_pem(const std::string& key,
-                                              const std::string& written) const {
-  const bool is_secret = settings_.secrets.contains(key);
-  if (written.empty() && !is_secret) return PemFile{};
-  // An empty `ca` would mean the authorities of the system, so neither may be empty by accident.
-  if (written.empty()) {
-    table_.error(key, key + ": the path is empty");
-    return std::nullopt;
-  }
-  const std::string path = folder_ / written;
-  const std::string shown = is_secret ? "the file" : path;
-  auto file = environment_.pem_file(path);
-  if (file && environment_.is_writable_by_all && environment_.is_writable_by_all(path))
-    table_.warning(key, key + ": " + writable_file_warning(shown));
-  if (file && !file.value().content.empty()) return std::move(file).value();
-  table_.error(
-      key,
-      key + ": " + (file ? shown + " is empty" : "cannot read " + shown + ": " + file.error()));
-  return std::nullopt;
-}
-
-void ProfileMaker::report(const std::vector<tls::Mistake>& mistakes) const {
-  for (const tls::Mistake& mistake : mistakes) {
-    const std::string_view key =
-        mistake.key == "key_password" ? table_.first_set("key_password", "key") : mistake.key;
-    table_.error(key, std::string(mistake.key) + ": " + mistake.message);
-  }
-}
 
 }  // namespace
 
