@@ -148,6 +148,7 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
         read(entry.value, Field{entry.key, key.traits, full, owner.secrets, example}, target);
       },
       key.member);
+  if (owner.secrets.contains(entry.key)) owner.secrets.names.emplace(key.name);  // a former name
 }
 
 template <class Owner>
