@@ -107,15 +107,11 @@ std::string problem_with_reply(std::string_view request, const AdminAnswer& answ
 }
 
 AdminAnswer ask_one(const std::string& admin, const std::string& head, const std::string& body,
-                    bool with_token, base::Duration timeout, std::ostream& err) {
-  AdminAnswer answer;
+                    bool with_token, base::Duration timeout) {
   const auto address = admin_endpoint(admin);
-  if (!address.ok()) {
-    err << "quorate: --admin " << admin << ": " << address.error() << "\n";
-    answer.exit_code = kExitUsage;
-    return answer;
-  }
-  answer.exit_code = kExitUnreachable;
+  if (!address.ok())
+    return {.exit_code = kExitUsage, .problem = "--admin " + admin + ": " + address.error()};
+  AdminAnswer answer{.exit_code = kExitUnreachable};
   auto connected = client::BlockingSocket::connect(address.value(), timeout, tls::Party::kAdmin);
   std::string problem = connected.ok() ? "" : connected.error().text;
   if (connected.ok()) {
@@ -139,14 +135,14 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
   if (base::tells_of(problem, base::ErrorKind::kUntrusted))
     problem += "; name its CA with --cacert";
   if (!problem.empty()) {
-    err << "quorate: " << admin << ": " << problem << "\n";
+    answer.problem = admin + ": " + problem;
     return answer;
   }
   if (answer.status == 200) problem = problem_with_reply(head, answer);
   if (!problem.empty()) {
-    err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem
-        << "\n";
-    return {.exit_code = kExitFailed, .was_sent = true};
+    return {.exit_code = kExitFailed,
+            .problem = admin + " does not answer like a proxy's admin port: " + problem,
+            .was_sent = true};
   }
   answer.exit_code = kExitOk;
   return answer;
@@ -154,16 +150,15 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
 
 /// Sends the request once, to the first address of `list` that answers.
 AdminAnswer ask(const std::string& list, const std::string& head, const std::string& body,
-                bool with_token, base::Duration timeout, std::ostream& err) {
+                bool with_token, base::Duration timeout) {
   // A proxy that is frozen still accepts connections. The probe keeps a change away from it.
   const std::string admin = answering_admin(list, with_token);
-  AdminAnswer answer = ask_one(admin, head, body, with_token, timeout, err);
-  if (answer.exit_code == kExitUnreachable && admin != list && list.ends_with(admin)) {
-    err << "quorate: no address of " << list << " answers\n";
-  }
-  if (answer.exit_code != kExitOk && answer.was_sent && head.starts_with("POST ")) {
-    err << "quorate: the request was sent, and may have taken effect\n";
-  }
+  AdminAnswer answer = ask_one(admin, head, body, with_token, timeout);
+  answer.admin = list;
+  if (answer.exit_code == kExitUnreachable && admin != list && list.ends_with(admin))
+    answer.problem += "\nquorate: no address of " + list + " answers";
+  if (!answer.has_reply() && answer.was_sent && head.starts_with("POST "))
+    answer.problem += "\nquorate: the request was sent, and may have taken effect";
   return answer;
 }
 
@@ -178,10 +173,8 @@ std::string answering_admin(const std::string& list, bool needs_token) {
     std::string admin = list.substr(begin, end - begin);
     begin = end + 1;
     if (frozen.contains(admin)) continue;
-    std::ostringstream ignored;
-    const AdminAnswer probe = ask_one(admin, "GET /livez", {}, needs_token, kProbeTimeout, ignored);
-    const bool answers = probe.exit_code == kExitOk && probe.status == 200;
-    if (answers || probe.exit_code == kExitUsage) return admin;
+    const AdminAnswer probe = ask_one(admin, "GET /livez", {}, needs_token, kProbeTimeout);
+    if (probe.is_ok() || probe.exit_code == kExitUsage) return admin;
     if (probe.exit_code == kExitUnreachable && probe.was_sent) frozen.insert(admin);
   }
   return list.substr(begin);
@@ -213,43 +206,39 @@ std::string excerpt_of(const AdminAnswer& answer) {
   return config::printable(answer.text.substr(0, std::min(answer.text.find('\n'), kMaxBytes)));
 }
 
-AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
-                      base::Duration timeout) {
-  return ask(admin, "GET " + path, {}, false, timeout, err);
+AdminAnswer admin_get(const std::string& admin, const std::string& path, base::Duration timeout) {
+  return ask(admin, "GET " + path, {}, false, timeout);
 }
 
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err, base::Duration timeout) {
-  return ask(admin, "GET " + path, {}, true, timeout, err);
+                                 base::Duration timeout) {
+  return ask(admin, "GET " + path, {}, true, timeout);
 }
 
-AdminAnswer admin_get_status(const std::string& admin, std::ostream& err) {
-  AdminAnswer answer = admin_get(admin, "/api/v1/status", err);
-  if (answer.exit_code != kExitOk || answer.status != 200) return answer;
+AdminAnswer admin_get_status(const std::string& admin) {
+  AdminAnswer answer = admin_get(admin, "/api/v1/status");
+  if (!answer.is_ok()) return answer;
   if (reply_in<admin::StatusReply>(answer).memory.largest_clients.empty() &&
       answer.text.find("\"client_data_hidden\"") == std::string::npos) {
     return answer;
   }
-  std::ostringstream unheard;
-  AdminAnswer whole = admin_get_with_token(admin, "/api/v1/status", unheard);
-  return whole.status == 200 ? whole : answer;
+  AdminAnswer whole = admin_get_with_token(admin, "/api/v1/status");
+  return whole.is_ok() ? whole : answer;
 }
 
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err, base::Duration timeout) {
-  return ask(admin, "POST " + path, body, true, timeout, err);
+                       base::Duration timeout) {
+  return ask(admin, "POST " + path, body, true, timeout);
 }
 
-int report_answer(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
-  err << "quorate: " << admin << " answered " << answer.status << ": " << excerpt_of(answer)
-      << "\n";
-  return kExitFailed;
+std::string failure_of(const AdminAnswer& answer) {
+  if (!answer.has_reply()) return answer.problem;
+  return answer.admin + " answered " + std::to_string(answer.status) + ": " + excerpt_of(answer);
 }
 
-int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
-  if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (answer.status == 200 && common::is_json_object(answer.text, SIZE_MAX)) return kExitOk;
-  return report_answer(answer, admin, err);
+int report_answer(const AdminAnswer& answer, std::ostream& err) {
+  err << "quorate: " << failure_of(answer) << "\n";
+  return answer.has_reply() ? kExitFailed : answer.exit_code;
 }
 
 }  // namespace quorate::cli

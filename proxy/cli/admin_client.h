@@ -9,6 +9,7 @@
 #include "consensus/base/result.h"
 #include "consensus/base/time.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/exit_code.h"
 
 namespace quorate::cli {
 
@@ -20,10 +21,18 @@ template <class Value>
 using OrExitCode = base::Result<Value, int>;
 
 struct AdminAnswer {
-  int exit_code = 0;  ///< without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token)
+  std::string admin{};  ///< the value of --admin
+  /// Without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token).
+  int exit_code = kExitOk;
+  std::string problem{};  ///< why there is no reply; further lines begin with "quorate: "
   int status = 0;
-  std::string text;  ///< the raw body
+  std::string text{};  ///< the raw body
   bool was_sent = false;
+
+  bool has_reply() const { return exit_code == kExitOk; }
+  bool is_ok() const { return has_reply() && status == 200; }
+  /// Returns true if reply_in() succeeds for the type of the page.
+  bool is_usable() const { return is_ok() && common::is_json_object(text, SIZE_MAX); }
 };
 
 /// Returns the first address of `list`, a value of --admin with commas, at which a proxy answers;
@@ -40,27 +49,25 @@ std::string operator_name();
 /// Returns the beginning of the body, made safe for a terminal.
 std::string excerpt_of(const AdminAnswer& answer);
 
-/// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
-AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
+/// Sends a GET to the address `admin`. These functions print nothing.
+AdminAnswer admin_get(const std::string& admin, const std::string& path,
                       base::Duration timeout = kAnswerTimeout);
 /// Like admin_get(), with a proof of the token that the proxy has stored for its user.
 /// Without the token, it asks as the operator of the client certificate.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err, base::Duration timeout = kAnswerTimeout);
+                                 base::Duration timeout = kAnswerTimeout);
 /// Asks for /api/v1/status. If the reply leaves client data out, asks again with the token, if any.
-AdminAnswer admin_get_status(const std::string& admin, std::ostream& err);
+AdminAnswer admin_get_status(const std::string& admin);
 /// Sends a POST with the proof of the token.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err, base::Duration timeout = kAnswerTimeout);
+                       base::Duration timeout = kAnswerTimeout);
 
-/// Prints the status and the beginning of an answer that a command cannot use. Returns kExitFailed.
-int report_answer(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
+/// Returns why a command cannot use the answer: its `problem`, or its status and its beginning.
+std::string failure_of(const AdminAnswer& answer);
+/// Prints failure_of(). Returns the answer's exit code, or kExitFailed for a reply.
+int report_answer(const AdminAnswer& answer, std::ostream& err);
 
-/// Returns kExitOk for a usable reply: reply_in() then succeeds for the type of the page.
-/// Otherwise prints the problem and returns its exit code.
-int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
-
-/// REQUIRES: problem_with() has returned kExitOk, and `Reply` is the type of the page.
+/// REQUIRES: the answer is usable, and `Reply` is the type of the page.
 template <class Reply>
 Reply reply_in(const AdminAnswer& answer) {
   return common::read_json<Reply>(answer.text).value();

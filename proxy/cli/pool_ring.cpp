@@ -96,8 +96,8 @@ std::vector<SlotHolders> slots_of(const PoolRing& ring) {
 }
 
 OrExitCode<std::vector<PoolRing>> rings_of_proxy(const std::string& admin, std::ostream& err) {
-  const AdminAnswer answer = admin_get(admin, "/api/v1/ring", err);
-  if (const int problem = problem_with(answer, admin, err)) return base::Failure{problem};
+  const AdminAnswer answer = admin_get(admin, "/api/v1/ring");
+  if (!answer.is_usable()) return base::Failure{report_answer(answer, err)};
   const auto reply = reply_in<admin::RingsReply>(answer);
   std::vector<PoolRing> rings;
   rings.reserve(reply.pools.size());

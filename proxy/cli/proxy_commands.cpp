@@ -16,10 +16,9 @@ OrExitCode<admin::ReloadReply> ask_for_reload(const ReloadOptions& options, std:
   const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
   std::string flags = options.allows_hidden_keys ? admin::kAllowHiddenKeys : "";
   if (options.force) flags.append(" ").append(admin::kForcePolicies);
-  const AdminAnswer answer = admin_post(options.admin, path, flags, err);
-  if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
+  const AdminAnswer answer = admin_post(options.admin, path, flags);
   const auto read = common::read_json<admin::ReloadReply>(answer.text);
-  if (!read.ok()) return base::Failure{report_answer(answer, options.admin, err)};
+  if (!answer.has_reply() || !read.ok()) return base::Failure{report_answer(answer, err)};
   if (read.value().ok) return read.value();
   err << read.value().diagnostics << "quorate: nothing was changed\n";
   return base::Failure{int{kExitConfiguration}};
@@ -38,15 +37,14 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
 
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
   const std::string timeout_ms = std::to_string(options.timeout / std::chrono::milliseconds(1));
-  const AdminAnswer answer = admin_post(options.admin, "/api/v1/upgrade", timeout_ms, err,
-                                        options.timeout + kAnswerTimeout);
-  if (answer.exit_code != kExitOk) return answer.exit_code;
+  const AdminAnswer answer =
+      admin_post(options.admin, "/api/v1/upgrade", timeout_ms, options.timeout + kAnswerTimeout);
+  if (!answer.has_reply()) return report_answer(answer, err);
   if (answer.status == 404 || answer.status == 405) {
     err << "quorate: the running release cannot hand over; restart it\n";
     return kExitFailed;
   }
-  if (!common::read_json<admin::Refusal>(answer.text))
-    return report_answer(answer, options.admin, err);
+  if (!common::read_json<admin::Refusal>(answer.text)) return report_answer(answer, err);
   const auto reply = common::read_json_loosely<process::upgrade::Reply>(answer.text);
   const process::upgrade::Outcome& outcome = reply.outcome;
   if (options.form == OutputForm::kJson) {
@@ -70,8 +68,8 @@ int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& 
 }
 
 int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_post(options.admin, "/api/v1/unpause", options.pool, err);
-  if (answer.exit_code != kExitOk) return answer.exit_code;
+  const AdminAnswer answer = admin_post(options.admin, "/api/v1/unpause", options.pool);
+  if (!answer.has_reply()) return report_answer(answer, err);
   if (answer.status != 200) {
     err << "quorate: " << excerpt_of(answer) << "\n";
     return kExitFailed;
@@ -81,9 +79,8 @@ int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& 
 }
 
 int run_health(const HealthOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer =
-      admin_get(options.admin, options.live ? "/livez" : "/readyz?verbose", err);
-  if (answer.exit_code != kExitOk) return answer.exit_code;
+  const AdminAnswer answer = admin_get(options.admin, options.live ? "/livez" : "/readyz?verbose");
+  if (!answer.has_reply()) return report_answer(answer, err);
   out << answer.text;
   return answer.status == 200 ? kExitOk : kExitFailed;
 }

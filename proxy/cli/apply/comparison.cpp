@@ -93,8 +93,8 @@ std::vector<std::string> lines_of_diff(const FileAndCluster& sides) {
 }  // namespace
 
 OrExitCode<cluster::ClusterMap> fetch_map(const std::string& admin, std::ostream& err) {
-  const AdminAnswer answer = admin_get_with_token(admin, "/api/v1/map", err);
-  if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
+  const AdminAnswer answer = admin_get_with_token(admin, "/api/v1/map");
+  if (!answer.has_reply()) return base::Failure{report_answer(answer, err)};
   auto map = cluster::decode_map(answer.text);
   if (answer.status == 200 && map.ok()) return std::move(map).value();
   const bool is_other_release = answer.status == 200 || answer.status == 404;
@@ -116,9 +116,8 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
     if (options.takes_admin_from_file && address) sides.admin = *address;
   }
   sides.admin = answering_admin(sides.admin, true);
-  const AdminAnswer answer = admin_get(sides.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(answer, sides.admin, err); problem != kExitOk)
-    return base::Failure{problem};
+  const AdminAnswer answer = admin_get(sides.admin, "/api/v1/status");
+  if (!answer.is_usable()) return base::Failure{report_answer(answer, err)};
   const auto status = reply_in<admin::StatusReply>(answer);
   const admin::ClusterReply& group = status.cluster;
   control::ApplyContext& context = sides.context;

@@ -26,14 +26,6 @@ namespace quorate::backup {
 
 namespace {
 
-admin::StatusReply status_at(const std::string& admin) {
-  std::ostringstream problem;
-  const cli::AdminAnswer answer = cli::admin_get(admin, "/api/v1/status", problem);
-  const int code = cli::problem_with(answer, admin, problem);
-  if (code == kExitOk) return cli::reply_in<admin::StatusReply>(answer);
-  throw printed_error(problem.str(), code);
-}
-
 const admin::PoolReply& pool_named(const std::vector<admin::PoolReply>& pools,
                                    const std::string& name) {
   std::string names;
@@ -73,7 +65,7 @@ config::Address listener_of(const admin::PoolReply& pool, const std::string& adm
   if (!listener) throw Error(listener.error());
   config::Address address = listener.value();
   // No certificate names a wildcard.
-  if ((is_remote || best.has_tls) && is_wildcard(address)) address.host = proxy.host;
+  if ((is_remote || best.has_tls) && config::is_wildcard_host(address)) address.host = proxy.host;
   const auto endpoint = cli::listener_endpoint(address, best.has_tls);
   if (!endpoint) throw Error(endpoint.error(), kExitUsage);
   return endpoint.value();
@@ -177,16 +169,9 @@ cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
 }
 
 PoolAccess find_pool(const Options& options) {
-  return access_by(status_at(options.admin), options);
-}
-
-Error printed_error(std::string printed, int exit_code) {
-  printed.pop_back();                                              // the line end
-  return Error(printed.substr(printed.find(' ') + 1), exit_code);  // without "quorate: "
-}
-
-bool is_wildcard(const config::Address& address) {
-  return address.host == "0.0.0.0" || address.host == "::";
+  const cli::AdminAnswer answer = cli::admin_get(options.admin, "/api/v1/status");
+  if (answer.is_usable()) return access_by(cli::reply_in<admin::StatusReply>(answer), options);
+  throw Error(cli::failure_of(answer), answer.has_reply() ? kExitFailed : answer.exit_code);
 }
 
 std::string password_of(const LoginOptions& login, const char* variable) {

@@ -60,10 +60,6 @@ std::string leased_keys_line(uint64_t count);
 cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply);
 
 PoolAccess find_pool(const Options& options);
-/// Returns the Error for the line that a function of admin_client.h has printed.
-Error printed_error(std::string printed, int exit_code);
-/// Returns true if a listener on `address` takes connections to every address of its machine.
-bool is_wildcard(const config::Address& address);
 
 /// Returns the password in the login's file, or else in the environment's `variable`, or else its
 /// default.

@@ -23,7 +23,7 @@ namespace {
 bool leads_to_proxy(const PoolAccess& pool, const Options& options, RetryPolicy& retry_policy) {
   constexpr std::chrono::seconds kTimeout{10};
   const config::Address& address = pool.endpoint.address;
-  if (!config::is_loopback(address) && !is_wildcard(address)) return true;
+  if (!config::is_loopback(address) && !config::is_wildcard_host(address)) return true;
   if (const auto admin = cli::admin_endpoint(options.admin);
       admin.ok() && !config::is_loopback(admin.value())) {
     const auto socket =

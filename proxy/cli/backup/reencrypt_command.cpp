@@ -197,10 +197,9 @@ class Reencryption {
         .pool = pool_.name,
         .texts = {{"epoch", std::to_string(pool_.policies.rollout_epoch)}},
         .dry_run = is_dry_run};
-    std::ostringstream problem;
     const cli::AdminAnswer answer =
-        cli::admin_post(options_.admin, "/api/v1/change", common::write_json(request), problem);
-    if (answer.exit_code != kExitOk) throw printed_error(problem.str(), answer.exit_code);
+        cli::admin_post(options_.admin, "/api/v1/change", common::write_json(request));
+    if (!answer.has_reply()) throw Error(answer.problem, answer.exit_code);
     if (answer.status == 200) return;
     const auto refusal = common::read_json<admin::Refusal>(answer.text);
     throw Error("the cluster has not confirmed the record of this work: " +

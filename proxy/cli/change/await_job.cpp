@@ -65,9 +65,8 @@ int await_job(const Job& job, std::ostream& err) {
 }
 
 std::optional<admin::StatusReply> poll_status(const std::string& admin) {
-  std::ostringstream ignored;
-  const AdminAnswer answer = admin_get_status(admin, ignored);
-  if (answer.exit_code != kExitOk || answer.status != 200) return std::nullopt;
+  const AdminAnswer answer = admin_get_status(admin);
+  if (!answer.is_ok()) return std::nullopt;
   return reply_in<admin::StatusReply>(answer);
 }
 

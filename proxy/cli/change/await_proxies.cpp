@@ -77,9 +77,8 @@ ChangeProgress ask_for_progress(const std::string& admin, const std::string& fen
 }  // namespace
 
 std::optional<std::vector<LaggingProxy>> proxies_without(const std::string& admin, uint64_t index) {
-  std::ostringstream ignored;
-  const AdminAnswer table = admin_get(admin, "/api/v1/members", ignored);
-  if (table.exit_code != kExitOk || table.status != 200) return std::nullopt;
+  const AdminAnswer table = admin_get(admin, "/api/v1/members");
+  if (!table.is_ok()) return std::nullopt;
   const std::vector<admin::MemberReply> members = reply_in<admin::MembersReply>(table).members;
   if (members.empty()) return std::nullopt;
   std::vector<LaggingProxy> lagging;

@@ -208,14 +208,6 @@ int await_rollout(const ChangeOptions& options, const ChangeReply& done, std::os
 
 constexpr const char* kRampAction = "backend ramp";
 
-int exit_code_of(int status) {
-  switch (status) {
-    case 200: return kExitOk;
-    case 503: return kExitNoLeader;
-    default: return kExitFailed;
-  }
-}
-
 OperatorRequest as_dry_run(OperatorRequest request) {
   request.dry_run = true;
   return request;
@@ -229,16 +221,15 @@ void write_line(const auto& reply, std::ostream& out) {
 /// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
 int ask(const ChangeOptions& options, const OperatorRequest& body, ChangeReply& answered,
         std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer =
-      admin_post(options.admin, "/api/v1/change", common::write_json(body), err);
-  if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (!common::read_json<admin::Refusal>(answer.text))
-    return report_answer(answer, options.admin, err);
+  const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", common::write_json(body));
+  if (!answer.has_reply() || !common::read_json<admin::Refusal>(answer.text))
+    return report_answer(answer, err);
   answered = common::read_json_loosely<ChangeReply>(answer.text);
   if (answer.status == 200 && answered.ok) return kExitOk;
   if (options.form == OutputForm::kJson) write_line(common::RawJson{answer.text}, out);
   err << "quorate: " << cell_of(answered.text) << "\n";
-  return exit_code_of(answer.status);
+  if (answer.status == 200) return kExitOk;
+  return answer.status == 503 ? kExitNoLeader : kExitFailed;
 }
 
 void show_plan(const ChangeReply& plan, std::ostream& out) {
@@ -250,9 +241,9 @@ void show_plan(const ChangeReply& plan, std::ostream& out) {
 /// plan of `member raise-version`. Only the leader knows these proxies.
 int complete_version_plan(const ChangeOptions& options, ChangeReply& plan, std::ostream& err) {
   if (options.request.action != "member raise-version") return kExitOk;
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
-  int result = problem_with(answer, options.admin, err);
-  if (result != kExitOk) return result;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members");
+  if (!answer.is_usable()) return report_answer(answer, err);
+  int result = kExitOk;
   for (const std::string& proxy : reply_in<admin::MembersReply>(answer).version_waits_for) {
     if (base::tells_of(proxy, base::ErrorKind::kOldObserver)) {
       plan.consequences.push_back("cut off: " + proxy);

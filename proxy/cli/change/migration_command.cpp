@@ -108,9 +108,8 @@ int cancel_migration(ChangeOptions change, uint64_t id, std::istream& in, std::o
 
 int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& out,
                   std::ostream& err) {
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk)
-    return problem;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status");
+  if (!answer.is_usable()) return report_answer(answer, err);
   const auto status = reply_in<admin::StatusReply>(answer);
   const std::vector<admin::PoolReply> pools = pools_meant(status.pools, options.request.pool);
   if (pools.empty()) {

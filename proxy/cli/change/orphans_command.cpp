@@ -32,9 +32,8 @@ EndedSweep await_sweep(const std::string& list, admin::SweepRequest request, std
   const std::string admin = answering_admin(list, true);  // only this proxy knows the sweep
   EndedSweep ended;
   const auto poll = [&](base::Duration) -> JobStatus {
-    const AdminAnswer answer =
-        admin_post(admin, "/api/v1/orphans", common::write_json(request), err);
-    if (answer.exit_code != kExitOk) return {.exit_code = answer.exit_code};
+    const AdminAnswer answer = admin_post(admin, "/api/v1/orphans", common::write_json(request));
+    if (!answer.has_reply()) return {.exit_code = report_answer(answer, err)};
     if (answer.status != 200) {
       ended.refusal = common::read_json_loosely<admin::SweepRefusal>(answer.text);
       const std::string& why = ended.refusal.text;
@@ -49,7 +48,9 @@ EndedSweep await_sweep(const std::string& list, admin::SweepRequest request, std
   };
   const auto cancel = [&] {
     request.cancel = true;
-    admin_post(admin, "/api/v1/orphans", common::write_json(request), err, std::chrono::seconds(1));
+    const AdminAnswer answer =
+        admin_post(admin, "/api/v1/orphans", common::write_json(request), std::chrono::seconds(1));
+    if (!answer.has_reply()) report_answer(answer, err);
   };
   ended.exit_code =
       await_job({.poll = poll, .cancel = cancel, .interval = std::chrono::milliseconds(500)}, err);
@@ -109,8 +110,8 @@ bool is_on_the_ring(const admin::StatusReply& status, const admin::ChangeReply& 
 }  // namespace
 
 int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
-  if (status.exit_code != kExitOk) return status.exit_code;
+  const AdminAnswer status = admin_get(options.admin, "/api/v1/status");
+  if (!status.has_reply()) return report_answer(status, err);
   const bool is_too_early =
       status.status == 200 &&
       has_joining_backend(reply_in<admin::StatusReply>(status), options.request.pool);
@@ -185,11 +186,11 @@ int delete_orphans_before(const ChangeOptions& options, const control::OperatorR
 int delete_orphans_after(const ChangeOptions& options, const admin::ChangeReply& done,
                          std::ostream& err) {
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
-    const bool answers = status.exit_code == kExitOk && status.status == 200;
-    if (answers && is_on_the_ring(reply_in<admin::StatusReply>(status), done))
+    const AdminAnswer status = admin_get(options.admin, "/api/v1/status");
+    if (!status.has_reply()) report_answer(status, err);
+    if (status.is_ok() && is_on_the_ring(reply_in<admin::StatusReply>(status), done))
       return {.exit_code = kExitOk};
-    if (answers && waited < std::chrono::minutes(1)) return {};
+    if (status.is_ok() && waited < std::chrono::minutes(1)) return {};
     return {.exit_code = kExitFailed,
             .message =
                 "quorate: the change is not on the ring yet. Afterwards, run: quorate backend "

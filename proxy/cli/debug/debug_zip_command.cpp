@@ -95,15 +95,11 @@ constexpr DebugPart kDebugParts[] = {
 };
 
 DebugText fetch_debug_part(const DebugZipOptions& options, const DebugPart& part) {
-  std::ostringstream printed;
-  AdminAnswer answer =
-      part.needs_token ? admin_get_with_token(options.admin, part.path, printed, options.timeout)
-                       : admin_get(options.admin, part.path, printed, options.timeout);
-  if (answer.exit_code != kExitOk) {
-    const std::string line = printed.str();
-    const size_t begin = line.find(' ') + 1;  // after the program's name
-    return base::Failure{line.substr(begin, line.find('\n') - begin)};
-  }
+  AdminAnswer answer = part.needs_token
+                           ? admin_get_with_token(options.admin, part.path, options.timeout)
+                           : admin_get(options.admin, part.path, options.timeout);
+  if (!answer.has_reply())
+    return base::Failure{answer.problem.substr(0, answer.problem.find('\n'))};
   const bool is_not_ready = answer.status == 503;
   if (answer.status != 200 && !is_not_ready) {
     return base::Failure{fmt::format("the proxy answered {}", answer.status)};

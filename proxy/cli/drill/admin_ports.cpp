@@ -14,17 +14,14 @@ namespace quorate::cli {
 
 namespace {
 
-std::string bare_line(std::string text) {
-  constexpr std::string_view kProgram = "quorate: ";
-  if (text.starts_with(kProgram)) text.erase(0, kProgram.size());
-  return text.substr(0, text.find('\n'));
-}
+std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
-DrillProblem problem_of(const std::string& admin, const AdminAnswer& answer, std::string printed) {
-  if (answer.exit_code != kExitOk) return {answer.exit_code, bare_line(std::move(printed)), true};
+DrillProblem problem_of(const AdminAnswer& answer) {
+  if (!answer.has_reply()) return {answer.exit_code, first_line(answer.problem), true};
   std::string text = common::read_json_loosely<admin::Refusal>(answer.text).text;
   if (text.empty()) {
-    text = fmt::format("{} answered {}: {:.200}", admin, answer.status, bare_line(answer.text));
+    text = fmt::format("{} answered {}: {:.200}", answer.admin, answer.status,
+                       first_line(answer.text));
   }
   const bool lacks_leader = answer.status == 503 || answer.status == 504;
   return {lacks_leader ? kExitNoLeader : kExitFailed, std::move(text), answer.status == 504};
@@ -38,14 +35,12 @@ DrillResult<std::string> AdminPorts::ask(const Request& request) {
   const size_t first = preferred_;
   for (size_t tried = 0; tried < addresses_.size(); ++tried) {
     const size_t index = (first + tried) % addresses_.size();
-    std::ostringstream printed;
-    AdminAnswer answer = request(addresses_[index], printed);
-    if (answer.exit_code == kExitOk && answer.status == 200 &&
-        common::is_json_object(answer.text, SIZE_MAX)) {
+    AdminAnswer answer = request(addresses_[index]);
+    if (answer.is_usable()) {
       preferred_ = index;
       return common::write_json(common::RawJson{std::move(answer.text)});
     }
-    DrillProblem found = problem_of(addresses_[index], answer, printed.str());
+    DrillProblem found = problem_of(answer);
     may_have_acted = may_have_acted || found.may_have_acted;
     if (!problem ||
         (problem->exit_code == kExitUnreachable && found.exit_code != kExitUnreachable)) {
@@ -59,24 +54,19 @@ DrillResult<std::string> AdminPorts::ask(const Request& request) {
 }
 
 DrillResult<std::string> AdminPorts::get(const std::string& path, base::Duration timeout) {
-  return ask([&](const std::string& admin, std::ostream& err) {
-    return admin_get(admin, path, err, timeout);
-  });
+  return ask([&](const std::string& admin) { return admin_get(admin, path, timeout); });
 }
 
 DrillResult<std::string> AdminPorts::get_with_client_data(const std::string& path) {
-  return ask([&](const std::string& admin, std::ostream& err) {
-    std::ostringstream unsaid;
-    AdminAnswer answer = admin_get_with_token(admin, path, unsaid);
-    return answer.status == 200 ? answer : admin_get(admin, path, err, kLongTimeout);
+  return ask([&](const std::string& admin) {
+    AdminAnswer answer = admin_get_with_token(admin, path);
+    return answer.is_ok() ? answer : admin_get(admin, path, kLongTimeout);
   });
 }
 
 DrillResult<std::string> AdminPorts::post(const std::string& path, const std::string& body,
                                           base::Duration timeout) {
-  return ask([&](const std::string& admin, std::ostream& err) {
-    return admin_post(admin, path, body, err, timeout);
-  });
+  return ask([&](const std::string& admin) { return admin_post(admin, path, body, timeout); });
 }
 
 DrillResult<std::string> AdminPorts::post_drill(const drill::DrillRequest& request) {

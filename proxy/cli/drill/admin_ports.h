@@ -49,7 +49,7 @@ class AdminPorts {
   DrillResult<std::string> post_drill(const drill::DrillRequest& request);
 
  private:
-  using Request = std::function<AdminAnswer(const std::string& admin, std::ostream& err)>;
+  using Request = std::function<AdminAnswer(const std::string& admin)>;
 
   DrillResult<std::string> ask(const Request& request);
 

@@ -15,10 +15,8 @@ namespace quorate::cli::kubernetes {
 std::optional<admin::StatusReply> current_status(const std::string& admins) {
   std::istringstream list(admins);
   for (std::string address; std::getline(list, address, ',');) {
-    std::ostringstream ignored;
-    const AdminAnswer answer =
-        admin_get(address, "/api/v1/status", ignored, std::chrono::seconds(2));
-    if (problem_with(answer, address, ignored) != kExitOk) continue;
+    const AdminAnswer answer = admin_get(address, "/api/v1/status", std::chrono::seconds(2));
+    if (!answer.is_usable()) continue;
     auto status = reply_in<admin::StatusReply>(answer);
     const bool is_current =
         status.cluster.has_leader && status.cluster.epoch != 0 && status.cluster.outdated.empty();

@@ -100,8 +100,8 @@ void Controller::cut_off(size_t index) {
 bool Controller::bring_all_back() {
   bool was_away = scene_.has_drill || drill_;
   if (was_away) {
-    std::ostringstream ignored;  // the drill ends by itself if no proxy answers
-    admin_post(poller_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})", ignored);
+    // The drill ends by itself if no proxy answers.
+    admin_post(poller_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})");
   }
   for (size_t index = 0; index < local_cluster_.processes().size(); ++index) {
     if (local_cluster_.runs(index)) continue;

@@ -145,9 +145,7 @@ std::optional<std::string> wait_until_ready(LocalCluster& local_cluster, StatusP
 /// first.
 void spare_first_proxy(StatusPoller& poller) {
   if (!poller.look({}).instances[LocalCluster::kServers].is_leader) return;
-  std::ostringstream ignored;
-  admin_post(poller.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
-             ignored);
+  admin_post(poller.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})");
 }
 
 CanaryOptions load_for(const LocalCluster& local_cluster) {

@@ -13,11 +13,6 @@ namespace {
 /// A proxy may add an event to its timeline this long after the event's time.
 constexpr int64_t kOverlapMs = 3000;
 
-AdminAnswer ask_quietly(uint16_t port, const std::string& path) {
-  std::ostringstream ignored;  // a proxy may have been killed, or may just be starting
-  return admin_get(loopback(port), path, ignored);
-}
-
 }  // namespace
 
 void StatusPoller::read_sessions(const admin::StatusReply& status, Scene& scene) {
@@ -49,9 +44,9 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
                                               .runs = local_cluster_.runs(index),
                                               .is_in_service = false});
     if (!instance.is_proxy || !instance.runs) continue;
-    auto reply =
-        common::read_json<admin::StatusReply>(ask_quietly(process.port, "/api/v1/status").text);
-    if (!reply.ok()) continue;
+    auto reply = common::read_json<admin::StatusReply>(
+        admin_get(loopback(process.port), "/api/v1/status").text);
+    if (!reply.ok()) continue;  // the proxy may have been killed, or may just be starting
     admin::StatusReply& status = reply.value();
     instance.is_in_service = status.cluster.has_leader;
     instance.is_leader = status.cluster.is_leader;
@@ -75,7 +70,8 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
 std::vector<admin::EventReply> StatusPoller::recent_events() {
   const std::string since = std::to_string(std::max<int64_t>(asked_ms_ - kOverlapMs, 0));
   const auto timeline = common::read_json<admin::TimelineReply>(
-      ask_quietly(local_cluster_.proxies()[source_].admin, "/api/v1/timeline?since_ms=" + since)
+      admin_get(loopback(local_cluster_.proxies()[source_].admin),
+                "/api/v1/timeline?since_ms=" + since)
           .text);
   if (!timeline) return {};
   asked_ms_ = static_cast<int64_t>(timeline.value().now_ms);
@@ -84,7 +80,7 @@ std::vector<admin::EventReply> StatusPoller::recent_events() {
 
 bool StatusPoller::are_all_ready() const {
   return std::ranges::all_of(local_cluster_.proxies(), [](const LocalCluster::Proxy& proxy) {
-    return ask_quietly(proxy.admin, "/readyz").status == 200;
+    return admin_get(loopback(proxy.admin), "/readyz").status == 200;
   });
 }
 

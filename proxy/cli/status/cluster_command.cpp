@@ -205,8 +205,8 @@ std::string member_state(const admin::MemberReply& row) {
 }  // namespace
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get_status(options.admin, err);
-  if (const int problem = problem_with(answer, options.admin, err)) return problem;
+  const AdminAnswer answer = admin_get_status(options.admin);
+  if (!answer.is_usable()) return report_answer(answer, err);
   const auto status = reply_in<admin::StatusReply>(answer);
   const admin::ClusterReply& cluster = status.cluster;
   if (options.form == OutputForm::kJson) {
@@ -243,8 +243,8 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
 }
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get_status(options.admin, err);
-  if (const int problem = problem_with(answer, options.admin, err)) return problem;
+  const AdminAnswer answer = admin_get_status(options.admin);
+  if (!answer.is_usable()) return report_answer(answer, err);
   const auto status = reply_in<admin::StatusReply>(answer);
   std::vector<ListedBackend> rows;
   for (const admin::PoolReply& pool : status.pools) {
@@ -264,8 +264,8 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
 }
 
 int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(answer, options.admin, err)) return problem;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status");
+  if (!answer.is_usable()) return report_answer(answer, err);
   Table table({"POOL", "PROTOCOL", "CONSISTENCY", "REPLICAS", "UP", "MIN-UP", "ON-EJECT",
                "PROBE-INTERVAL", "TIMEOUT", "EJECT-AFTER", "READMIT-AFTER", "EPOCH"});
   const auto status = reply_in<admin::StatusReply>(answer);
@@ -280,17 +280,17 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
 }
 
 int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
-  if (const int problem = problem_with(status, options.admin, err)) return problem;
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool, err);
-  if (answer.status != 200) return problem_with(answer, options.admin, err);
+  const AdminAnswer status = admin_get(options.admin, "/api/v1/status");
+  if (!status.is_usable()) return report_answer(status, err);
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool);
+  if (!answer.is_ok()) return report_answer(answer, err);
   out << answer.text;
   return check_leader(reply_in<admin::StatusReply>(status).cluster, err);
 }
 
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
-  if (const int problem = problem_with(answer, options.admin, err)) return problem;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members");
+  if (!answer.is_usable()) return report_answer(answer, err);
   const auto reply = reply_in<admin::MembersReply>(answer);
   if (reply.members.empty()) {
     err << "quorate: no leader answers\n";

@@ -137,15 +137,14 @@ std::string top_frame(const admin::TopReply& top, size_t rows) {
 }
 
 /// Asks with the token until that fails once: the proxy logs each wrong token.
-AdminAnswer ask_for_top(const TopOptions& options, bool& may_have_token, std::ostream& err) {
+AdminAnswer ask_for_top(const TopOptions& options, bool& may_have_token) {
   const char* path = options.is_local ? "/api/v1/top?scope=local" : "/api/v1/top";
   if (may_have_token) {
-    std::ostringstream unheard;
-    AdminAnswer answer = admin_get_with_token(options.admin, path, unheard);
-    if (answer.status == 200) return answer;
+    AdminAnswer answer = admin_get_with_token(options.admin, path);
+    if (answer.is_ok()) return answer;
   }
-  AdminAnswer answer = admin_get(options.admin, path, err);
-  may_have_token = answer.exit_code != kExitOk;  // a proxy that starts again has a new token
+  AdminAnswer answer = admin_get(options.admin, path);
+  may_have_token = !answer.has_reply();  // a proxy that starts again has a new token
   return answer;
 }
 
@@ -164,8 +163,8 @@ void draw_screen(const std::string& text, std::ostream& out) {
 /// Returns the exit code. Writes one frame to `out`, which has `rows` lines; 0 for any number.
 int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std::ostream& out,
               std::ostream& err) {
-  const AdminAnswer answer = ask_for_top(options, may_have_token, err);
-  if (const int problem = problem_with(answer, options.admin, err)) return problem;
+  const AdminAnswer answer = ask_for_top(options, may_have_token);
+  if (!answer.is_usable()) return report_answer(answer, err);
   auto read = common::read_json<admin::TopReply>(answer.text);
   if (!read) {
     err << "quorate: " << options.admin << " gave an answer that `quorate top` cannot read\n";
