@@ -10,8 +10,6 @@
 #include <CLI/CLI.hpp>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/backup/backup_options.h"
-#include "proxy/cli/init/init_command.h"
 #include "proxy/cli/manual/manual_commands.h"
 #include "proxy/cli/options/change_options.h"
 #include "proxy/cli/options/commands.h"

@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "proxy/admin/replies.h"
 #include "proxy/cli/backup/file.h"
@@ -80,5 +81,10 @@ class ArchiveReader {
   ZSTD_inBuffer unread_{};
   bool is_inside_frame_ = false;
 };
+
+/// A listing may return a key twice. Returns for each record or item of the file whether a later
+/// one has the same key and database. Throws if the file has anything else. Needs 24 MiB, or 3
+/// bytes for each key if that is more.
+std::vector<bool> find_repeated_keys(ArchiveReader& archive, const RetryPolicy& retry_policy);
 
 }  // namespace quorate::backup

@@ -25,7 +25,6 @@
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
-#include "proxy/cli/backup/repeated_keys.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {

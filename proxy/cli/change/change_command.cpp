@@ -23,7 +23,6 @@
 #include "proxy/cli/change/await_moves.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/orphans_command.h"
-#include "proxy/cli/status/shard_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/utf8.h"
@@ -113,6 +112,16 @@ admin::BackendReply backend_at(const admin::PoolReply& pool, const std::string& 
   const auto found = std::ranges::find(pool.backends, address, &admin::BackendReply::address);
   if (found == pool.backends.end()) return {.state = admin::BackendStatus::kRemoved};
   return *found;
+}
+
+/// Returns true if the shard's primary does not answer, and no replica is in sync. The map alone
+/// does not show this, because min_up keeps the last server of a pool from being ejected.
+bool lacks_primary(const admin::PoolReply& pool, const admin::ShardReply& shard) {
+  for (const admin::ReplicaReply& replica : shard.replicas) {
+    if (replica.stage == cluster::ReplicaStage::kInSync) return false;
+  }
+  const auto state = backend_at(pool, shard.primary).state;
+  return state == admin::BackendStatus::kFailing || state == admin::BackendStatus::kEjected;
 }
 
 Outstanding outstanding_in(const admin::PoolReply& pool, const admin::Awaits& awaits) {

@@ -1,4 +1,7 @@
-#include "proxy/cli/init/init_command.h"
+// `quorate init ADDRESS…`: writes the files for running servers. It changes no server, and
+// overwrites no file.
+//
+//   survey.h ─► proposal.h ─► init_files.h ─► the checks of `quorate check --online` ─► the disk
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -26,6 +29,7 @@
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/init/init_files.h"
 #include "proxy/cli/init/survey.h"
+#include "proxy/cli/options/commands.h"
 #include "proxy/cli/table.h"
 #include "proxy/cli/tls_flags.h"
 #include "proxy/common/descriptor.h"

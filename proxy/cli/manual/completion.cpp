@@ -1,6 +1,9 @@
-#include "proxy/cli/manual/completion.h"
+// Completion for bash, zsh and fish. The script of each shell only passes the words of the line to
+// `quorate __complete`, so the three shells behave alike and follow the installed program.
 
 #include <algorithm>
+
+#include "proxy/cli/manual/command_tree.h"
 
 namespace quorate::cli {
 

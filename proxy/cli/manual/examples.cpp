@@ -1,4 +1,6 @@
-#include "proxy/cli/manual/examples.h"
+// The examples of all commands, for --help and for the man pages.
+
+#include "proxy/cli/manual/command_tree.h"
 
 namespace quorate::cli {
 

@@ -1,4 +1,4 @@
-#include "proxy/cli/manual/man_pages.h"
+// The man pages, in the macros of man(7): quorate(1), and one page for each of its commands.
 
 #include <algorithm>
 #include <sstream>
@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/manual/examples.h"
+#include "proxy/cli/manual/command_tree.h"
 #include "proxy/version.h"
 
 namespace quorate::cli {

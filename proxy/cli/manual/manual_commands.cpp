@@ -14,9 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/manual/completion.h"
-#include "proxy/cli/manual/examples.h"
-#include "proxy/cli/manual/man_pages.h"
+#include "proxy/cli/manual/command_tree.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

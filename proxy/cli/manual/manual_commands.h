@@ -5,7 +5,7 @@
 
 namespace quorate::cli {
 
-/// Makes each --help show its commands in groups, and the examples of examples.h. REQUIRES: `app`
+/// Makes each --help show its commands in groups, and the examples of examples.cpp. REQUIRES: `app`
 /// has no commands yet, because a command inherits this when it is added.
 void set_help_format(CLI::App& app);
 

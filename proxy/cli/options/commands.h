@@ -15,6 +15,10 @@ void add_daily_commands(CLI::App& app, int& result);
 /// The commands that try, prepare and start a proxy. `words` is the whole command line, with which
 /// an upgrade starts the new program.
 void add_setup_commands(CLI::App& app, const std::vector<std::string>& words, int& result);
+/// `quorate init`. It is declared in init/init_command.cpp.
+void add_init_command(CLI::App& app, int& result);
+/// `backup`, `restore`, `import redis` and `pool reencrypt`. REQUIRES: `app` has `import`.
+void add_backup_commands(CLI::App& app, int& result);
 /// The commands for a cluster or a proxy that has failed.
 void add_recovery_commands(CLI::App& app, int& result);
 /// `quorate drill`. The commands themselves are in drill/drill_command.h.

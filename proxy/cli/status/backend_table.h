@@ -1,4 +1,4 @@
-// The table of backends, for `quorate backend list` and `quorate status`.
+// The tables of backends and of their shards, for `quorate backend list` and `quorate status`.
 #pragma once
 
 #include <iosfwd>
@@ -14,5 +14,8 @@ Table wide_backend_table(const admin::StatusReply& status);
 /// Prints the columns that tell how each backend does, under headings, within kColumns. Columns
 /// without any value are left out, and a long reason goes on below its row.
 void write_backend_table(const admin::StatusReply& status, std::ostream& out);
+
+/// Prints the shards and the newest failovers, if there are any.
+void write_shards(const admin::StatusReply& status, std::ostream& out);
 
 }  // namespace quorate::cli

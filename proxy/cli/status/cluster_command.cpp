@@ -15,7 +15,6 @@
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/status/incident_text.h"
-#include "proxy/cli/status/shard_tables.h"
 #include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"

@@ -1,6 +1,4 @@
-#include "proxy/cli/backup/backup_options.h"
-
-#include <unistd.h>
+// Declares the commands of backup/commands.h.
 
 #include <iostream>
 #include <memory>
@@ -8,6 +6,8 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/options/commands.h"
+#include "proxy/cli/options/shared_options.h"
 #include "proxy/cli/tls_flags.h"
 #include "proxy/config/units.h"
 
@@ -29,19 +29,11 @@ CLI::App* add_backup_verb(CLI::App& above, const char* verb, const char* what, B
       ->add_option("--password-file", options->login.password_file,
                    "a file with the password for the pool (default: $QUORATE_PASSWORD)")
       ->type_name("FILE");
-  command
-      ->add_option_function<std::string>(
-          "--retry-for",
-          [options](const std::string& text) {
-            const auto length = config::parse_duration(text);
-            if (!length.ok()) throw CLI::ValidationError("--retry-for", length.error());
-            options->retry_for = length.value();
-          },
-          "how long to wait for a server that fails (default: 30s)")
-      ->type_name("TIME");
+  add_time_option(*command, "--retry-for", options->retry_for,
+                  "how long to wait for a server that fails (default: 30s)");
   command->callback([options, run, &result] {
     options->admin = answering_admin(options->admin);
-    options->is_terminal = ::isatty(STDERR_FILENO) != 0;
+    options->is_terminal = is_terminal(STDERR_FILENO);
     result = run(*options, std::cout, std::cerr);
   });
   return command;
