@@ -57,8 +57,6 @@ base::Result<Child, std::string> Child::start(const std::vector<std::string>& co
 
 Child::Child(Child&& other) noexcept : pid_(std::exchange(other.pid_, 0)) {}
 
-Child::~Child() { end(2000); }
-
 bool Child::runs() {
   if (pid_ != 0 && ::waitpid(pid_, nullptr, WNOHANG) == pid_) pid_ = 0;
   return pid_ != 0;
@@ -68,15 +66,14 @@ void Child::signal(int number) {
   if (runs()) ::kill(pid_, number);
 }
 
-void Child::end(int timeout_ms) {
+Child::~Child() {
   if (!runs()) return;
   ::kill(pid_, SIGTERM);
-  const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(2);
   while (runs()) {
     if (std::chrono::steady_clock::now() >= until) {
       ::kill(pid_, SIGKILL);
       ::waitpid(pid_, nullptr, 0);
-      pid_ = 0;
       return;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));

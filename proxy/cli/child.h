@@ -21,14 +21,13 @@ class Child {
 
   Child(Child&& other) noexcept;
   Child& operator=(Child&& other) = delete;
+  /// Sends SIGTERM, then SIGKILL if the child still runs after two seconds.
   ~Child();
 
   pid_t pid() const { return pid_; }
   /// Returns true until the child has exited.
   bool runs();
   void signal(int number);
-  /// Sends SIGTERM, then SIGKILL if the child still runs after `timeout_ms`.
-  void end(int timeout_ms);
 
  private:
   explicit Child(pid_t pid) : pid_(pid) {}

@@ -32,8 +32,7 @@ base::Result<config::Address, std::string> listener_endpoint(config::Address add
     address.tls = choice.value();
     return address;
   }
-  const bool stays_here =
-      config::is_loopback(address) || address.host == "0.0.0.0" || address.host == "::";
+  const bool stays_here = config::is_loopback(address) || config::is_wildcard_host(address);
   if (stays_here || !has_tls_options()) return address;
   return base::Failure{"the pool's listener " + address.text() +
                        " has no TLS, but the command has options for TLS"};

@@ -7,7 +7,6 @@
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
-#include "proxy/config/choices.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -54,11 +53,9 @@ PoolRing ring_of(const admin::RingReply& pool) {
   ring.epoch = pool.epoch;
   ring.spec.hash_tag = pool.hash_tag;
   ring.spec.points = static_cast<uint32_t>(pool.points);
-  for (const auto& choice : config::choices<ring::HashKind>()) {
-    if (choice.text == pool.hash) ring.spec.hash = choice.value;
-  }
-  const auto distribution = ring::distribution_named(pool.distribution);
-  if (distribution) ring.spec.distribution = *distribution;
+  ring.spec.hash = ring::hash_named(pool.hash).value_or(ring.spec.hash);
+  ring.spec.distribution =
+      ring::distribution_named(pool.distribution).value_or(ring.spec.distribution);
   for (const admin::RingNodeReply& node : pool.nodes) {
     ring.nodes.push_back({.name = node.name,
                           .weight = static_cast<uint32_t>(node.weight),

@@ -102,7 +102,7 @@ class Applier {
   bool is_json() const { return options_.change.form == OutputForm::kJson; }
 
   int plan_and_apply() {
-    if (const int problem = make_plan(); problem != kExitOk) return problem;
+    if (const int problem = make_plan()) return problem;
     for (const std::string& note : sides_.notes) err_ << "note: " << note << "\n";
     if (plan_.steps.empty()) {
       outcome_ = ApplyOutcome::kUnchanged;
@@ -111,18 +111,16 @@ class Applier {
     }
     id_ = id_of_plan(plan_);
     if (!options_.plan.empty() && options_.plan != id_) return refuse(kClusterHasChanged);
-    if (const int problem = check_servers(/*is_reloaded=*/false); problem != kExitOk)
-      return problem;
+    if (const int problem = check_servers(/*is_reloaded=*/false)) return problem;
     if (!is_json() || !(options_.change.request.dry_run || options_.change.yes)) write_plan();
-    if (const int problem = check_consent(); problem != kExitOk) return problem;
+    if (const int problem = check_consent()) return problem;
     if (options_.change.request.dry_run) {
       outcome_ = ApplyOutcome::kPlanned;
       return kExitOk;
     }
     if (!options_.change.yes) {
-      if (const int problem = confirm(options_.change, in_, err_); problem != kExitOk)
-        return problem;
-      if (const int problem = make_plan(); problem != kExitOk) return problem;
+      if (const int problem = confirm(options_.change, in_, err_)) return problem;
+      if (const int problem = make_plan()) return problem;
       if (id_of_plan(plan_) != id_) return refuse(kClusterHasChanged);
     }
     return carry_out();
@@ -138,7 +136,7 @@ class Applier {
       const auto pool = control::migrating_pool(sides_.map, sides_.context);
       if (!pool || options_.change.request.dry_run) break;
       err_ << "waiting for the migration of pool " << *pool << "\n";
-      const int code = await_migration(sides_.admin, *pool, 0, options_.change.terminal, err_);
+      const int code = await_migration(sides_.admin, {*pool, 0}, options_.change.terminal, err_);
       if (code != kExitOk) return code;
     }
     auto plan = control::plan_apply(sides_.file, sides_.map, sides_.context);
@@ -191,14 +189,13 @@ class Applier {
   }
 
   ChangeOptions options_for(const ApplyStep& step) const {
-    ChangeOptions change;
-    change.admin = sides_.admin;
-    change.terminal = options_.change.terminal;
-    change.yes = true;
-    change.moves_keys = step.changes_ring;
+    ChangeOptions change{.admin = sides_.admin,
+                         .request = step.request,
+                         .yes = true,
+                         .moves_keys = step.changes_ring,
+                         .terminal = options_.change.terminal};
     const control::OperatorRequest& flags = options_.change.request;
     control::OperatorRequest& request = change.request;
-    request = step.request;
     request.dry_run = false;
     request.fingerprint = step.fingerprint;
     request.no_migrate = step.hides_keys || request.no_migrate;
@@ -211,9 +208,8 @@ class Applier {
 
   /// Returns true if the proxy can reach the step's servers only with the new file.
   bool needs_reload(const ApplyStep& step) const {
-    const auto pool =
-        std::ranges::find(sides_.file.pools, step.request.pool, &config::PoolSettings::name);
-    return is_reload(plan_.steps.front()) && pool != sides_.file.pools.end() &&
+    const config::PoolSettings* pool = sides_.file.find_pool(step.request.pool);
+    return is_reload(plan_.steps.front()) && pool != nullptr &&
            (!pool->backend_tls.name.empty() || !pool->rename_commands.empty() ||
             std::ranges::any_of(pool->backends, [](const config::BackendSettings& one) {
               return !one.password.empty() || !one.tls.empty() || one.db != 0;
@@ -311,8 +307,7 @@ class Applier {
                             .pool = pool,
                             .login = options_.login,
                             .is_terminal = options_.change.terminal};
-    const auto own = std::ranges::find(sides_.file.pools, pool, &config::PoolSettings::name);
-    rewrite.login.default_password = own->password;
+    rewrite.login.default_password = sides_.file.find_pool(pool)->password;
     return backup::run_reencrypt(rewrite, progress_, err_);
   }
 
@@ -329,9 +324,9 @@ class Applier {
   }
 
   int reload(const ApplyStep& step) {
-    if (const int problem = await_map(step.fingerprint, {}); problem != kExitOk) return problem;
+    if (const int problem = await_map(step.fingerprint, {})) return problem;
     for (const std::string& pool : step.rewrites_first) {
-      if (const int problem = reencrypt(pool); problem != kExitOk) return problem;
+      if (const int problem = reencrypt(pool)) return problem;
     }
     const auto reply =
         ask_for_reload({.admin = sides_.admin,

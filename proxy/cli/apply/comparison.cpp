@@ -147,7 +147,7 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
     sides.file = std::move(file).value();
   }
   if (!context.only_pool.empty()) {
-    if (std::ranges::count(sides.file.pools, context.only_pool, &config::PoolSettings::name) != 0 ||
+    if (sides.file.find_pool(context.only_pool) != nullptr ||
         sides.map.find_pool(context.only_pool) != nullptr) {
       sides.notes.emplace_back(
           "with --pool, the keys that only a proxy's file has are not compared, such as db, "

@@ -23,15 +23,6 @@ bool deletes_keys(const admin::MigrationReply& migration) {
          migration.state == admin::MigrationStatus::kCancelling;
 }
 
-int await_goal(const std::string& admin, MigrationWait wait, bool terminal, std::ostream& err) {
-  const auto poll = [&](base::Duration waited) {
-    const auto status = poll_status(admin);
-    return wait.on_status(status ? &*status : nullptr, waited);
-  };
-  return await_job({.poll = poll, .interval = std::chrono::milliseconds(250), .redraws = terminal},
-                   err);
-}
-
 }  // namespace
 
 std::string migration_summary(const admin::MigrationReply& migration) {
@@ -118,14 +109,14 @@ JobStatus MigrationWait::unless_stuck(std::string progress, const std::string& p
                              pool_, problem)};
 }
 
-int await_migration(const std::string& admin, const std::string& pool, uint64_t id, bool terminal,
+int await_migration(const std::string& admin, MigrationWait wait, bool terminal,
                     std::ostream& err) {
-  return await_goal(admin, {pool, id, MigrationWait::Goal::kDone}, terminal, err);
-}
-
-int await_cancellation(const std::string& admin, const std::string& pool, uint64_t id,
-                       bool terminal, std::ostream& err) {
-  return await_goal(admin, {pool, id, MigrationWait::Goal::kCancelled}, terminal, err);
+  const auto poll = [&](base::Duration waited) {
+    const auto status = poll_status(admin);
+    return wait.on_status(status ? &*status : nullptr, waited);
+  };
+  return await_job({.poll = poll, .interval = std::chrono::milliseconds(250), .redraws = terminal},
+                   err);
 }
 
 }  // namespace quorate::cli

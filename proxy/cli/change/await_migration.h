@@ -21,8 +21,8 @@ class MigrationWait {
  public:
   enum class Goal : uint8_t { kDone, kCancelled };
 
-  /// An `id` of 0 stands for the migration that runs at the first status.
-  MigrationWait(std::string pool, uint64_t id, Goal goal)
+  /// `id` is Migration::id. An `id` of 0 stands for the migration that runs at the first status.
+  MigrationWait(std::string pool, uint64_t id, Goal goal = Goal::kDone)
       : pool_(std::move(pool)), id_(id), goal_(goal) {}
 
   /// `status` is nullptr if no proxy has answered.
@@ -43,13 +43,9 @@ class MigrationWait {
   base::Duration answered_at_{};
 };
 
-/// Waits until the migration has ended. `id` is Migration::id, or 0 for the one that runs. Returns
-/// kExitOk if it is done, or if `id` is 0 and none runs; kExitFailed if it was cancelled, or has
-/// had a problem for a minute; kExitUnreachable if no proxy of `admin` reports it for 20 s.
-int await_migration(const std::string& admin, const std::string& pool, uint64_t id, bool terminal,
-                    std::ostream& err);
-/// Like await_migration(), but returns kExitOk if the migration ends as cancelled.
-int await_cancellation(const std::string& admin, const std::string& pool, uint64_t id,
-                       bool terminal, std::ostream& err);
+/// Waits until the migration has ended. Returns kExitOk if it has reached the goal of `wait`, or if
+/// the id is 0 and none runs; kExitFailed if it has ended otherwise, or has had a problem for a
+/// minute; kExitUnreachable if no proxy of `admin` reports it for 20 s.
+int await_migration(const std::string& admin, MigrationWait wait, bool terminal, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -312,7 +312,7 @@ int await_change(const ChangeOptions& options, const ChangeReply& done, std::ost
     return kExitOk;
   }
   if (done.migrates) {
-    return await_migration(options.admin, done.pool, done.id.value_or(0), options.terminal, err);
+    return await_migration(options.admin, {done.pool, done.id.value_or(0)}, options.terminal, err);
   }
   if (done.awaits) {
     const int followed = await_shard(options.admin, done, err);
@@ -372,8 +372,7 @@ int add_in_steps(const ChangeOptions& options, base::Duration time, OperatorRequ
   for (uint32_t step = 1; step <= control::kRampSteps; ++step) {
     if (step > 1) std::this_thread::sleep_for(time / (control::kRampSteps - 1));
     body.numbers["step"] = step;
-    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
-      return problem;
+    if (const int problem = ask(options, body, answered, out, err)) return problem;
     write_step(options, answered, out);
     if (step == 1) err << "if this command ends early, the share stays; the same command goes on\n";
   }
@@ -403,14 +402,12 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
   if (options.over) body.no_migrate = true;
   if (const auto ended = review_plan(options, body, in, out, err)) return *ended;
   if (options.request.deletes_orphans) {
-    if (const int problem = delete_orphans_before(options, body, err); problem != kExitOk)
-      return problem;
+    if (const int problem = delete_orphans_before(options, body, err)) return problem;
   }
   if (options.over) return add_in_steps(options, *options.over, body, out, err);
   while (true) {
     ChangeReply answered;
-    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
-      return problem;
+    if (const int problem = ask(options, body, answered, out, err)) return problem;
     write_step(options, answered, out);
     const bool goes_on = !answered.then.text.empty();
     if (goes_on && options.request.action == "pool adopt") {

@@ -96,12 +96,13 @@ int cancel_migration(ChangeOptions change, uint64_t id, std::istream& in, std::o
     ChangeOptions plan = change;
     plan.request.dry_run = true;
     plan.form = OutputForm::kLines;
-    if (const int problem = run_change(plan, in, err, err); problem != kExitOk) return problem;
+    if (const int problem = run_change(plan, in, err, err)) return problem;
   }
   const int code = run_change(change, in, out, err);
   if (code != kExitOk || change.request.dry_run || change.request.force || !change.wait)
     return code;
-  return await_cancellation(change.admin, change.request.pool, id, change.terminal, err);
+  return await_migration(change.admin, {change.request.pool, id, MigrationWait::Goal::kCancelled},
+                         change.terminal, err);
 }
 
 }  // namespace

@@ -33,9 +33,8 @@ void report(const std::vector<config::Diagnostic>& diagnostics, const CheckOptio
             std::ostream& err) {
   if (diagnostics.empty()) return;
   err << config::render(diagnostics, options.colour);
-  const auto errors = static_cast<size_t>(std::count_if(
-      diagnostics.begin(), diagnostics.end(),
-      [](const config::Diagnostic& one) { return one.severity == config::Severity::kError; }));
+  const auto errors = static_cast<size_t>(
+      std::ranges::count(diagnostics, config::Severity::kError, &config::Diagnostic::severity));
   const size_t warnings = diagnostics.size() - errors;
   std::string counts;
   if (errors > 0) counts = base::counted(errors, "error");
@@ -210,9 +209,7 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     table.add(std::move(row));
   }
   table.write(options.table ? OutputForm::kTable : OutputForm::kLines, out);
-  const bool all_ok = std::all_of(checks.begin(), checks.end(),
-                                  [](const BackendCheck& check) { return check.found.ok(); });
-  if (!all_ok) return kExitFailed;
+  if (!std::ranges::all_of(checks, &Inspection::ok, &BackendCheck::found)) return kExitFailed;
   for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
   }

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <iostream>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -75,14 +76,8 @@ struct OptionParser {
 std::vector<std::string> split_at_commas(const std::vector<std::string>& words) {
   std::vector<std::string> names;
   for (const std::string& word : words) {
-    names.emplace_back();
-    for (const char letter : word) {
-      if (letter == ',') {
-        names.emplace_back();
-      } else {
-        names.back() += letter;
-      }
-    }
+    std::istringstream list(word + ",");  // so that an empty last name counts, too
+    for (std::string name; std::getline(list, name, ',');) names.push_back(name);
   }
   return names;
 }
@@ -158,7 +153,7 @@ class DrillCall {
 
   int read() {
     if (options_.verb == "run") {
-      if (const int code = read_drill_file(); code != kExitOk) return code;
+      if (const int code = read_drill_file()) return code;
     } else if (options_.verb == "repeat") {
       auto kept = kept_scenario(ports_, options_.number);
       if (!kept.ok()) return print_problem(kept.error(), err_);

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <vector>
 
+#include "consensus/base/text.h"
 #include "proxy/config/parser/nearest.h"
 #include "proxy/config/units.h"
 
@@ -23,8 +24,7 @@ std::string_view without_blanks(std::string_view text) {
   return text;
 }
 
-template <typename Number>
-bool read_whole(std::string_view text, Number& number) {
+bool read_whole(std::string_view text, double& number) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   return error == std::errc() && end == text.data() + text.size();
 }
@@ -64,14 +64,14 @@ Parsed<double> parse_some_percentage(std::string_view text) {
 }
 
 Parsed<uint64_t> parse_drill_count(std::string_view text) {
-  uint64_t count = 0;
-  if (read_whole(text, count) && count <= INT64_MAX) return count;
+  const auto count = base::parse_integer<uint64_t>(text);
+  if (count && *count <= INT64_MAX) return *count;
   return base::Failure{fmt::format(R"("{}" is not a whole number from 0 on)", text)};
 }
 
 Parsed<uint32_t> parse_canary_rate(std::string_view text) {
-  uint32_t rate = 0;
-  if (read_whole(text, rate) && rate >= 1 && rate <= kHighestCanaryRate) return rate;
+  const auto rate = base::parse_integer<uint32_t>(text);
+  if (rate && *rate >= 1 && *rate <= kHighestCanaryRate) return *rate;
   return base::Failure{fmt::format(R"("{}" is not a rate from 1 to {})", text, kHighestCanaryRate)};
 }
 

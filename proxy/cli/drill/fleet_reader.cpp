@@ -199,7 +199,7 @@ std::string reachable_address(const std::string& listen, const std::string& admi
   const auto port = parse_admin(admin);
   if (!parsed.ok() || !port.ok()) return {};
   config::Address address = std::move(parsed).value();
-  if (address.host == "0.0.0.0" || address.host == "::") {
+  if (config::is_wildcard_host(address)) {
     address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
   }
   return is_here || !config::is_loopback(address) ? address.text() : "";

@@ -81,11 +81,9 @@ class Agent {
   bool change(const char* what) {
     const auto observer = start_observer(options_.observer_file, 10s, err_);
     if (!observer) return false;
-    ChangeOptions options;
-    options.admin = observer->admin;
-    options.request.action = what;
-    options.request.name = options_.address;
-    options.wait = false;
+    const ChangeOptions options{.admin = observer->admin,
+                                .request = {.action = what, .name = options_.address},
+                                .wait = false};
     std::istringstream no_input;
     return run_change(options, no_input, err_, err_) == kExitOk;
   }

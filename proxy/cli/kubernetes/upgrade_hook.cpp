@@ -98,10 +98,7 @@ int begin_encryption(const std::string& admin, const config::PoolSettings& file,
     if (pool == nullptr || !config::newly_plain_keys(wanted, pool->spec.policies)) return kExitOk;
     const auto step = control::next_policy_step(*pool, wanted, /*are_rules_set=*/false);
     if (!step) return kExitOk;
-    ChangeOptions options;
-    options.admin = admin;
-    options.yes = true;
-    options.request = *step;
+    ChangeOptions options{.admin = admin, .request = *step, .yes = true};
     options.request.pool = file.name;
     std::istringstream no_input;
     if (const int code = run_change(options, no_input, err, err); code != kExitOk) {
@@ -119,12 +116,10 @@ int remove_unlisted_voters(const FileAndCluster& sides, const config::ClusterSet
         std::ranges::count(wanted.join, member.address, &config::Address::text) != 0) {
       continue;
     }
-    ChangeOptions options;
-    options.admin = sides.admin;
-    options.request.action = "member remove";
-    options.request.name = member.name;
+    const ChangeOptions options{.admin = sides.admin,
+                                .request = {.action = "member remove", .name = member.name}};
     std::istringstream no_input;
-    if (const int code = run_change(options, no_input, err, err); code != kExitOk) return code;
+    if (const int code = run_change(options, no_input, err, err)) return code;
   }
   return kExitOk;
 }
@@ -157,7 +152,7 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
   const config::PoolSettings& pool = observer->file.pools.front();
   auto read = read_file_and_cluster(options, err);
   if (read.ok() && control::migrating_pool(read.value().map, read.value().context)) {
-    await_migration(observer->admin, pool.name, 0, false, err);
+    await_migration(observer->admin, {pool.name, 0}, false, err);
     read = read_file_and_cluster(options, err);
   }
   if (!read.ok()) return read.error();
@@ -174,7 +169,7 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
                               ". Add servers in one upgrade, and remove servers in another",
                           err);
   }
-  if (const int code = begin_encryption(observer->admin, pool, err); code != kExitOk) return code;
+  if (const int code = begin_encryption(observer->admin, pool, err)) return code;
   if (!leaving.empty() && !apply_within(3, options, err)) return kExitFailed;
   return remove_unlisted_voters(sides, observer->file.cluster, err);
 }

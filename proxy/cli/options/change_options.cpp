@@ -223,7 +223,6 @@ void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
 }
 
 void add_rollout_options(CLI::App& command, ChangeOptions& change) {
-  add_pool_option(command, change);
   command
       .add_option("--prefix",
                   "the start of the keys, '' for all keys; may be repeated\n"
@@ -284,32 +283,23 @@ void add_agreed_setting(CLI::App& command, const control::AgreedSetting& setting
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   add_migration_command(pool, change, result);
   add_rule_commands(pool, change, result);
+  const auto add = [&](const char* verb, const char* what) {
+    auto* command = add_change(pool, verb, what, true, change, result);
+    add_pool_option(*command, change);
+    return command;
+  };
   add_rollout_options(
-      *add_change(pool, "rollout",
-                  "change compression, encryption, leases or the near cache by one step", true,
-                  change, result),
+      *add("rollout", "change compression, encryption, leases or the near cache by one step"),
       change);
-  auto* replicas = add_change(pool, "replicas", "change the number of replicas of a quorum pool",
-                              true, change, result);
+  auto* replicas = add("replicas", "change the number of replicas of a quorum pool");
   add_number_setting(*replicas, "replicas", "replicas", "3 or 5", change)->required();
-  add_pool_option(*replicas, change);
-  auto* recover =
-      add_change(pool, "recover", "recover slots that lost their quorum from the remaining copies",
-                 true, change, result);
-  add_pool_option(*recover, change);
+  auto* recover = add("recover", "recover slots that lost their quorum from the remaining copies");
   recover->add_option("--without", change.request.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");
-  auto* adopt =
-      add_change(pool, "adopt",
-                 "use the data of servers that have swapped addresses,\nor whose cluster is lost",
-                 true, change, result);
-  add_pool_option(*adopt, change);
-  auto* release =
-      add_change(pool, "release",
-                 "give the servers back as plain primaries with replicas,\nand stop managing them",
-                 true, change, result);
-  add_pool_option(*release, change);
+  add("adopt", "use the data of servers that have swapped addresses,\nor whose cluster is lost");
+  auto* release = add(
+      "release", "give the servers back as plain primaries with replicas,\nand stop managing them");
   release->add_flag("--no-rewrite", change.request.skips_rewrite,
                     "send no CONFIG REWRITE; the servers' files then need `replicaof`");
   release->add_flag("--force", change.request.force,
@@ -318,9 +308,7 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
              change, result)
       ->add_option("-p,--pool", change.request.pool, "the pool")
       ->required();
-  auto* set = add_change(pool, "set", "change a pool's consistency, health checks or ring", true,
-                         change, result);
-  add_pool_option(*set, change);
+  auto* set = add("set", "change a pool's consistency, health checks or ring");
   set->add_option("--consistency", change.request.consistency,
                   "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));

@@ -192,7 +192,7 @@ int check_leader(const admin::ClusterReply& cluster, std::ostream& err) {
 }
 
 int exit_code_of(const admin::StatusReply& status, bool is_strict, std::ostream& err) {
-  if (const int quorum = check_leader(status.cluster, err); quorum != kExitOk) return quorum;
+  if (const int quorum = check_leader(status.cluster, err)) return quorum;
   return is_failure(status.incidents, is_strict) ? kExitFailed : kExitOk;
 }
 
