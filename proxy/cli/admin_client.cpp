@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <ostream>
 #include <set>
-#include <sstream>
 #include <string>
 
 #include "backends/tls/profile.h"

@@ -5,7 +5,6 @@
 #include "consensus/storage/posix_directory.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/common/clock.h"
-#include "proxy/config/load.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/exit_code.h"

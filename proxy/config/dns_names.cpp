@@ -1,9 +1,10 @@
 #include "proxy/config/dns_names.h"
 
-#include <arpa/inet.h>
 #include <netinet/in.h>
 
 #include <algorithm>
+
+#include "proxy/config/host_pattern.h"
 
 namespace quorate::config {
 namespace {
@@ -13,9 +14,8 @@ constexpr char kBeforeIp = '@';
 }  // namespace
 
 bool has_dns_name(const Address& address) {
-  in_addr ignored{};
   return !address.is_unix() && address.host.find(':') == std::string::npos &&
-         ::inet_pton(AF_INET, address.host.c_str(), &ignored) != 1;
+         !is_ip_address(address.host);
 }
 
 bool is_expanded(const PoolSettings& pool, const BackendSettings& entry) {

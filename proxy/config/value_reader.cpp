@@ -1,6 +1,5 @@
 #include "proxy/config/value_reader.h"
 
-#include <algorithm>
 #include <utility>
 #include <variant>
 

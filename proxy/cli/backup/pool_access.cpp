@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdlib>
 #include <set>
-#include <sstream>
 #include <vector>
 
 #include "backends/memcached/own_requests.h"

@@ -8,7 +8,6 @@
 #include <cstdlib>
 #include <new>
 #include <ostream>
-#include <sstream>
 #include <string>
 #include <vector>
 

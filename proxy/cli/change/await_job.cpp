@@ -4,13 +4,11 @@
 #include <csignal>
 #include <ctime>
 #include <ostream>
-#include <sstream>
 #include <thread>
 #include <utility>
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/common/clock.h"
-#include "proxy/exit_code.h"
 
 namespace quorate::cli {
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <sstream>
 
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"

@@ -13,7 +13,6 @@
 #include <functional>
 #include <future>
 #include <ostream>
-#include <sstream>
 #include <string>
 #include <string_view>
 #include <utility>

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <optional>
-#include <sstream>
 #include <thread>
 
 #include "proxy/admin/command_replies.h"

@@ -67,10 +67,6 @@ pid_t spawn_shell(std::vector<std::string> words, int input, int output) {
 
 }  // namespace
 
-ShellStep::~ShellStep() {
-  if (to_guard_ >= 0) ::close(to_guard_);
-}
-
 std::optional<std::string> ShellStep::run(const Waiting& waiting) {
   std::FILE* const file = std::tmpfile();
   if (file == nullptr) return fmt::format("no file for the output: {}", std::strerror(errno));
@@ -90,10 +86,9 @@ std::optional<std::string> ShellStep::undo(const Waiting& waiting) {
   const off_t written = ::lseek(::fileno(output_.get()), 0, SEEK_CUR);
   // A guard that somebody has killed is replaced.
   if (::waitpid(guard_, nullptr, WNOHANG) == guard_) {
-    ::close(std::exchange(to_guard_, -1));
     if (auto problem = start_guard()) return problem;
   }
-  ::close(std::exchange(to_guard_, -1));
+  to_guard_ = {};
   const auto problem = wait_for(std::exchange(guard_, 0), "undo", [&] {
     waiting();
     return true;
@@ -105,21 +100,18 @@ std::optional<std::string> ShellStep::undo(const Waiting& waiting) {
 std::optional<std::string> ShellStep::start_guard() {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return fmt::format("no pipe: {}", std::strerror(errno));
+  const common::Descriptor input(ends[0]);
+  to_guard_ = common::Descriptor(ends[1]);
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(step_.timeout).count() + 1;
-  const pid_t pid = spawn_shell({kGuardScript, "sh", step_.undo, std::to_string(seconds)}, ends[0],
-                                ::fileno(output_.get()));
-  ::close(ends[0]);
-  if (pid < 0) {
-    ::close(ends[1]);
-    return fmt::format("/bin/sh does not start: {}", std::strerror(-pid));
-  }
+  const pid_t pid = spawn_shell({kGuardScript, "sh", step_.undo, std::to_string(seconds)},
+                                input.number(), ::fileno(output_.get()));
+  if (pid < 0) return fmt::format("/bin/sh does not start: {}", std::strerror(-pid));
   guard_ = pid;
-  to_guard_ = ends[1];
   return std::nullopt;
 }
 
 void ShellStep::tell_guard(const std::string& line) const {
-  static_cast<void>(!::write(to_guard_, (line + "\n").c_str(), line.size() + 1));
+  static_cast<void>(!::write(to_guard_.number(), (line + "\n").c_str(), line.size() + 1));
 }
 
 std::optional<std::string> ShellStep::wait_for(pid_t pid, const char* what,

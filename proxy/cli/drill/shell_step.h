@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 
+#include "proxy/common/descriptor.h"
 #include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
@@ -27,10 +28,6 @@ class ShellStep {
   using Waiting = std::function<bool()>;
 
   explicit ShellStep(drill::Step step) : step_(std::move(step)) {}
-  ShellStep(const ShellStep&) = delete;
-  ShellStep& operator=(const ShellStep&) = delete;
-  /// Lets `undo` start, if it has not run.
-  ~ShellStep();
 
   /// Both return what went wrong, or nullopt.
   std::optional<std::string> run(const Waiting& waiting);
@@ -45,7 +42,7 @@ class ShellStep {
   drill::Step step_;
   std::shared_ptr<std::FILE> output_;
   pid_t guard_ = 0;
-  int to_guard_ = -1;
+  common::Descriptor to_guard_;  ///< closing it lets `undo` start, if that has not run
 };
 
 }  // namespace quorate::cli

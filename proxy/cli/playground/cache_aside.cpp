@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <csignal>
-#include <utility>
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/random.h"

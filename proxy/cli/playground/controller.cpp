@@ -5,7 +5,6 @@
 
 #include <ctime>
 #include <map>
-#include <sstream>
 #include <string_view>
 #include <utility>
 

@@ -13,7 +13,6 @@
 #include <deque>
 #include <optional>
 #include <ostream>
-#include <sstream>
 #include <string>
 #include <string_view>
 #include <thread>

@@ -1,7 +1,6 @@
 #include "proxy/cli/playground/status_poller.h"
 
 #include <algorithm>
-#include <sstream>
 #include <utility>
 
 #include "proxy/cli/admin_client.h"

@@ -29,10 +29,6 @@ std::string location_text(const Diagnostic& diagnostic) {
   return text + ":";
 }
 
-std::string underline(const Diagnostic& diagnostic) {
-  return "^" + std::string(diagnostic.caret_length - 1, '~');
-}
-
 }  // namespace
 
 std::string render(const Diagnostic& diagnostic, Colour colour) {
@@ -45,8 +41,9 @@ std::string render(const Diagnostic& diagnostic, Colour colour) {
   std::string number = std::to_string(diagnostic.line);
   if (number.size() < 5) number.insert(0, 5 - number.size(), ' ');
   text += number + " | " + diagnostic.excerpt + "\n";
+  const std::string underline = "^" + std::string(diagnostic.caret_length - 1, '~');
   text += std::string(number.size(), ' ') + " | " + std::string(diagnostic.caret, ' ') +
-          painted(underline(diagnostic), kGreen, colour) + "\n";
+          painted(underline, kGreen, colour) + "\n";
   return text;
 }
 

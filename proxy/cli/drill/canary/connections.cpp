@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "consensus/base/error.h"
-#include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/drill/canary/commands.h"
 
