@@ -7,7 +7,7 @@
 #include "consensus/group/output.h"
 
 /// Never called. The variant of all changes takes a second to instantiate.
-inline void instantiate_cluster(const quorate::cluster::Change& change) {
+inline void instantiate_cluster(const quorate::cluster::ChangeVariant& change) {
   instantiate_value(change);
   instantiate_value(quorate::cluster::ClusterMap());
 }

@@ -8,6 +8,13 @@
 
 namespace quorate::cluster {
 
+Change::Change() = default;
+Change::Change(const Change&) = default;
+Change::Change(Change&&) noexcept = default;
+Change& Change::operator=(const Change&) = default;
+Change& Change::operator=(Change&&) noexcept = default;
+Change::~Change() = default;
+
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
   const ClusterVersion needed = version_needed_by(change);
   if (needed > map.cluster_version && !mutated(Mutation::kForgetVersion)) {

@@ -403,7 +403,7 @@ struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using Change = std::variant<
+using ChangeVariant = std::variant<
     FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
     RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
     AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
@@ -412,6 +412,18 @@ using Change = std::variant<
     NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
     CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
     AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked>;
+
+/// One change of the map. Its special members are compiled once: those of so large a variant cost a
+/// tenth of a library's compile time.
+struct Change : ChangeVariant {
+  using ChangeVariant::ChangeVariant;
+  Change();
+  Change(const Change&);
+  Change(Change&&) noexcept;
+  Change& operator=(const Change&);
+  Change& operator=(Change&&) noexcept;
+  ~Change();
+};
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -294,6 +294,10 @@ struct Format {
     io(m.backend, m.evidence_cleared, m.evidence);
   }
   static void fields(auto& io, Is<DrainFaultyBackend> auto& m) { io(m.backend); }
+  static void fields(auto& io, std::same_as<Change> auto& m) { io(static_cast<ChangeVariant&>(m)); }
+  static void fields(auto& io, std::same_as<const Change> auto& m) {
+    io(static_cast<const ChangeVariant&>(m));
+  }
 };
 
 /// A map begins with its cluster version plus this number, because release 0.1.0 wrote a 3.

@@ -134,7 +134,7 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       NoteEvidence{BackendSerial{1}, 2, {"w", "k", "a", 3}},
       DrainFaultyBackend{BackendSerial{1}},
       NoteUnmarked{{{BackendSerial{1}, "d", true}}}};
-  CHECK(changes.size() == std::variant_size_v<Change>);
+  CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
     std::string all;
