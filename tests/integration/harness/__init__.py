@@ -396,14 +396,14 @@ class Quorate(Child):
 def run(*command, stdin=None, env=None, timeout=60, cwd=None):
     """Returns the result of running a program: .returncode, and .stdout and .stderr as text."""
     return subprocess.run(
-        [str(word) for word in command],
+        # Like die_with_parent(), but Python need not copy itself for each command.
+        ["/usr/bin/setpriv", "--pdeathsig=KILL", "--", *map(str, command)],
         input=stdin,
         env=env,
         text=True,
         cwd=cwd,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
-        preexec_fn=die_with_parent,
         timeout=timeout * TIME_FACTOR,
         check=False,
     )
