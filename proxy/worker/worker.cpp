@@ -10,6 +10,9 @@
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/heap.h"
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/dialect.h"
 
 namespace quorate::worker {
 
@@ -88,6 +91,16 @@ session::PeerAddress socket_address(io::Stream& stream, decltype(uv_tcp_getpeern
 
 }  // namespace
 
+struct Worker::Dialects {
+  relay::Core& core;
+  redis::RedisDialect redis{core};
+  redis::QuorumDriver& quorum = redis.quorum_driver();
+  memcached::CacheReplicas replicas{core};
+  memcached::DeleteFilter deletes{core, replicas};
+  memcached::TextDialect text{core, replicas, deletes};
+  memcached::BinaryDialect binary{core, replicas, deletes};
+};
+
 void Worker::read_clocks() {
   now_ = common::monotonic_now();
   now_is_known_ = true;
@@ -101,8 +114,9 @@ Worker::Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcal
       client_side_(*this),
       backend_side_(*this),
       dialer_(&loop_, backend_side_, buffer_),
-      relay_(number, seed, facts) {
-  relay_.set_dialects({redis_, memcached_text_, memcached_binary_});
+      relay_(number, seed, facts),
+      dialects_(new Dialects{core_}) {
+  relay_.set_dialects({dialects_->redis, dialects_->text, dialects_->binary});
   core_.local_ip_of = [](const Session& session) {
     auto* stream = static_cast<io::Stream*>(session.io);
     return stream != nullptr ? socket_address(*stream, uv_tcp_getsockname).ip_text() : "";
@@ -160,12 +174,12 @@ void Worker::inject(std::shared_ptr<const link::FaultTable> faults) {
 }
 
 void Worker::set_drain_stage(quorum::DrainStage drain_stage) {
-  post_event([this, drain_stage] { redis_.quorum_driver().pools().set_drain_stage(drain_stage); });
+  post_event([this, drain_stage] { dialects_->quorum.pools().set_drain_stage(drain_stage); });
 }
 
 void Worker::report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer) {
   mailbox_.post([this, work, answer = std::move(answer)] {
-    answer(redis_.quorum_driver().pools().is_quiescent(work));
+    answer(dialects_->quorum.pools().is_quiescent(work));
   });
 }
 
@@ -213,14 +227,14 @@ void Worker::answer(session::ClientQuestion question,
                     std::function<void(session::ClientAnswer)> then) {
   mailbox_.post([this, question = std::move(question), then = std::move(then)] {
     session::ClientAnswer own;
-    relay_.handle(now(), [&] { own = redis_.client_questions().answer(question); });
+    relay_.handle(now(), [&] { own = dialects_->redis.client_questions().answer(question); });
     then(std::move(own));
   });
 }
 
 void Worker::gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers) {
   post_event([this, gathering = std::move(gathering), answers = std::move(answers)] {
-    redis_.client_questions().on_gathered(gathering, answers);
+    dialects_->redis.client_questions().on_gathered(gathering, answers);
   });
 }
 
@@ -228,7 +242,7 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
   post_event([this, forwards = std::move(forwards)]() mutable {
     for (relay::Forward& forward : forwards) {
       relay::join(forward);
-      redis_.quorum_driver().forwards().on_forward(forward);
+      dialects_->quorum.forwards().on_forward(forward);
       base::release(forward.bytes);
       forward.room.reset();
     }
@@ -238,20 +252,20 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
 void Worker::take_invalidations(std::vector<relay::RemoteInvalidation> invalidations) {
   post_event([this, invalidations = std::move(invalidations)] {
     for (const relay::RemoteInvalidation& remote : invalidations)
-      redis_.invalidation_queue().on_remote(remote);
+      dialects_->redis.invalidation_queue().on_remote(remote);
   });
 }
 
 void Worker::lose_peer(cluster::SessionId session) {
-  post_event([this, session] { redis_.quorum_driver().forwards().on_peer_lost(session); });
+  post_event([this, session] { dialects_->quorum.forwards().on_peer_lost(session); });
 }
 
 void Worker::avoid_peer(cluster::SessionId session) {
-  post_event([this, session] { redis_.quorum_driver().forwards().on_peer_absent(session); });
+  post_event([this, session] { dialects_->quorum.forwards().on_peer_absent(session); });
 }
 
 void Worker::note_leaver(cluster::SessionId session) {
-  mailbox_.post([this, session] { redis_.quorum_driver().pools().note_leaver(session); });
+  mailbox_.post([this, session] { dialects_->quorum.pools().note_leaver(session); });
 }
 
 void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews news) {
@@ -275,7 +289,7 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
       relay::WorkerReport::Pool& pool = report.pools.emplace_back();
       pool.id = id;
       pool.counters = core_.pools[id].counters;
-      if (const redis::QuorumPool* quorum_pool = redis_.quorum_driver().pools().find(id)) {
+      if (const redis::QuorumPool* quorum_pool = dialects_->quorum.pools().find(id)) {
         const quorum::Coordinator& coordinator = quorum_pool->coordinator;
         pool.replication = coordinator.counters();
         pool.alarms = coordinator.alarms();
@@ -499,8 +513,8 @@ void Worker::BackendSide::on_written(io::Stream& stream, size_t) {
 
 void Worker::flush() {
   do {
-    while (redis_.quorum_driver().has_output()) {
-      relay_.handle(core_.turn.now(), [this] { redis_.quorum_driver().pump(); });
+    while (dialects_->quorum.has_output()) {
+      relay_.handle(core_.turn.now(), [this] { dialects_->quorum.pump(); });
     }
     relay_.before_writing();
     auto& opening = core_.turn.links_to_open;
@@ -517,7 +531,7 @@ void Worker::flush() {
       keep_memory_bound();
   } while (core_.memory.must_measure() || !core_.turn.attention_links.empty() ||
            !core_.turn.attention_sessions.empty() || !core_.turn.links_to_open.empty() ||
-           redis_.quorum_driver().has_output());
+           dialects_->quorum.has_output());
   if (!core_.turn.events.empty()) [[unlikely]]
     upcalls_.on_link_events(number_, std::exchange(core_.turn.events, {}));
   for (auto& gathering : core_.turn.gatherings) {

@@ -24,10 +24,7 @@
 #include "consensus/base/error.h"
 #include "proxy/common/mailbox.h"
 #include "proxy/common/refusals.h"
-#include "proxy/memcached/binary_dialect.h"
-#include "proxy/memcached/text_dialect.h"
 #include "proxy/quorum/ownership/drain_stage.h"
-#include "proxy/redis/dialect.h"
 #include "proxy/relay/clients/session_transfer.h"
 #include "proxy/relay/relay.h"
 #include "proxy/relay/shared/forward.h"
@@ -103,6 +100,7 @@ class Worker {
   void join();
 
  private:
+  struct Dialects;  // hidden, so that the control thread's code does not compile their headers
   struct Export {
     Export(relay::Core& core, std::function<void(TransferBatch)> taker)
         : transfer(core), take(std::move(taker)) {}
@@ -212,11 +210,7 @@ class Worker {
   io::Dialer dialer_;
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
-  redis::RedisDialect redis_{core_};
-  memcached::CacheReplicas memcached_replicas_{core_};
-  memcached::DeleteFilter memcached_deletes_{core_, memcached_replicas_};
-  memcached::TextDialect memcached_text_{core_, memcached_replicas_, memcached_deletes_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_, memcached_deletes_};
+  const std::unique_ptr<Dialects> dialects_;
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
