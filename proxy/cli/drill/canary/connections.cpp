@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/drill/canary/commands.h"
@@ -10,6 +11,14 @@
 namespace quorate::canaries {
 
 namespace {
+
+/// Returns memcached's first line, or the string that a Redis reply is or begins with, or "".
+std::string first_text(cluster::Protocol protocol, const std::string& reply) {
+  if (protocol != cluster::Protocol::kRedis) return reply.substr(0, reply.find("\r\n"));
+  const wire::RespTree tree = wire::parse_with_hiredis(reply).value_or(wire::RespTree());
+  const wire::RespTree& first = tree.elements.empty() ? tree : tree.elements[0];
+  return first.is_text() ? first.text : "";
+}
 
 constexpr size_t kMaxCanaryReplyBytes = size_t{4} << 20;  // CLUSTER SLOTS of a scattered cluster
 constexpr size_t kMaxIdle = 64;
@@ -57,7 +66,8 @@ base::Result<Connections::Connection, std::string> Connections::open(
     if (!server->ok() && server->cause()->kind == base::ErrorKind::kTls)
       return base::Failure{server->cause()->text};
     if (!replies.problem.empty()) return base::Failure{replies.problem};
-    if (!replies.all[0].starts_with(greeting.reply_begins)) return base::Failure{greeting.refusal};
+    if (!greeting.expected.empty() && first_text(protocol_, replies.all[0]) != greeting.expected)
+      return base::Failure{greeting.refusal};
   }
   return server;
 }

@@ -27,8 +27,8 @@ struct Replies {
 /// One command of a new connection, and the reply that it needs.
 struct HandshakeStep {
   std::string command;
-  std::string reply_begins;  ///< empty if any reply will do
-  std::string refusal;       ///< the reason to report after another reply
+  std::string expected;  ///< the first text of the reply; empty if any reply will do
+  std::string refusal;   ///< the reason to report after another reply
 };
 
 class Connections {

@@ -17,10 +17,10 @@ std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
   const bool is_redis = url.protocol == cluster::Protocol::kRedis;
   if (!url.password.empty()) {
     login.push_back({client::login_request(url.protocol, url.user, url.password),
-                     is_redis ? "+OK" : "STORED", kWrongPassword});
+                     is_redis ? "OK" : "STORED", kWrongPassword});
   }
   if (is_redis && url.database != 0) {
-    login.push_back({wire::encode_command({"SELECT", std::to_string(url.database)}), "+OK",
+    login.push_back({wire::encode_command({"SELECT", std::to_string(url.database)}), "OK",
                      "the server refuses to select the database"});
   }
   return login;
@@ -37,7 +37,7 @@ std::vector<HandshakeStep> greetings_of(const EndpointUrl& url) {
 /// Returns the text of INFO, or an empty string: some proxies close the connection instead.
 std::string server_info(const EndpointUrl& url, base::Duration timeout) {
   std::vector<HandshakeStep> handshake = greetings_of(url);
-  for (HandshakeStep& greeting : handshake) greeting.reply_begins.clear();  // it may be a Sentinel
+  for (HandshakeStep& greeting : handshake) greeting.expected.clear();  // it may be a Sentinel
   const Answer answer = route_to_any(url.addresses, url.protocol, std::move(handshake), timeout)
                             ->ask({}, {wire::encode_command({"INFO", "server"})});
   return answer && !answer.value().all.empty() ? answer.value().all[0] : std::string();

@@ -46,11 +46,11 @@ class AnyRoute final : public Route {
 HandshakeStep greeting_of_pool(cluster::Protocol protocol, const std::string& secret) {
   const bool is_redis = protocol == cluster::Protocol::kRedis;
   if (secret.empty()) {
-    if (is_redis) return {wire::encode_command({"PING"}), "+PONG", "PING is refused"};
+    if (is_redis) return {wire::encode_command({"PING"}), "PONG", "PING is refused"};
     return {"mn\r\n", "MN", "the listener wants a password"};
   }
   const char* refusal = "the proxy does not know the drill's secret";
-  if (is_redis) return {wire::encode_command({"QUORATE", "DRILL", secret}), "+OK", refusal};
+  if (is_redis) return {wire::encode_command({"QUORATE", "DRILL", secret}), "OK", refusal};
   return {"quorate drill " + secret + "\r\n", "OK", refusal};
 }
 

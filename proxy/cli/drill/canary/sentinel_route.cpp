@@ -20,14 +20,13 @@ namespace {
 constexpr size_t kMaxSentinels = 16;
 
 std::vector<HandshakeStep> for_sentinels(std::vector<HandshakeStep> login) {
-  for (HandshakeStep& greeting : login) greeting.reply_begins.clear();
-  login.push_back({wire::encode_command({"PING"}), "+PONG", "the Sentinel wants another password"});
+  for (HandshakeStep& greeting : login) greeting.expected.clear();
+  login.push_back({wire::encode_command({"PING"}), "PONG", "the Sentinel wants another password"});
   return login;
 }
 
 std::vector<HandshakeStep> for_primary(std::vector<HandshakeStep> login) {
-  login.push_back(
-      {wire::encode_command({"ROLE"}), "*3\r\n$6\r\nmaster", "the server is not the primary"});
+  login.push_back({wire::encode_command({"ROLE"}), "master", "the server is not the primary"});
   return login;
 }
 
