@@ -79,8 +79,8 @@ void set_port(addrinfo& address, uint16_t port) {
 /// Returns true if a process accepts connections on the socket at `address`.
 bool is_alive(const sockaddr_un& address) {
   const Descriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  return ::connect(probe.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) ==
-         0;
+  return probe.is_open() && ::connect(probe.number(), reinterpret_cast<const sockaddr*>(&address),
+                                      sizeof address) == 0;
 }
 
 using BindAddresses = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;

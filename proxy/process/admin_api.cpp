@@ -337,7 +337,7 @@ void handle_post(const Route& route, const admin::Operator& who, const Call& cal
   };
   // The route's own parser may have other limits. It refuses an empty body in its own words.
   if (begun->is_unreadable) request.body.clear();
-  route.handle({call, request, respond});
+  route.handle({static_cast<const AdminParts&>(call), request, respond});
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// The types that the canaries' pure part and their connections share: an operation goes out, and a
-// reply comes back.
+// The types that the canaries' pure part and their connections share: the workload's options, an
+// operation that goes out, and a reply that comes back.
 //
 // A key gets at most kWritesPerKey writes, and each of them leaves a trace of its own: a register's
 // value, a set's member, or one base-4 digit of a counter. So a value tells exactly which writes

@@ -78,8 +78,8 @@ class AdminPages final : public control::Component {
     return is_shutting_down_ || from_.phase != control::Phase::kServing;
   }
   void set_shutting_down() { is_shutting_down_ = true; }
-  using Answer = std::function<void(std::string page)>;
 
+  using Answer = std::function<void(std::string page)>;
   void metrics(bool is_full, Answer answer);
   void status(bool shows_client_data, Answer answer);
   void members(Answer answer);

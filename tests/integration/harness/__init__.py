@@ -395,8 +395,8 @@ class Quorate(Child):
 
 def run(*command, stdin=None, env=None, timeout=60, cwd=None):
     """Returns the result of running a program: .returncode, and .stdout and .stderr as text."""
-    return subprocess.run(
-        # Like die_with_parent(), but Python need not copy itself for each command.
+    result = subprocess.run(
+        # Like die_with_parent(), but Python need not copy itself for each command. util-linux has setpriv.
         ["/usr/bin/setpriv", "--pdeathsig=KILL", "--", *map(str, command)],
         input=stdin,
         env=env,
@@ -407,6 +407,9 @@ def run(*command, stdin=None, env=None, timeout=60, cwd=None):
         timeout=timeout * TIME_FACTOR,
         check=False,
     )
+    if result.stderr.startswith("setpriv: failed to execute"):
+        raise FileNotFoundError(result.stderr)
+    return result
 
 
 class Test(unittest.TestCase):

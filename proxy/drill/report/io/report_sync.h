@@ -1,4 +1,4 @@
-// ReportSync: the kept reports of this proxy. They are also in data_dir/drills/NUMBER.json.
+// ReportSync: the kept reports of this proxy. With a data_dir, each is also in drills/NUMBER.json.
 // The writes run in the thread pool, one batch at a time, so the loop never waits for the disk. A
 // failure is logged; the report stays in memory.
 //
@@ -29,7 +29,8 @@ namespace quorate::drill {
 
 class ReportSync {
  public:
-  /// Reads the reports of data_dir. This object must live until the loop has ended.
+  /// Reads the reports of data_dir. This object must live until the loop has ended, and
+  /// `membership` must outlive it.
   ReportSync(uv_loop_t* loop, const config::ClusterSettings& settings,
              member::Membership& membership);
 
