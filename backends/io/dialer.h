@@ -49,7 +49,7 @@ class Dialer {
 
   /// `done` is called once, later, never from within this call.
   void dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
-  /// The same for a server. The connection shows the faults of a drill (fault_injector.h).
+  /// Like dial(), for a server. The connection shows the faults of a drill (fault_injector.h).
   void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.

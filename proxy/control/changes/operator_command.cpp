@@ -65,12 +65,14 @@ class Planner {
   }
 
  private:
+  /// Calls a planner of planners.h with the pool that the request names.
   OrMessage<OperatorCommand> plan_in_pool(const auto& planner) const {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return Failure{pool.error()};
     return planner(request_, map_, *pool.value());
   }
 
+  /// The same for a method of this class.
   PlanError in_pool(PlanError (Planner::*method)(const cluster::Pool&)) {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();

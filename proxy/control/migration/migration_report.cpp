@@ -93,14 +93,14 @@ std::string render_migration_metrics(const cluster::ClusterMap& map) {
   const auto label_of = [](const cluster::Pool& pool) {
     return "pool=\"" + escaped(pool.spec.name) + '"';
   };
-  page.family("quorate_orphaned_keys", "gauge",
+  page.family("quorate_orphaned_keys",
               "Keys on servers that do not own them, as last counted after a change of the ring.");
   std::vector<const cluster::Pool*> pools;
   for (const auto& [serial, pool] : map.pools) {
     if (!pool.spec.is_quorum()) page.sample(label_of(pool), pool.orphans.count);
     if (!why_no_migration(map, pool)) pools.push_back(&pool);
   }
-  page.family("quorate_migration_state", "gauge", "1 for the state of the pool's migration.");
+  page.family("quorate_migration_state", "1 for the state of the pool's migration.");
   for (const cluster::Pool* pool : pools) {
     for (const auto state : {kCopying, kPaused, kCleaning, kCancelling}) {
       page.sample(fmt::format("{},state=\"{}\"", label_of(*pool), to_string(state)),
@@ -108,7 +108,7 @@ std::string render_migration_metrics(const cluster::ClusterMap& map) {
     }
   }
   const auto render = [&](std::string_view name, std::string_view help, auto value_of) {
-    page.family(name, name.ends_with("_total") ? "counter" : "gauge", help);
+    page.family(name, help);
     for (const cluster::Pool* pool : pools) {
       page.sample(label_of(*pool), value_of(pool->migration ? pool->migration->progress
                                                             : pool->last_migration.progress));

@@ -216,9 +216,9 @@ bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
   const bool is_fence = key == cluster::kViewKey || key.starts_with(redis::kMigrationFenceKey);
   const bool is_reserved = now_.pool->shards.empty() ? is_fence : key.starts_with("~q:");
-  if (is_reserved && !mutated(ControlMutation::kSweepOwnKeys)) return false;
   // The record of a lease is on the server of its key, and expires by itself.
-  if (key.starts_with(redis::kLeaseRecordPrefix)) return false;
+  const bool is_lease = key.starts_with(redis::kLeaseRecordPrefix);
+  if ((is_reserved || is_lease) && !mutated(ControlMutation::kSweepOwnKeys)) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);

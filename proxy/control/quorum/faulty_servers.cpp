@@ -64,7 +64,7 @@ std::string damaged_key_text(const std::string& key) {
 
 std::string render_faulty_metrics(const cluster::ClusterMap& map, bool is_compact) {
   MetricsPage page(is_compact);
-  page.family("quorate_backend_faulty", "gauge",
+  page.family("quorate_backend_faulty",
               "1 for a server of a byzantine pool against which the cluster has evidence.");
   for (const auto& [serial, backend] : map.backends) {
     const cluster::PoolSpec& pool = map.pools.at(backend.pool).spec;

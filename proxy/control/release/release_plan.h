@@ -79,6 +79,7 @@ struct CheckedPrimary {
 };
 /// Returns why `replica` must not be linked to `primary`, or nullopt. A link replaces all data of
 /// the replica, so that data must not be the only copy of anything. The words continue its address.
+/// REQUIRES: the shard has a server.
 std::optional<std::string> refusal_to_link(const ReleasedShard& shard,
                                            const failover::ServerState& replica,
                                            const CheckedPrimary& primary);

@@ -29,7 +29,7 @@ struct ServerStats {
 template <class Subject, class Value>
 void render_family(MetricsPage& page, std::string_view name, std::string_view help,
                    const Labelled<Subject>& subjects, Value value_of) {
-  page.family(name, name.ends_with("_total") ? "counter" : "gauge", help);
+  page.family(name, help);
   for (const auto& [labels, subject] : subjects) page.sample(labels, value_of(subject));
 }
 
@@ -37,7 +37,7 @@ void render_family(MetricsPage& page, std::string_view name, std::string_view he
 template <class Subject, class Value>
 void render_details(MetricsPage& page, std::string_view name, std::string_view help,
                     const Labelled<Subject>& subjects, Value value_of) {
-  page.family(name, "gauge", help);
+  page.family(name, help);
   for (const auto& [labels, subject] : subjects) page.detail(labels, value_of(subject));
 }
 
@@ -67,7 +67,7 @@ void render_shards(MetricsPage& page, const Labelled<ShardStats>& shards) {
 }
 
 void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
-  page.family("quorate_shard_role", "gauge", "1 for the role that the server has in its shard.");
+  page.family("quorate_shard_role", "1 for the role that the server has in its shard.");
   Labelled<failover::Lag> lags;
   for (const auto& [labels, server] : servers) {
     page.sample(fmt::format("{},role=\"{}\"", labels, server.role), 1);

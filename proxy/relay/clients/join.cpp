@@ -115,6 +115,7 @@ std::string_view first_success(const Join& join) {
   return join.memory.fragments[0].reply;
 }
 
+/// REQUIRES: the join has a fragment.
 std::string_view first_non_nil(const Join& join) {
   const auto& fragments = join.memory.fragments;
   for (size_t i = 0;; ++i) {

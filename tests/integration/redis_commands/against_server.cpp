@@ -286,9 +286,9 @@ TEST_CASE("what writes is never taken for a read in pools that keep replicas") {
 }
 
 TEST_CASE("a command that the server does not know is unknown") {
-  const auto learnt =
-      DynamicCommandSpec::parse(server().call_raw({"COMMAND", "INFO", "FT.SEARCH"}));
-  CHECK(learnt == nullptr);
+  const std::string reply = server().call_raw({"COMMAND", "INFO", "FT.SEARCH"});
+  CHECK(reply == "*1\r\n$-1\r\n");
+  CHECK(DynamicCommandSpec::parse(reply) == nullptr);
 }
 
 TEST_CASE("KeyWalk finds the keys that COMMAND GETKEYS finds, or those that the command touches") {

@@ -145,8 +145,10 @@ class ShardRelease {
     if (auto why = refusal_to_release(plan_, server.plan, &server == &primary(), server.seen))
       server.fail(*why);
     if (!plan_.has_shards || !server.plan.is_replica) return;
-    const CheckedPrimary source{primary().seen, !primary().problem().empty(),
-                                may_replicate_from(primary())};
+    const bool has_problem = !primary().problem().empty();
+    const CheckedPrimary source{.seen = primary().seen,
+                                .has_problem = has_problem,
+                                .may_replicate = !has_problem && may_replicate_from(primary())};
     if (auto why = refusal_to_link(shard_, server.seen, source)) server.fail(*why);
   }
 
@@ -311,7 +313,9 @@ void PoolRelease::at_servers(bool changes) {
   common::run_in_background<ReleaseReport>(
       loop_, [this, changes] { return visit_shards(plan_, changes, is_closed_); },
       [this, changes](const ReleaseReport& report) {
-        if (!is_closed_) changes ? end(report) : begin(report);
+        if (is_closed_) return;
+        if (changes) return end(report);
+        begin(report);
       });
 }
 

@@ -276,7 +276,19 @@ TEST_CASE("neither depth nor declared sizes cost anything before their bytes com
   CHECK_FALSE(parse_resp_tree("*9000000000000000000\r\n"));
   CHECK_FALSE(parse_resp_tree("$9000000000000000000\r\n"));
   CHECK_FALSE(parse_resp_tree("*9999999999999999999\r\n"));
-  CHECK(DynamicCommandSpec::parse(std::string(kMaxCommandReply + 1, 'x')) == nullptr);
+}
+
+TEST_CASE("a whole reply is refused if it is too deep or too large") {
+  std::string deep = ":1\r\n";
+  for (int level = 1; level <= 11; ++level) {
+    deep.insert(0, "*1\r\n");
+    CHECK(parse_resp_tree(deep).has_value() == (level <= 10));
+  }
+  const auto with_flag = [](size_t size) {
+    return learn("*1 " + redis7_command("m", "*1 +" + std::string(size, 'x'), "*0"));
+  };
+  CHECK(with_flag(kMaxCommandReply / 2) != nullptr);
+  CHECK(with_flag(kMaxCommandReply) == nullptr);
 }
 
 TEST_CASE("a tree is made only of RESP2") {

@@ -333,6 +333,7 @@ TEST_CASE("neither the keys of the cluster nor the copies on a replica are orpha
   OrphanCount counts;
   CHECK(scene.finder().count("key", counts));
   CHECK_FALSE(scene.finder().count(cluster::kViewKey, counts));
+  CHECK_FALSE(scene.finder().count("~q:lease:key", counts));
 
   scene.pool.protocol = cluster::Protocol::kMemcached;
   scene.pool.shards = {{.primary = 1, .replicas = {0}}};
