@@ -25,6 +25,15 @@ inline void put_bytes(std::string& out, std::string_view bytes) {
   out.append(bytes);
 }
 
+/// An unaligned load or store is one instruction on common processors.
+inline uint32_t load_u32(const char* bytes) {
+  uint32_t word;
+  std::memcpy(&word, bytes, sizeof word);
+  return word;
+}
+
+inline void store_u32(char* bytes, uint32_t word) { std::memcpy(bytes, &word, sizeof word); }
+
 class ByteReader {
  public:
   explicit ByteReader(std::string_view bytes) : left_(bytes) {}

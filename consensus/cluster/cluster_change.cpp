@@ -7,6 +7,23 @@
 #include "consensus/cluster/mutation.h"
 
 namespace quorate::cluster {
+namespace {
+
+/// Refuses a change whose field `pool`, `backend`, `session` or `lease` names nothing in the map.
+steps::Verdict check_exists(const ClusterMap& map, const auto& change) {
+  if constexpr (requires { map.pools.contains(change.pool); }) {
+    if (!map.pools.contains(change.pool)) return steps::no_such("pool");
+  } else if constexpr (requires { change.backend; }) {
+    if (!map.backends.contains(change.backend)) return steps::no_such("backend");
+  } else if constexpr (requires { change.session; }) {
+    if (!map.sessions.contains(change.session)) return steps::no_such("session");
+  } else if constexpr (requires { change.lease; }) {
+    if (!map.leases.contains(change.lease)) return steps::no_such("lease");
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 Change::Change() = default;
 Change::Change(const Change&) = default;
@@ -23,6 +40,8 @@ std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
                        ", and the cluster uses version " + std::to_string(map.cluster_version) +
                        ": `quorate member list` shows what must be upgraded"};
   }
+  const auto exists = [&](const auto& one) { return check_exists(map, one); };
+  if (auto refusal = std::visit(exists, change)) return refusal;
   if (auto refusal = steps::check_not_released(map, change)) return refusal;
   if (auto refusal = steps::check_no_migration(map, change)) return refusal;
   return std::visit([&](const auto& one) { return steps::check(map, one); }, change);

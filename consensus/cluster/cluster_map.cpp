@@ -262,11 +262,13 @@ bool is_in_service(const ClusterMap& map, const Backend& backend) {
 
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
                                        const Shard& shard) {
-  std::vector<const Backend*> servers;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    if (shard_name_of(backend.spec) == shard.name) servers.push_back(&backend);
-  }
+  return servers_of(map, pool.serial, shard.name);
+}
+
+std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
+                                       std::string_view node) {
+  std::vector<const Backend*> servers = map.backends_in(pool);
+  std::erase_if(servers, [&](const Backend* one) { return shard_name_of(one->spec) != node; });
   return servers;
 }
 
@@ -296,6 +298,14 @@ const Backend* ClusterMap::find_backend(PoolSerial pool, std::string_view name) 
     if (backend.spec.name == name) return &backend;
   }
   return nullptr;
+}
+
+std::vector<const Backend*> ClusterMap::backends_in(PoolSerial pool) const {
+  std::vector<const Backend*> found;
+  for (const auto& [serial, backend] : backends) {
+    if (backend.pool == pool && backend.state != BackendState::kRemoved) found.push_back(&backend);
+  }
+  return found;
 }
 
 const Member* ClusterMap::find_member(std::string_view name) const {

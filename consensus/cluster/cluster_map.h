@@ -344,6 +344,8 @@ struct ClusterMap {
   const Pool* find_pool(std::string_view name) const;
   /// Returns the backend of that name, or nullptr. Ignores removed backends.
   const Backend* find_backend(PoolSerial pool, std::string_view name) const;
+  /// Returns the pool's backends, ascending by serial, without the removed ones.
+  std::vector<const Backend*> backends_in(PoolSerial pool) const;
   const Member* find_member(std::string_view name) const;
   const Session* find_session(const Nonce& nonce) const;
   /// Returns the lease of the running drill, or nullptr.
@@ -371,6 +373,9 @@ bool is_primary(const ClusterMap& map, const Backend& backend);
 bool is_in_service(const ClusterMap& map, const Backend& backend);
 /// Returns the servers of a shard, ascending by serial, without the removed ones.
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
+/// The same for a node of the ring by its name, also in a pool without shards.
+std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
+                                       std::string_view node);
 /// Returns true if a replica is in sync, promotable and not ejected, so that the shard can fail
 /// over.
 bool has_failover_target(const ClusterMap& map, const Shard& shard);

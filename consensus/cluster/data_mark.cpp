@@ -123,15 +123,8 @@ Origin origin_of(const ClusterMap& map, const Backend& backend) {
 }
 
 std::vector<const Backend*> backends_of(const ClusterMap& map, const Origin& origin) {
-  std::vector<const Backend*> found;
-  if (origin.cluster != map.cluster) return found;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool == origin.serial && backend.state != BackendState::kRemoved &&
-        shard_name_of(backend.spec) == origin.part) {
-      found.push_back(&backend);
-    }
-  }
-  return found;
+  if (origin.cluster != map.cluster) return {};
+  return servers_of(map, origin.serial, origin.part);
 }
 
 bool is_foreign(const ClusterMap& map, const Backend& backend, const Origin& found, uint64_t keys) {

@@ -9,29 +9,21 @@
 namespace quorate::cluster {
 namespace {
 
-const Backend& backend_of(const ClusterMap& map, BackendSerial serial) {
-  return map.backends.at(serial);
-}
-
 /// Returns true if keys can be copied to the backend.
 bool takes_keys(const Backend& backend) {
   return backend.incarnation &&
          (backend.state == BackendState::kUp || backend.state == BackendState::kJoining);
 }
 
-bool is_majority(size_t count, const SlotReplicas& replica_set) {
-  return count > replica_set.count / 2u;
-}
-
 /// Returns true if a majority of the replicas have their data and are available.
 bool is_able(const ClusterMap& map, const SlotReplicas& replica_set) {
   const auto able = std::ranges::count_if(replica_set.all(), [&](const SlotReplicas::Place& place) {
     if (place.backend == BackendSerial{}) return false;
-    const Backend& backend = backend_of(map, place.backend);
+    const Backend& backend = map.backends.at(place.backend);
     return backend.incarnation && backend.state != BackendState::kEjected &&
            backend.state != BackendState::kRemoved;
   });
-  return is_majority(static_cast<size_t>(able), replica_set);
+  return able > replica_set.count / 2;
 }
 
 /// Returns false if a backend that the slots move to cannot be filled now. The move would not end.
@@ -41,7 +33,7 @@ bool can_fill(const ClusterMap& map, const Pool& pool, const SlotRun& run,
       pool.replica_sets[run.next].all(), [&](const SlotReplicas::Place& place) {
         return place.backend == BackendSerial{} ||
                pool.replica_sets[run.replica_set].contains(place.backend) ||
-               (takes_keys(backend_of(map, place.backend)) && answers(place.backend));
+               (takes_keys(map.backends.at(place.backend)) && answers(place.backend));
       });
 }
 
@@ -57,14 +49,11 @@ const std::vector<std::vector<BackendSerial>>& Reconfiguration::places_of(const 
                                                                           const Pool& pool) {
   std::erase_if(known_, [&](const auto& one) { return !map.pools.contains(one.first); });
   Ring ring{.spec = pool.spec.placement, .replicas = pool.spec.replicas, .backends = {}};
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.spec.spare) continue;
-    if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
-      continue;
-    }
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    if (backend->spec.spare || backend->state == BackendState::kDraining) continue;
     // Include the serial: a backend that is added again under its old name is a different backend.
-    ring.backends.push_back(backend.spec);
-    ring.backends.back().address = std::to_string(number(serial));
+    ring.backends.push_back(backend->spec);
+    ring.backends.back().address = std::to_string(number(backend->serial));
   }
   Known& known = known_[pool.serial];
   if (known.places.empty() || known.ring != ring) {
@@ -83,13 +72,13 @@ Reconfiguration::Fate Reconfiguration::fate_of(const ClusterMap& map, const Pool
   if (run.phase == SlotPhase::kJoint) return Fate::kMoving;
   if (are_the_same(replica_set, wanted)) {
     const bool all_admitted = std::ranges::all_of(wanted, [&](BackendSerial one) {
-      return static_cast<bool>(backend_of(map, one).incarnation);
+      return static_cast<bool>(map.backends.at(one).incarnation);
     });
     return all_admitted ? Fate::kInPlace : Fate::kHeld;
   }
   const bool can_begin =
       wanted.size() == pool.spec.replicas && std::ranges::all_of(wanted, [&](BackendSerial one) {
-        return replica_set.contains(one) || (takes_keys(backend_of(map, one)) && answers(one));
+        return replica_set.contains(one) || (takes_keys(map.backends.at(one)) && answers(one));
       });
   return can_begin ? Fate::kWaiting : Fate::kHeld;
 }

@@ -44,17 +44,16 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->replicas_ = pool.spec.replicas;
   table->gc_watermarks_ = pool.gc_watermarks;
   table->has_transactions_ = map.cluster_version >= 3;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.spec.spare) continue;
-    if (backend.state == BackendState::kRemoved) continue;
-    table->backends_.push_back({.serial = serial,
-                                .name = backend.spec.name,
-                                .address = backend.spec.address,
-                                .run_id = backend.run_id,
-                                .incarnation = backend.incarnation,
-                                .state = backend.state,
-                                .is_faulty = backend.is_faulty(),
-                                .evidence_cleared = backend.evidence_cleared});
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    if (backend->spec.spare) continue;
+    table->backends_.push_back({.serial = backend->serial,
+                                .name = backend->spec.name,
+                                .address = backend->spec.address,
+                                .run_id = backend->run_id,
+                                .incarnation = backend->incarnation,
+                                .state = backend->state,
+                                .is_faulty = backend->is_faulty(),
+                                .evidence_cleared = backend->evidence_cleared});
   }
   for (const auto& [id, session] : map.sessions) {
     table->sessions_.push_back({.id = id,

@@ -55,20 +55,6 @@ void tidy(Pool& pool) {
   pool.slots = joined(pool.slots);
 }
 
-/// Returns one run for each slot.
-std::vector<SlotRun> apart(const std::vector<SlotRun>& runs) {
-  std::vector<SlotRun> slots;
-  slots.reserve(kSlots);
-  for (const SlotRun& run : runs) {
-    for (uint16_t i = 0; i < run.count; ++i) {
-      SlotRun& slot = slots.emplace_back(run);
-      slot.first = static_cast<uint16_t>(run.first + i);
-      slot.count = 1;
-    }
-  }
-  return slots;
-}
-
 /// Returns a replica set of `backends`. Existing replicas keep `joined`; empty places come last.
 SlotReplicas members_of(const std::vector<BackendSerial>& backends, uint32_t replicas,
                         const SlotReplicas* before, uint32_t configuration) {
@@ -90,7 +76,7 @@ SlotReplicas members_of(const std::vector<BackendSerial>& backends, uint32_t rep
 template <class Slots>
 Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots,
                     SlotPhase expected) {
-  if (Verdict refusal = check_has_slots(map, serial)) return refusal;
+  if (Verdict refusal = check_has_slots(map.pools.at(serial))) return refusal;
   if (slots.empty() || slots.size() > kMaxSlotsInMove) {
     return refuse(RefusalKind::kInvalid,
                   "a move must have 1 to " + std::to_string(kMaxSlotsInMove) + " slots");
@@ -249,16 +235,15 @@ Verdict check(const ClusterMap& map, const BeginMove& change) {
 
 Applied carry_out(ClusterMap& map, const BeginMove& change) {
   Pool& pool = map.pools.at(change.pool);
-  std::vector<SlotRun> slots = apart(pool.slots);
+  pool.slots = apart(pool.slots);
   for (const BeginMove::Slot& move : change.slots) {
-    SlotRun& slot = slots[move.slot];
+    SlotRun& slot = pool.slots[move.slot];
     ++slot.configuration;
     slot.phase = SlotPhase::kJoint;
     const SlotReplicas before = pool.replica_sets[slot.replica_set];
     slot.next = add_set(
         pool, members_of(move.replica_set, pool.spec.replicas, &before, slot.configuration));
   }
-  pool.slots = std::move(slots);
   tidy(pool);
   return {number(change.pool), pool.epoch};
 }
@@ -283,16 +268,15 @@ Verdict check(const ClusterMap& map, const EndMove& change) {
 
 Applied carry_out(ClusterMap& map, const EndMove& change) {
   Pool& pool = map.pools.at(change.pool);
-  std::vector<SlotRun> slots = apart(pool.slots);
+  pool.slots = apart(pool.slots);
   for (const EndMove::Slot& end : change.slots) {
-    SlotRun& slot = slots[end.slot];
+    SlotRun& slot = pool.slots[end.slot];
     ++slot.configuration;
     slot.phase = SlotPhase::kStable;
     if (!change.back) slot.replica_set = slot.next;
     slot.next = SlotRun::kNowhere;
     slot.only_onward = false;
   }
-  pool.slots = std::move(slots);
   tidy(pool);
   return {number(change.pool), pool.epoch};
 }
@@ -311,19 +295,17 @@ Verdict check(const ClusterMap& map, const RaiseGcWatermarks& change) {
 Applied carry_out(ClusterMap& map, const RaiseGcWatermarks& change) {
   Pool& pool = map.pools.at(change.pool);
   pool.gc_watermarks.resize(kSlots);
-  std::vector<SlotRun> slots = apart(pool.slots);
+  pool.slots = apart(pool.slots);
   for (const auto& [slot, watermark] : change.slots) {
     pool.gc_watermarks[slot] = watermark;
-    ++slots[slot].configuration;
+    ++pool.slots[slot].configuration;
   }
-  pool.slots = joined(slots);
+  pool.slots = joined(pool.slots);
   return {number(change.pool), pool.epoch};
 }
 
 Verdict check(const ClusterMap& map, const ThawSlots& change) {
-  const auto found = map.pools.find(change.pool);
-  if (found == map.pools.end()) return no_such("pool");
-  const Pool& pool = found->second;
+  const Pool& pool = map.pools.at(change.pool);
   if (std::ranges::adjacent_find(change.returned, std::greater_equal<>(),
                                  &ThawSlots::Returned::backend) != change.returned.end()) {
     return refuse(RefusalKind::kInvalid, "the backends are not sorted");
@@ -374,8 +356,8 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
 Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   Pool& pool = map.pools.at(change.pool);
   const auto places = places_of_slots(map, pool);
-  std::vector<SlotRun> slots = apart(pool.slots);
-  for (SlotRun& slot : slots) {
+  pool.slots = apart(pool.slots);
+  for (SlotRun& slot : pool.slots) {
     if (!is_frozen(pool, slot)) continue;
     ++slot.configuration;
     // The replicas that are left may have missed a rewrite. Their values must not count as deleted.
@@ -397,7 +379,6 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
     slot.phase = slot.only_onward ? SlotPhase::kJoint : SlotPhase::kStable;
     slot.next = slot.only_onward ? add_set(pool, next) : SlotRun::kNowhere;
   }
-  pool.slots = std::move(slots);
   tidy(pool);
   return {number(change.pool), pool.epoch};
 }

@@ -11,16 +11,13 @@ namespace quorate::cluster {
 std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, const Pool& pool) {
   std::vector<ring::RingNode> nodes;
   std::vector<BackendSerial> serials;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.spec.spare) continue;
-    if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
-      continue;
-    }
-    nodes.push_back({.name = backend.spec.name,
-                     .weight = backend.spec.weight,
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    if (backend->spec.spare || backend->state == BackendState::kDraining) continue;
+    nodes.push_back({.name = backend->spec.name,
+                     .weight = backend->spec.weight,
                      .on_ring = true,
-                     .zone = backend.spec.zone});
-    serials.push_back(serial);
+                     .zone = backend->spec.zone});
+    serials.push_back(backend->serial);
   }
   std::vector<std::vector<BackendSerial>> places(kSlots);
   const ring::Placement placement = ring::Placement::build(pool.spec.placement, nodes);

@@ -69,8 +69,7 @@ ServerReport Failover::report_of(const cluster::ClusterMap& map,
   if (named == map.backends.end()) return {};
   const auto number = numbers_.find({named->second.pool, shard_name_of(named->second.spec)});
   if (number == numbers_.end()) return {};
-  const ShardController& controller = *controllers_.at(number->second);
-  return controller.serves(backend) ? controller.report_of(map, backend) : ServerReport();
+  return controllers_.at(number->second)->report_of(map, backend);
 }
 
 ShardController* Failover::find(Ticket ticket) const {

@@ -83,9 +83,10 @@ bool is_waiting_in_vain(const ShardServers& servers) {
          std::ranges::none_of(shard.replicas, is_candidate) && has_diverged_copy(servers);
 }
 
-/// Returns why the shard must not begin again from the data of `best`, or "". Only the servers that
-/// were seen after `began` have been compared with `best`.
-std::string doubt_about(const ShardServers& servers, const ServerState& best, LogicalTime began) {
+/// Returns why the shard must not begin again from the data of `best`, or nullopt. Only the servers
+/// that were seen after `began` have been compared with `best`.
+std::optional<std::string> doubt_about(const ShardServers& servers, const ServerState& best,
+                                       LogicalTime began) {
   const cluster::Shard& shard = servers.shard();
   const cluster::Origin own = servers.mark(0, 0).origin;
   for (const auto& [serial, other] : servers.map().backends) {
@@ -97,7 +98,7 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
     return "lacks the shard's newest data, which is at " + other.spec.address +
            ": the shard waits until the servers have their own addresses, or are adopted";
   }
-  if (best.run_id == shard.primary.run_id) return {};
+  if (best.run_id == shard.primary.run_id) return std::nullopt;
   for (const cluster::BackendSerial other : servers.backends()) {
     const cluster::Backend& missed = servers.map().backends.at(other);
     const std::optional<Miss>& miss = servers.poll_status(other).miss;
@@ -115,14 +116,14 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
                            {best.has_data() ? "with older data" : "empty", missed.spec.address});
     }
   }
-  if (best.view != 0 || best.keys == 0) return {};
+  if (best.view != 0 || best.keys == 0) return std::nullopt;
   for (const cluster::BackendSerial other : servers.backends()) {
     const cluster::Backend& silent = servers.map().backends.at(other);
     if (!servers.poll_status(other).miss || silent.by_operator || !shard.find_managed(other))
       continue;
     return base::text_of(base::ErrorKind::kLacksMark, {silent.spec.address});
   }
-  return {};
+  return std::nullopt;
 }
 
 void note_rollback(cluster::Shard& shard, uint32_t to_view, uint64_t keys) {
@@ -625,8 +626,8 @@ void Promotion::begin_again(ShardServers& servers) {
     return;
   if (const auto words = refusal_for_role(*best); words && best->is_replica && best->has_sentinel)
     return set_blocker(backend, *words);
-  if (auto words = doubt_about(servers, *best, began_); !is_given && !words.empty()) {
-    return set_blocker(backend, std::move(words));
+  if (auto words = doubt_about(servers, *best, began_); words && !is_given) {
+    return set_blocker(backend, *std::move(words));
   }
 
   // This is recorded first, because the next command overwrites the view that the data has.

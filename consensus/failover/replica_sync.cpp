@@ -36,12 +36,12 @@ void withdraw(ShardServers& servers, cluster::BackendSerial backend) {
 }
 
 /// REQUIRES: the primary is sound.
-std::string refusal_of(const ShardServers& servers, cluster::BackendSerial backend,
-                       const ServerState& seen) {
+std::optional<std::string> refusal_of(const ShardServers& servers, cluster::BackendSerial backend,
+                                      const ServerState& seen) {
   if (seen.is_foreign) return "is foreign";  // ShardController::report_of() says more
   if (auto words = refusal_for_join(servers.shard(), *servers.sound_primary(), backend, seen))
-    return *words;
-  return refusal_for_twin(servers.map(), backend, seen).value_or("");
+    return words;
+  return refusal_for_twin(servers.map(), backend, seen);
 }
 
 /// Returns true if the server is catching up on a link that it still has, and is so far behind that
@@ -197,7 +197,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     if (seen == nullptr || seen->is_loading || seen->is_switching_over) continue;
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
     if (note_diverged_newcomer(servers, backend, *seen)) return;
-    record.refusal = refusal_of(servers, backend, *seen);
+    record.refusal = refusal_of(servers, backend, *seen).value_or("");
     const cluster::ManagedServer* known = shard.find_managed(backend);
     record.has_diverged = known != nullptr && known->has_diverged;
     if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
@@ -287,7 +287,7 @@ void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& rep
 void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
   const cluster::BackendSerial backend = attempt.server.backend;
   const cluster::BackendSerial primary = servers.shard().primary.backend;
-  if (!refusal_of(servers, backend, seen).empty()) return withdraw(servers, backend);
+  if (refusal_of(servers, backend, seen)) return withdraw(servers, backend);
   const cluster::ManagedServer* known = servers.shard().find_managed(backend);
   if (known != nullptr && known->has_diverged && !prepare_full_resync(servers, attempt, seen))
     return;
@@ -350,17 +350,12 @@ bool ReplicaSync::prepare_full_resync(ShardServers& servers, Attempt& attempt,
 }
 
 void ReplicaSync::await_link(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
-  const cluster::BackendSerial backend = attempt.server.backend;
-  if (attempt.linked_at != base::kNever) {
-    fail(servers, attempt, "its link to the primary broke before it had caught up");
-  } else if (attempt.has_synced) {
-    fail(servers, attempt, kResyncBrokeOff);
-  } else if (!seen.is_replica || seen.settings.is_locked) {
+  if (attempt.linked_at != base::kNever)
+    return fail(servers, attempt, "its link to the primary broke before it had caught up");
+  if (attempt.has_synced) return fail(servers, attempt, kResyncBrokeOff);
+  if (!seen.is_replica || seen.settings.is_locked)
     attempt.password_sent = attempt.replica_of_sent = 0;  // somebody else has given it a command
-    servers.hurry(backend, kWhileLinking);
-  } else {
-    servers.hurry(backend, kWhileLinking);
-  }
+  servers.hurry(attempt.server.backend, kWhileLinking);
 }
 
 void ReplicaSync::count_acks(ShardServers& servers, Attempt& attempt, const ServerState& seen) {

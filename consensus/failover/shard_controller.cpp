@@ -62,12 +62,9 @@ void ShardController::on_poll_reply(LogicalTime request, ServerState server_stat
   }
 }
 
-bool ShardController::serves(cluster::BackendSerial backend) const {
-  return std::ranges::count(servers_.backends(), backend) > 0;
-}
-
 ServerReport ShardController::report_of(const cluster::ClusterMap& map,
                                         cluster::BackendSerial backend) const {
+  if (std::ranges::count(servers_.backends(), backend) == 0) return {};
   ServerReport report = primary_term_.replica_sync.report_of(backend);
   const PollStatus& poll_status = servers_.poll_status(backend);
   if (auto words = primary_term_.promotion.join_refusal_of(backend)) {

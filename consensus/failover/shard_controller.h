@@ -37,7 +37,6 @@ class ShardController {
     return servers_;
   }
 
-  bool serves(cluster::BackendSerial backend) const;
   ServerReport report_of(const cluster::ClusterMap& map, cluster::BackendSerial backend) const;
 
  private:

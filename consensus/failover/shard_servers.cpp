@@ -382,11 +382,6 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
   return entry.request;
 }
 
-bool ShardServers::is_open(cluster::BackendSerial backend, LogicalTime command) const {
-  const auto found = entries_.find(backend);
-  return command != 0 && found != entries_.end() && found->second.request == command;
-}
-
 bool ShardServers::is_done(cluster::BackendSerial backend, LogicalTime command) const {
   const auto found = entries_.find(backend);
   return command != 0 && found != entries_.end() &&

@@ -124,7 +124,6 @@ class ShardServers {
   cluster::DataMark mark(uint32_t view, uint32_t fence) const;
   /// Returns the command's time, or 0 if the server cannot take the command now.
   LogicalTime command(cluster::BackendSerial backend, const ServerAction& action);
-  bool is_open(cluster::BackendSerial backend, LogicalTime command) const;
   /// Returns true if `command` is the last command of its kind that the server has carried out.
   bool is_done(cluster::BackendSerial backend, LogicalTime command) const;
   /// Proposes `next`, unless a proposal is open.

@@ -118,8 +118,6 @@ class Group {
   Instant next_deadline() const;
 
   const cluster::ClusterMap& map() const { return map_; }
-  /// Returns the last published copy of the map.
-  std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
   /// Never returns nullptr. The pointer changes only if the table does.
   std::shared_ptr<const Connectivity> connectivity() const { return link_states_.table(); }
   std::optional<MemberId> leader() const { return leader_; }
@@ -207,7 +205,6 @@ class Group {
   void start(Origin origin, Request what);
   static bool is_for_this_leader(const Origin& origin);
   void route(uint64_t id);
-  void carry_out(uint64_t id, Pending& pending);
   void carry_out(uint64_t id, Pending& pending, const cluster::Change& change);
   void carry_out(uint64_t id, Pending& pending, const raft::Change& change);
   void carry_out(uint64_t id, Pending& pending, const TransferLeadership& transfer);
@@ -261,7 +258,6 @@ class Group {
 
   // The replicated state.
   cluster::ClusterMap map_;
-  std::shared_ptr<const cluster::ClusterMap> published_;
   bool map_changed_ = false;
   Index snapshot_index_ = 0;
   SessionId session_{};                  ///< this process's session in map_

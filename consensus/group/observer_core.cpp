@@ -22,7 +22,6 @@ ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
       now_(now),
       voters_(std::move(voters)),
       next_try_(now),
-      published_(std::make_shared<const cluster::ClusterMap>()),
       behind_since_(now) {}
 
 // ---- Time.
@@ -30,10 +29,9 @@ ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
 void ObserverCore::on_time(Instant now) {
   ASSERT(now >= now_);
   now_ = now;
-  const Duration timeout = interval() * options_.max_missed_keepalives;
   if (link_ == Link::kNone && now >= next_try_) connect();
-  if (link_ == Link::kConnecting && now > heard_ + timeout) leave("connect timed out");
-  if (link_ == Link::kOpen && now > heard_ + timeout) leave("the voter stopped responding");
+  if (link_ == Link::kConnecting && now > heard_ + timeout()) leave("connect timed out");
+  if (link_ == Link::kOpen && now > heard_ + timeout()) leave("the voter stopped responding");
   if (link_ == Link::kOpen && now >= next_confirm_) confirm();
   expire_requests();
   want_session();
@@ -41,18 +39,11 @@ void ObserverCore::on_time(Instant now) {
 }
 
 Instant ObserverCore::next_deadline() const {
-  Instant next = base::kNever;
-  if (link_ == Link::kNone) {
-    next = next_try_;
-  } else {
-    next = heard_ + interval() * options_.max_missed_keepalives + Duration(1);
-  }
+  Instant next = link_ == Link::kNone ? next_try_ : heard_ + timeout() + Duration(1);
   if (link_ == Link::kOpen) next = std::min(next, next_confirm_);
   for (const auto& [number, pending] : pending_) next = std::min(next, pending.deadline);
   return next;
 }
-
-void ObserverCore::set_voters(std::vector<std::string> voters) { voters_ = std::move(voters); }
 
 // ---- Requests.
 
@@ -137,21 +128,14 @@ void ObserverCore::want_session() {
   if (!missing || !outdated_.empty() || session_asked_ || link_ != Link::kOpen || !has_map_) return;
   if (map_.index < session_index_ || now_ < next_session_try_) return;
   session_asked_ = true;
-  start(std::nullopt, cluster::OpenSession{.nonce = process_.nonce,
-                                           .name = process_.name,
-                                           .address = process_.address,
-                                           .coordinator = process_.coordinator,
-                                           .ttl_ms = process_.session_ttl_ms,
-                                           .zone = process_.zone_in(map_)});
+  start(std::nullopt, process_.opening(map_, MemberId{}));
 }
 
 // ---- Output.
 
 ObserverOutput ObserverCore::take_output() {
-  if (std::exchange(map_changed_, false)) {
-    published_ = std::make_shared<const cluster::ClusterMap>(map_);
-    output_.map = published_;
-  }
+  if (std::exchange(map_changed_, false))
+    output_.map = std::make_shared<const cluster::ClusterMap>(map_);
   return std::exchange(output_, {});
 }
 
@@ -164,8 +148,7 @@ ObserverCoreStatus ObserverCore::status(Instant now) const {
   status.leader = leader_;
   status.voters_index = voters_index_;
   status.behind_since = behind_since_;
-  const bool silent = now > heard_ + interval() * options_.max_missed_keepalives;
-  if (silent && behind_since_ == base::kNever) status.behind_since = heard_;
+  if (now > heard_ + timeout() && behind_since_ == base::kNever) status.behind_since = heard_;
   status.is_voter_set_back = is_voter_set_back_;
   status.session = session_;
   status.outdated = outdated_;

@@ -62,8 +62,6 @@ class ObserverCore {
   void on_time(Instant now);
   /// Sets what the other proxies learn about this proxy's service.
   void set_health(HealthSummary health);
-  /// Replaces the initial addresses after a reload of the configuration.
-  void set_voters(std::vector<std::string> voters);
 
   /// Starts a request. Its outcome appears in exactly one output.
   void request(RequestId id, Request request, Instant now);
@@ -72,7 +70,6 @@ class ObserverCore {
   Instant next_deadline() const;
 
   const cluster::ClusterMap& map() const { return map_; }
-  std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
   /// Returns the voter's table, which is empty without a voter. Never returns nullptr.
   std::shared_ptr<const Connectivity> connectivity() const { return connectivity_; }
   ObserverCoreStatus status(Instant now) const;
@@ -91,6 +88,7 @@ class ObserverCore {
   void lose();
   void leave(const std::string& why);
   Duration interval() const;
+  Duration timeout() const { return interval() * options_.max_missed_keepalives; }
   void handle(Piece message);
   void handle(const Changes& message);
   void handle(const Keepalive& message);
@@ -141,7 +139,6 @@ class ObserverCore {
   // The map.
   cluster::ClusterMap map_;
   bool has_map_ = false;
-  std::shared_ptr<const cluster::ClusterMap> published_;
   bool map_changed_ = false;
   std::string snapshot_;  ///< the pieces received so far
   Index voters_index_ = 0;

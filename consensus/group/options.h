@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "consensus/base/time.h"
-#include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/cluster_change.h"
 #include "consensus/raft/options.h"
 
 namespace quorate::group {
@@ -60,6 +60,10 @@ struct ProcessInfo {
   /// Returns the zone that the session can have under the map's cluster version.
   std::string zone_in(const cluster::ClusterMap& map) const {
     return map.cluster_version >= 3 ? zone : "";
+  }
+  /// Returns the change that opens this process's session. `member` is 0 for an observer.
+  cluster::OpenSession opening(const cluster::ClusterMap& map, raft::MemberId member) const {
+    return {nonce, member, name, address, coordinator, session_ttl_ms, zone_in(map)};
   }
   /// Returns true if `session`, which may be 0, must be opened or must still get its zone.
   bool must_open(const cluster::ClusterMap& map, cluster::SessionId session) const {

@@ -80,7 +80,8 @@ void Group::route(uint64_t id) {
   const bool stays = is_for_this_leader(pending.origin);
   if (outdated_)
     return finish(id, Refused{stays ? Reason::kNoLeader : Reason::kInvalid, *outdated_});
-  if (leads_) return carry_out(id, pending);
+  if (leads_)
+    return std::visit([&](const auto& what) { carry_out(id, pending, what); }, pending.what);
   if (stays) return finish(id, Refused{Reason::kNoLeader, "this member does not lead"});
   // The request waits until this leader is reachable again, or a new leader is elected. An outdated
   // leader is about to transfer the leadership.
@@ -99,10 +100,6 @@ void Group::route(uint64_t id) {
 }
 
 // ---- On the leader.
-
-void Group::carry_out(uint64_t id, Pending& pending) {
-  std::visit([&](const auto& what) { carry_out(id, pending, what); }, pending.what);
-}
 
 void Group::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
   if (const auto refusal = cluster::refusal_for(map_, change)) {
@@ -331,15 +328,7 @@ void Group::start_own_requests() {
   if (member->second.name.empty() && !process_.name.empty() && !name_refused_) {
     want(Own::kDescribe, cluster::DescribeMember{self_, process_.name, member->second.address});
   }
-  if (process_.must_open(map_, session_)) {
-    want(Own::kSession, cluster::OpenSession{.nonce = process_.nonce,
-                                             .member = self_,
-                                             .name = process_.name,
-                                             .address = process_.address,
-                                             .coordinator = process_.coordinator,
-                                             .ttl_ms = process_.session_ttl_ms,
-                                             .zone = process_.zone_in(map_)});
-  }
+  if (process_.must_open(map_, session_)) want(Own::kSession, process_.opening(map_, self_));
   if (member->second.release != process_.program.release) {
     const cluster::Change release = cluster::NoteRelease{self_, process_.program.release};
     if (!cluster::validate(map_, release)) want(Own::kRelease, release);

@@ -13,14 +13,6 @@ namespace {
 /// The connection to a removed member stays open this long, so that it learns of its removal.
 constexpr Duration kFarewell = std::chrono::seconds(2);
 
-bool is_of_leader(const MemberMessage& message) {
-  if (std::holds_alternative<ReportRequest>(message)) return true;
-  const auto* from_raft = std::get_if<raft::Message>(&message);
-  return from_raft != nullptr && (std::holds_alternative<raft::Heartbeat>(*from_raft) ||
-                                  std::holds_alternative<raft::AppendEntries>(*from_raft) ||
-                                  std::holds_alternative<raft::InstallSnapshot>(*from_raft));
-}
-
 /// Returns true if the message shows something that this member has done, and has forgotten.
 bool proves_set_back(const raft::Message& message, MemberId self, const cluster::Nonce& nonce,
                      Index last_index) {
@@ -56,7 +48,6 @@ Group::Group(MemberId self, ProcessInfo process, const Options& options,
       random_(seed),
       raft_(self, options.raft, durable, random_.next(), now),
       now_(now),
-      published_(std::make_shared<const cluster::ClusterMap>()),
       feed_(options),
       detector_(random_.next()),
       ejection_vote_(options),
@@ -120,7 +111,8 @@ bool Group::on_message(MemberId from, const cluster::Program& program, std::stri
   versions_.on_message(from, program);
   link_states_.on_message(from, now_);
   // A lost leader counts as reachable only after a leader's message: it may have restarted.
-  const bool is_back = leader_ != from || is_of_leader(*message);
+  const bool is_back = leader_ != from || std::holds_alternative<ReportRequest>(*message) ||
+                       (of_raft != nullptr && raft::is_of_leader(*of_raft));
   if (is_back && unreachable_.erase(from) > 0 && leader_ == from) next_retry_ = now_;
   std::visit([&](const auto& one) { handle(from, one); }, *message);
   finish_event();
@@ -130,10 +122,7 @@ bool Group::on_message(MemberId from, const cluster::Program& program, std::stri
 void Group::handle(MemberId from, const raft::Message& message) {
   if (std::holds_alternative<raft::AppendEntries>(message) && !has_room_for_entries()) return;
   // Each election begins with pre-votes. So a member that was set back stops before it votes.
-  if (std::holds_alternative<raft::PreVote>(message) ||
-      std::holds_alternative<raft::PreVoteResponse>(message)) {
-    tell_stored_indexes(from);
-  }
+  if (raft::is_pre_vote(message)) tell_stored_indexes(from);
   raft_.on_message(from, message, now_);
 }
 
@@ -304,20 +293,14 @@ void Group::send(MemberId to, const MemberMessage& message) {
 // ---- Output.
 
 Output Group::take_output() {
-  Output output;
-  if (fatal_) {
-    output.fatal = fatal_;
-    return output;
-  }
+  if (fatal_) return {.fatal = fatal_};
   raft::Output from_raft = raft_.take_output();
   if (from_raft.persist) last_write_ = from_raft.persist->sequence;
   if (last_persisted_ == last_write_ && floods()) stored_.add({self_, life_, map_.index});
   take_committed(from_raft);
-  if (fatal_) {
-    output.fatal = fatal_;
-    return output;
-  }
+  if (fatal_) return {.fatal = fatal_};
   for (const raft::ProposalEnd& end : from_raft.ended) take_ended(end);
+  Output output;
   output.persist = std::move(from_raft.persist);
   output.reads = std::move(from_raft.reads);
   for (raft::ReadEnd& end : output.reads) {
@@ -343,10 +326,8 @@ Output Group::take_output() {
     for (const auto& [id, left] : leaving_) output.peers->emplace(id, left.first);
     output.peers->erase(self_);
   }
-  if (std::exchange(map_changed_, false)) {
-    published_ = std::make_shared<const cluster::ClusterMap>(map_);
-    output.map = published_;
-  }
+  if (std::exchange(map_changed_, false))
+    output.map = std::make_shared<const cluster::ClusterMap>(map_);
   output.ended = std::exchange(ended_, {});
   output.probes = detector_.take_orders();
   output.events = std::exchange(events_, {});

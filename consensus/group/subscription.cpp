@@ -270,8 +270,7 @@ bool ObserverCore::is_ahead_of_only_voter() const {
 }
 
 void ObserverCore::check_whether_behind() {
-  const bool hears = link_ == Link::kOpen && heard_anything_ &&
-                     now_ <= led_ + interval() * options_.max_missed_keepalives;
+  const bool hears = link_ == Link::kOpen && heard_anything_ && now_ <= led_ + timeout();
   // A new connection proves nothing while no voter knows a leader.
   const bool stays_behind = is_leaderless_ && behind_since_ != base::kNever;
   if (hears && !stays_behind && !is_voter_set_back_ && has_map_ && outdated_.empty() &&

@@ -17,12 +17,6 @@ std::vector<MemberId> asked_members(const raft::Configuration& configuration) {
   return mutated(Mutation::kRaiseWithoutLearners) ? configuration.voters : configuration.members();
 }
 
-std::string member_text(const cluster::ClusterMap& map, MemberId id) {
-  const auto member = map.members.find(id);
-  const bool named = member != map.members.end() && !member->second.name.empty();
-  return "member " + (named ? member->second.name : std::to_string(raft::number(id)));
-}
-
 std::string observer_group_text(const ObserverGroup& observer_group) {
   const std::string others =
       observer_group.count > 1 ? " and " + std::to_string(observer_group.count - 1) + " more" : "";
@@ -100,9 +94,9 @@ std::vector<std::string> VersionTracker::members_without(ClusterVersion cluster_
   for (const MemberId id : asked_members(configuration)) {
     const cluster::Program* program = program_of(id);
     if (program != nullptr && program->cluster_version < cluster_version) {
-      texts.push_back(member_text(map, id) + " (" + to_string(*program) + ")");
+      texts.push_back("member " + name_of(map, id) + " (" + to_string(*program) + ")");
     } else if (fresh(id, now) == nullptr) {
-      texts.push_back(member_text(map, id) + " (does not answer)");
+      texts.push_back("member " + name_of(map, id) + " (does not answer)");
     }
   }
   return texts;

@@ -151,7 +151,9 @@ void Raft::handle(MemberId, const TimeoutNow&) {
 void Raft::count_vote(MemberId voter, bool granted) {
   const auto count = [&](auto& role) {
     role.votes.emplace(voter, granted);
-    return tally(log_.configuration(), role.votes) == Tally::kWon;
+    return joint_majority_has(log_.configuration(), [&](MemberId id) {
+      return role.votes.contains(id) && role.votes.at(id);
+    });
   };
   if (auto* asking = std::get_if<PreCandidate>(&role_)) {
     if (count(*asking)) campaign(false);

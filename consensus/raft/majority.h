@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <map>
 #include <vector>
 
 #include "consensus/raft/configuration.h"
@@ -57,10 +56,5 @@ Index joint_majority_index(const Configuration& configuration, Match match) {
   if (!configuration.joint() || mutated(Mutation::kJointByOneMajority)) return reached;
   return std::min(reached, majority_index(configuration.old_voters, match));
 }
-
-enum class Tally { kPending, kWon, kLost };
-
-/// Returns the state of an election. `votes` maps each member that responded to its decision.
-Tally tally(const Configuration& configuration, const std::map<MemberId, bool>& votes);
 
 }  // namespace quorate::raft

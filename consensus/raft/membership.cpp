@@ -13,12 +13,17 @@ namespace quorate::raft {
 
 using base::Failure;
 
+/// Only a leader that keeps its role takes a request.
+std::optional<Refusal> Raft::refuse_request() const {
+  if (leader() == nullptr) return Refusal{RefusalReason::kNotLeader, known_leader(), {}};
+  if (leader()->transfer) return Refusal{RefusalReason::kTransferring, self_, {}};
+  return std::nullopt;
+}
+
 std::optional<Refusal> Raft::refuse_change() const {
-  const Leader* leading = leader();
-  if (leading == nullptr) return Refusal{RefusalReason::kNotLeader, known_leader(), {}};
-  if (leading->transfer) return Refusal{RefusalReason::kTransferring, self_, {}};
+  if (const auto refusal = refuse_request()) return refusal;
   if (mutated(Mutation::kOverlappingChanges)) return std::nullopt;
-  if (commit_index_ < leading->term_start) return Refusal{RefusalReason::kNotReady, self_, {}};
+  if (commit_index_ < leader()->term_start) return Refusal{RefusalReason::kNotReady, self_, {}};
   if (log_.configuration_index() > commit_index_ || log_.configuration().joint()) {
     return Refusal{RefusalReason::kChangeInProgress, self_, {}};
   }
@@ -127,13 +132,11 @@ void Raft::promote_joining() {
 
 base::Result<Term, Refusal> Raft::transfer_leadership(MemberId target, Instant now) {
   advance_clock(now);
-  Leader* leading = leader();
-  if (leading == nullptr) return Failure{Refusal{RefusalReason::kNotLeader, known_leader(), {}}};
-  if (leading->transfer) return Failure{Refusal{RefusalReason::kTransferring, self_, {}}};
+  if (const auto refusal = refuse_request()) return Failure{*refusal};
   if (target == self_ || !log_.configuration().is_voter(target)) {
     return Failure{Refusal{RefusalReason::kNotVoter, self_, {}}};
   }
-  leading->transfer = Transfer{target, now_ + options_.election_timeout, false};
+  leader()->transfer = Transfer{target, now_ + options_.election_timeout, false};
   return hard_state_.term;
 }
 

@@ -126,6 +126,18 @@ struct Envelope {
   Message message;
 };
 
+inline bool is_pre_vote(const Message& message) {
+  return std::holds_alternative<PreVote>(message) ||
+         std::holds_alternative<PreVoteResponse>(message);
+}
+
+/// Returns true for the requests that only a leader sends, and that make their receiver follow it.
+inline bool is_of_leader(const Message& message) {
+  return std::holds_alternative<AppendEntries>(message) ||
+         std::holds_alternative<Heartbeat>(message) ||
+         std::holds_alternative<InstallSnapshot>(message);
+}
+
 inline Term term_of(const Message& message) {
   return std::visit([](const auto& m) { return m.term; }, message);
 }

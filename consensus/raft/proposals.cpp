@@ -10,13 +10,11 @@ using base::Failure;
 
 base::Result<Index, Refusal> Raft::propose(ProposalId id, std::string command, Instant now) {
   advance_clock(now);
-  const Leader* leading = leader();
-  if (leading == nullptr) return Failure{Refusal{RefusalReason::kNotLeader, known_leader(), {}}};
-  if (leading->transfer) return Failure{Refusal{RefusalReason::kTransferring, self_, {}}};
+  if (const auto refusal = refuse_request()) return Failure{*refusal};
   if (command.size() > options_.max_command_bytes) {
     return Failure{Refusal{RefusalReason::kTooLarge, self_, {}}};
   }
-  if (leading->uncommitted_bytes >= options_.max_uncommitted_bytes) {
+  if (leader()->uncommitted_bytes >= options_.max_uncommitted_bytes) {
     return Failure{Refusal{RefusalReason::kOverloaded, self_, {}}};
   }
   const Index index = append_own(Command{std::move(command)});

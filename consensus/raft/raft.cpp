@@ -20,16 +20,8 @@ Log log_of(const Durable& durable) {
 
 /// Returns true for requests that only the leader or a candidate of the current term may send.
 bool claims_term(const Message& message) {
-  return std::holds_alternative<RequestVote>(message) ||
-         std::holds_alternative<AppendEntries>(message) ||
-         std::holds_alternative<Heartbeat>(message) ||
-         std::holds_alternative<InstallSnapshot>(message) ||
+  return is_of_leader(message) || std::holds_alternative<RequestVote>(message) ||
          std::holds_alternative<ReadIndex>(message);
-}
-
-bool is_pre_vote(const Message& message) {
-  return std::holds_alternative<PreVote>(message) ||
-         std::holds_alternative<PreVoteResponse>(message);
 }
 
 }  // namespace

@@ -174,6 +174,7 @@ class Raft {
   void compact(const Snapshot& snapshot);
 
   // membership.cpp
+  std::optional<Refusal> refuse_request() const;
   std::optional<Refusal> refuse_change() const;
   Index append_configuration(Configuration configuration);
   void follow_configuration();

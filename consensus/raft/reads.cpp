@@ -7,6 +7,8 @@
 //
 // The responses prove that no newer leader existed when the read began. Reads that arrive while a
 // round's heartbeats are still in the outbox share that round.
+#include <utility>
+
 #include "consensus/raft/majority.h"
 #include "consensus/raft/mutation.h"
 #include "consensus/raft/raft.h"
@@ -97,14 +99,11 @@ void Raft::answer_read(MemberId from, uint64_t request, std::optional<Index> ind
 
 /// Fails the reads that wait for a leader that this member no longer follows.
 void Raft::fail_unconfirmed_reads() {
-  for (auto read = reads_.begin(); read != reads_.end();) {
-    if (read->second.index) {
-      ++read;
-      continue;
-    }
-    ended_reads_.push_back({read->second.id, std::nullopt});
-    read = reads_.erase(read);
-  }
+  std::erase_if(reads_, [this](const auto& entry) {
+    const LocalRead& read = entry.second;
+    if (!read.index) ended_reads_.push_back({read.id, std::nullopt});
+    return !read.index;
+  });
 }
 
 void Raft::expire_reads() {
@@ -115,17 +114,13 @@ void Raft::expire_reads() {
 }
 
 void Raft::release_reads(Output& output) {
-  output.reads = std::move(ended_reads_);
-  ended_reads_.clear();
-  for (auto read = reads_.begin(); read != reads_.end();) {
-    const auto& index = read->second.index;
-    if (!index || *index > applied_index_) {
-      ++read;
-      continue;
-    }
-    output.reads.push_back({read->second.id, index});
-    read = reads_.erase(read);
-  }
+  output.reads = std::exchange(ended_reads_, {});
+  std::erase_if(reads_, [&](const auto& entry) {
+    const LocalRead& read = entry.second;
+    const bool is_ready = read.index && *read.index <= applied_index_;
+    if (is_ready) output.reads.push_back({read.id, read.index});
+    return is_ready;
+  });
 }
 
 }  // namespace quorate::raft

@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-#include "consensus/base/little_endian.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::ring {
 

@@ -8,7 +8,7 @@
 #include <unordered_set>
 
 #include "consensus/base/assert.h"
-#include "consensus/base/little_endian.h"
+#include "consensus/base/bytes.h"
 #include "consensus/ring/hash_tag.h"
 #include "consensus/ring/ketama.h"
 

@@ -31,11 +31,10 @@ void forget_memory(ClusterMap& map, Backend& backend) {
 }  // namespace
 
 Verdict check(const ClusterMap& map, const NoteIdentity& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
+  const Backend& backend = map.backends.at(change.backend);
   if (!is_name(change.run_id)) return refuse(RefusalKind::kInvalid, "invalid run_id");
-  if (backend->run_id != change.expected_run_id || backend->run_id == change.run_id) {
-    return conflict(map, *backend, "now has run_id \"" + backend->run_id + "\"");
+  if (backend.run_id != change.expected_run_id || backend.run_id == change.run_id) {
+    return conflict(map, backend, "now has run_id \"" + backend.run_id + "\"");
   }
   return std::nullopt;
 }
@@ -53,15 +52,14 @@ Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
 }
 
 Verdict check(const ClusterMap& map, const AdmitBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
+  const Backend& backend = map.backends.at(change.backend);
   if (!change.incarnation) return refuse(RefusalKind::kInvalid, "the incarnation must not be zero");
-  if (!spec_of(map, *backend).is_quorum()) {
-    return conflict(map, *backend, "needs no admission: its pool has no replicas");
+  if (!spec_of(map, backend).is_quorum()) {
+    return conflict(map, backend, "needs no admission: its pool has no replicas");
   }
-  if (backend->state == BackendState::kRemoved) return conflict(map, *backend, "is removed");
-  if (backend->incarnation != change.expected) {
-    return conflict(map, *backend, "was admitted or dismissed in the meantime");
+  if (backend.state == BackendState::kRemoved) return conflict(map, backend, "is removed");
+  if (backend.incarnation != change.expected) {
+    return conflict(map, backend, "was admitted or dismissed in the meantime");
   }
   return std::nullopt;
 }
@@ -83,13 +81,12 @@ Applied carry_out(ClusterMap& map, const AdmitBackend& change) {
 }
 
 Verdict check(const ClusterMap& map, const DismissBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
-  if (backend->incarnation != change.expected) {
-    return conflict(map, *backend, "was admitted or dismissed in the meantime");
+  const Backend& backend = map.backends.at(change.backend);
+  if (backend.incarnation != change.expected) {
+    return conflict(map, backend, "was admitted or dismissed in the meantime");
   }
-  if (!change.expected && !has_places(map.pools.at(backend->pool), change.backend)) {
-    return conflict(map, *backend, "is not admitted and holds no replicas");
+  if (!change.expected && !has_places(map.pools.at(backend.pool), change.backend)) {
+    return conflict(map, backend, "is not admitted and holds no replicas");
   }
   return std::nullopt;
 }

@@ -1,6 +1,7 @@
 #include "consensus/cluster/changes/adoption.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -80,14 +81,15 @@ void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
   map.backends.at(serial).join_refusal = {};
 }
 
-// ---- Servers of another cluster or pool. Each function returns a refusal, or "".
+// ---- Servers of another cluster or pool. Each function returns a refusal, or nullopt.
 
 std::string has_begun(const Backend& backend) {
   return "the keys of " + backend.spec.address +
          " cannot be adopted, because the pool already serves them from other servers";
 }
 
-std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
+std::optional<std::string> adopt_shards(ClusterMap& map, Pool& pool,
+                                        const std::vector<Backend*>& adopted) {
   const bool is_redis = pool.spec.protocol == Protocol::kRedis;
   std::map<std::string, std::string> renamed;
   for (const Backend* backend : adopted) {
@@ -112,7 +114,7 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
     }
     renamed.try_emplace(shard.name, name);
   }
-  if (renamed.empty()) return {};
+  if (renamed.empty()) return std::nullopt;
   // The ring hashes the names of the shards, so the keys are found only under the old names.
   for (auto& [serial, backend] : map.backends) {
     const auto shard = renamed.find(shard_name_of(backend.spec));
@@ -124,10 +126,11 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
   const size_t kept = pool.shards.size();
   steps::settle_shards(map, pool);
   for (size_t i = kept; i < pool.shards.size(); ++i) pool.shards[i].is_new = true;
-  return steps::shards_problem(pool.spec, steps::specs_of_backends(map, pool.serial)).value_or("");
+  return steps::shards_problem(pool.spec, steps::specs_of_backends(map, pool.serial));
 }
 
-std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
+std::optional<std::string> adopt_slots(ClusterMap& map, Pool& pool,
+                                       const std::vector<Backend*>& adopted) {
   if (!trusts_servers(pool.spec.consistency)) {
     return "a byzantine pool adopts no data, because each MAC names its cluster and its pool: use "
            "empty servers, and restore a backup";
@@ -166,17 +169,16 @@ std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>
   }
   const bool lacks_majority =
       std::ranges::any_of(pool.slots, [&](const SlotRun& run) { return is_frozen(pool, run); });
-  return lacks_majority ? "some slots lack a majority of their old servers: start these first" : "";
+  if (!lacks_majority) return std::nullopt;
+  return "some slots lack a majority of their old servers: start these first";
 }
 
 }  // namespace
 
 std::vector<BackendSerial> foreign_servers(const ClusterMap& map, PoolSerial pool) {
   std::vector<BackendSerial> found;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool == pool && backend.state != BackendState::kRemoved && found_at(backend)) {
-      found.push_back(serial);
-    }
+  for (const Backend* backend : map.backends_in(pool)) {
+    if (found_at(*backend)) found.push_back(backend->serial);
   }
   return found;
 }
@@ -200,8 +202,8 @@ base::Result<ClusterMap, std::string> adopt_servers(const ClusterMap& before, Po
   if (sources.size() > 1) return base::Failure{std::string("the servers are of different pools")};
   if (!adopted.empty()) {
     if (!keeps_copies(pool.spec.consistency)) return base::Failure{has_begun(*adopted.front())};
-    std::string refusal = (pool.spec.is_quorum() ? adopt_slots : adopt_shards)(map, pool, adopted);
-    if (!refusal.empty()) return base::Failure{std::move(refusal)};
+    auto refusal = (pool.spec.is_quorum() ? adopt_slots : adopt_shards)(map, pool, adopted);
+    if (refusal) return base::Failure{*std::move(refusal)};
     for (Backend* backend : adopted)
       backend->adopted = std::exchange(backend->join_refusal, {}).foreign.origin;
   }
@@ -222,7 +224,6 @@ DataMark quorum_mark(const ClusterMap& map, const Backend& backend) {
 namespace steps {
 
 Verdict check(const ClusterMap& map, const AdoptServers& change) {
-  if (!map.pools.contains(change.pool)) return no_such("pool");
   if (change.backends != foreign_servers(map, change.pool)) {
     return refuse(RefusalKind::kConflict, "the servers have changed in the meantime");
   }

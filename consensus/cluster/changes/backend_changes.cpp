@@ -69,11 +69,10 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
 Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
   const PoolSpec& spec = spec_of(map, backend);
   if (!spec.is_quorum() || backend.spec.spare) return std::nullopt;
-  const auto others = std::ranges::count_if(map.backends, [&](const auto& entry) {
-    const Backend& other = entry.second;
-    return other.pool == backend.pool && other.serial != backend.serial && !other.spec.spare &&
-           other.state != BackendState::kDraining && other.state != BackendState::kRemoved;
-  });
+  const auto others =
+      std::ranges::count_if(map.backends_in(backend.pool), [&](const Backend* other) {
+        return other != &backend && !other->spec.spare && other->state != BackendState::kDraining;
+      });
   if (others >= spec.replicas) return std::nullopt;
   return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) + " the pool would have " +
                                          std::to_string(others) + " backends for " +
@@ -137,11 +136,6 @@ Verdict check_agreeing_voters(Cause cause, const std::vector<MemberId>& agreeing
 
 }  // namespace
 
-const Backend* find_backend(const ClusterMap& map, BackendSerial serial) {
-  const auto found = map.backends.find(serial);
-  return found == map.backends.end() ? nullptr : &found->second;
-}
-
 const PoolSpec& spec_of(const ClusterMap& map, const Backend& backend) {
   return map.pools.at(backend.pool).spec;
 }
@@ -151,22 +145,21 @@ Verdict conflict(const ClusterMap& map, const Backend& backend, const std::strin
 }
 
 Verdict check(const ClusterMap& map, const EjectBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
+  const Backend& backend = map.backends.at(change.backend);
   if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool by_operator = change.cause != Cause::kEvidence;
-  if (backend->state == BackendState::kEjected && by_operator && !backend->by_operator) {
+  if (backend.state == BackendState::kEjected && by_operator && !backend.by_operator) {
     return std::nullopt;  // the backend now stays ejected until `backend ready`
   }
-  if (!is_in_service(map, *backend)) {
-    return conflict(map, *backend, std::string("is ") + to_string(backend->state));
+  if (!is_in_service(map, backend)) {
+    return conflict(map, backend, std::string("is ") + to_string(backend.state));
   }
-  if (!by_operator && spec_of(map, *backend).detection.count == 0) {
-    return conflict(map, *backend, "is in a pool with automatic ejection turned off");
+  if (!by_operator && spec_of(map, backend).detection.count == 0) {
+    return conflict(map, backend, "is in a pool with automatic ejection turned off");
   }
   if (change.cause == Cause::kOperatorForced) return std::nullopt;
-  if (Verdict refusal = check_floor(map, *backend, BackendState::kEjected)) return refusal;
-  return by_operator ? std::nullopt : check_zone(map, *backend);
+  if (Verdict refusal = check_floor(map, backend, BackendState::kEjected)) return refusal;
+  return by_operator ? std::nullopt : check_zone(map, backend);
 }
 
 Verdict advise(const ClusterMap& map, const EjectBackend& change) {
@@ -189,27 +182,25 @@ Applied carry_out(ClusterMap& map, const EjectBackend& change) {
 }
 
 Verdict check(const ClusterMap& map, const ReadyBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
+  const Backend& backend = map.backends.at(change.backend);
   if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool waits =
-      backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
-  const bool only_clears = backend->state == BackendState::kUp && backend->is_faulty() &&
-                           change.cause != Cause::kEvidence;
-  if (!waits && !only_clears && backend->state != BackendState::kDraining) {
-    return conflict(map, *backend, std::string("is ") + to_string(backend->state));
+      backend.state == BackendState::kEjected || backend.state == BackendState::kJoining;
+  const bool only_clears =
+      backend.state == BackendState::kUp && backend.is_faulty() && change.cause != Cause::kEvidence;
+  if (!waits && !only_clears && backend.state != BackendState::kDraining) {
+    return conflict(map, backend, std::string("is ") + to_string(backend.state));
   }
-  const bool is_quorum_pool = spec_of(map, *backend).is_quorum();
-  if (is_quorum_pool && !backend->incarnation) {
-    return conflict(map, *backend, "is not admitted yet");
+  const bool is_quorum_pool = spec_of(map, backend).is_quorum();
+  if (is_quorum_pool && !backend.incarnation) {
+    return conflict(map, backend, "is not admitted yet");
   }
   if (change.cause != Cause::kEvidence) return std::nullopt;
-  if (backend->by_operator || backend->state == BackendState::kDraining) {
-    return conflict(map, *backend, "was taken out by an operator");
+  if (backend.by_operator || backend.state == BackendState::kDraining) {
+    return conflict(map, backend, "was taken out by an operator");
   }
-  if (is_quorum_pool && backend->state == BackendState::kJoining &&
-      !holds_its_slots(map, *backend)) {
-    return conflict(map, *backend, "must finish its resync first");
+  if (is_quorum_pool && backend.state == BackendState::kJoining && !holds_its_slots(map, backend)) {
+    return conflict(map, backend, "must finish its resync first");
   }
   return std::nullopt;
 }
@@ -228,24 +219,23 @@ Applied carry_out(ClusterMap& map, const ReadyBackend& change) {
 }
 
 Verdict check(const ClusterMap& map, const DrainBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
-  if (backend->state == BackendState::kDraining || backend->state == BackendState::kRemoved) {
-    return conflict(map, *backend, std::string("is ") + to_string(backend->state));
+  const Backend& backend = map.backends.at(change.backend);
+  if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
+    return conflict(map, backend, std::string("is ") + to_string(backend.state));
   }
-  if (is_primary(map, *backend)) {
-    if (backend->state == BackendState::kUp && has_failover_target(map, *shard_of(map, *backend))) {
+  if (is_primary(map, backend)) {
+    if (backend.state == BackendState::kUp && has_failover_target(map, *shard_of(map, backend))) {
       return std::nullopt;
     }
     return conflict(
-        map, *backend,
-        backend->state == BackendState::kUp
+        map, backend,
+        backend.state == BackendState::kUp
             ? "is the primary of its shard, and no replica is in sync"
-            : std::string("is the primary of its shard, and is ") + to_string(backend->state));
+            : std::string("is the primary of its shard, and is ") + to_string(backend.state));
   }
   if (change.force) return std::nullopt;
-  if (Verdict refusal = check_replicas(map, *backend)) return refusal;
-  return check_floor(map, *backend, BackendState::kDraining);
+  if (Verdict refusal = check_replicas(map, backend)) return refusal;
+  return check_floor(map, backend, BackendState::kDraining);
 }
 
 Applied carry_out(ClusterMap& map, const DrainBackend& change) {
@@ -259,19 +249,17 @@ Applied carry_out(ClusterMap& map, const DrainBackend& change) {
 }
 
 Verdict check(const ClusterMap& map, const RemoveBackend& change) {
-  const Backend* backend = find_backend(map, change.backend);
-  if (backend == nullptr) return no_such("backend");
-  if (backend->state == BackendState::kUp) {
-    return conflict(map, *backend, "is up: drain or eject it first");
+  const Backend& backend = map.backends.at(change.backend);
+  if (backend.state == BackendState::kUp) {
+    return conflict(map, backend, "is up: drain or eject it first");
   }
-  if (is_primary(map, *backend))
-    return conflict(map, *backend, "is still the primary of its shard");
-  if (const uint32_t slots = slots_with(map.pools.at(backend->pool), change.backend); slots > 0) {
-    return conflict(map, *backend,
+  if (is_primary(map, backend)) return conflict(map, backend, "is still the primary of its shard");
+  if (const uint32_t slots = slots_with(map.pools.at(backend.pool), change.backend); slots > 0) {
+    return conflict(map, backend,
                     "holds replicas of " + std::to_string(slots) + " slots: drain it first");
   }
-  if (may_have_the_rest(map.pools.at(backend->pool), change.backend)) {
-    return conflict(map, *backend,
+  if (may_have_the_rest(map.pools.at(backend.pool), change.backend)) {
+    return conflict(map, backend,
                     "may have the only copy of some keys: run quorate pool recover first "
                     "(--without gives that copy up)");
   }

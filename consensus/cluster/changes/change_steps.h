@@ -1,5 +1,7 @@
 // The steps of each change: checking that the change is allowed, carrying it out, and for some
 // changes, advising against it. Only cluster_change.cpp calls the steps, and always check() first.
+// Before that, it has made sure that the map has the change's `pool`, `backend`, `session` or
+// `lease`.
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and new
 // backends. backend_changes.cpp: the states of backends. admission_changes.cpp: their admission.
@@ -11,12 +13,16 @@
 
 #include <optional>
 #include <string>
+#include <type_traits>
 
 #include "consensus/cluster/cluster_change.h"
 
 namespace quorate::cluster::steps {
 
 using Verdict = std::optional<Refusal>;
+
+template <class Kind, class... Kinds>
+concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
 
 inline Verdict refuse(RefusalKind kind, std::string text) { return Refusal{kind, std::move(text)}; }
 inline Verdict no_such(const char* what) {
@@ -115,6 +121,8 @@ bool may_have_the_rest(const Pool& pool, BackendSerial backend);
 uint32_t slots_with(const Pool& pool, BackendSerial backend);
 /// Returns true if the runs differ only in their slot range.
 bool is_one_run(const SlotRun& one, const SlotRun& other);
+/// Returns one run for each slot.
+std::vector<SlotRun> apart(const std::vector<SlotRun>& runs);
 /// Returns `runs` with equal neighbours merged.
 std::vector<SlotRun> joined(const std::vector<SlotRun>& runs);
 void assign_missing_owners(const ClusterMap& map, Pool& pool);
@@ -126,13 +134,16 @@ void renew_sessions(ClusterMap& map, uint32_t least);
 void spread_owners(ClusterMap& map);
 void spread_owners(const ClusterMap& map, Pool& pool);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
-/// Refuses unless the map has this pool, and the pool has slots.
-Verdict check_has_slots(const ClusterMap& map, PoolSerial serial);
+/// Refuses unless the pool has slots.
+Verdict check_has_slots(const Pool& pool);
 /// Refuses if raising the configurations would overflow.
 Verdict check_raise(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
 
 /// Sets Pool::is_plain_text from the members' files, if any has the pool (pool_access.cpp).
 void note_plain_text(const ClusterMap& map, Pool& pool);
+
+/// Returns the lease that was taken with `nonce`, or nullptr (member_changes.cpp).
+const Lease* lease_with(const ClusterMap& map, const Nonce& nonce);
 
 // ---- Pools (pool_changes.cpp).
 
@@ -153,8 +164,6 @@ uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
 
 // ---- Backends (backend_changes.cpp, spares.cpp).
 
-/// Returns nullptr if the map has no such backend.
-const Backend* find_backend(const ClusterMap& map, BackendSerial serial);
 /// Returns the settings of the backend's pool.
 const PoolSpec& spec_of(const ClusterMap& map, const Backend& backend);
 /// Returns a refusal with the text "POOL/BACKEND why".

@@ -4,13 +4,12 @@
 // this version, so the versions of releases that are no longer supported stay, too.
 #include <algorithm>
 
-#include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {
 namespace {
 
-template <class Kind, class... Kinds>
-concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
+using steps::OneOf;
 
 /// The kinds of release 0.1.0, except those with a function below. This list never grows.
 template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSession, RemovePool,

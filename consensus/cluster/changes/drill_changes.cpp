@@ -9,13 +9,6 @@ namespace {
 /// Far above any real number of drills, and exact as a number in JSON.
 constexpr uint64_t kMaxLeastDrill = uint64_t{1} << 40;
 
-const Lease* lease_with(const ClusterMap& map, const Nonce& nonce) {
-  for (const auto& [id, lease] : map.leases) {
-    if (lease.nonce == nonce) return &lease;
-  }
-  return nullptr;
-}
-
 Verdict unless_running(const ClusterMap& map, uint64_t drill) {
   const Lease* running = map.drill();
   if (running != nullptr && running->drill == drill) return std::nullopt;

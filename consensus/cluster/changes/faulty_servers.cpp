@@ -5,11 +5,8 @@
 namespace quorate::cluster {
 
 std::vector<const Backend*> faulty_backends(const ClusterMap& map, PoolSerial pool) {
-  std::vector<const Backend*> found;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool == pool && backend.is_faulty() && backend.state != BackendState::kRemoved)
-      found.push_back(&backend);
-  }
+  std::vector<const Backend*> found = map.backends_in(pool);
+  std::erase_if(found, [](const Backend* backend) { return !backend->is_faulty(); });
   return found;
 }
 
@@ -41,10 +38,8 @@ const Backend* removed_as_faulty(const ClusterMap& map, std::string_view address
 namespace steps {
 
 Verdict check(const ClusterMap& map, const NoteEvidence& change) {
-  const auto found = map.backends.find(change.backend);
-  if (found == map.backends.end() || found->second.state == BackendState::kRemoved)
-    return no_such("backend");
-  const Backend& backend = found->second;
+  const Backend& backend = map.backends.at(change.backend);
+  if (backend.state == BackendState::kRemoved) return no_such("backend");
   const FaultEvidence& evidence = change.evidence;
   if (trusts_servers(map.pools.at(backend.pool).spec.consistency))
     return refuse(RefusalKind::kInvalid, "only a byzantine pool keeps evidence");
@@ -62,22 +57,17 @@ Applied carry_out(ClusterMap& map, const NoteEvidence& change) {
 }
 
 Verdict check(const ClusterMap& map, const DrainFaultyBackend& change) {
-  const auto found = map.backends.find(change.backend);
-  if (found == map.backends.end()) return no_such("backend");
-  const Backend& backend = found->second;
+  const Backend& backend = map.backends.at(change.backend);
   if (!backend.is_faulty())
     return refuse(RefusalKind::kConflict, "there is no evidence against " + backend.spec.name);
   uint32_t takers = 0;
-  for (const auto& [serial, other] : map.backends) {
-    if (other.pool != backend.pool || serial == backend.serial ||
-        other.state == BackendState::kRemoved || has_given_up_slots(map, other)) {
-      continue;
-    }
-    if (other.is_faulty())
-      return refuse(RefusalKind::kConflict, other.spec.name + " is faulty, too");
-    if (other.state == BackendState::kDraining)
-      return refuse(RefusalKind::kConflict, other.spec.name + " is draining");
-    takers += can_take_slots(other) ? 1 : 0;
+  for (const Backend* other : map.backends_in(backend.pool)) {
+    if (other == &backend || has_given_up_slots(map, *other)) continue;
+    if (other->is_faulty())
+      return refuse(RefusalKind::kConflict, other->spec.name + " is faulty, too");
+    if (other->state == BackendState::kDraining)
+      return refuse(RefusalKind::kConflict, other->spec.name + " is draining");
+    takers += can_take_slots(*other) ? 1 : 0;
   }
   if (takers < kByzantineReplicas)
     return refuse(RefusalKind::kFloor, "fewer than four other servers are in service");

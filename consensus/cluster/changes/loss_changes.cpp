@@ -130,9 +130,7 @@ void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& ch
 }
 
 Verdict check(const ClusterMap& map, const NoteLoss& change) {
-  const auto pool = map.pools.find(change.pool);
-  if (pool == map.pools.end()) return no_such("pool");
-  const std::vector<Loss>& records = pool->second.losses.records;
+  const std::vector<Loss>& records = map.pools.at(change.pool).losses.records;
   const auto loss = std::ranges::find(records, change.number, &Loss::number);
   if (loss == records.end()) return no_such("failover");
   if (!is_valid(change.findings)) return refuse(RefusalKind::kInvalid, "the findings are too long");
@@ -160,8 +158,7 @@ Applied carry_out(ClusterMap& map, const NoteLoss& change) {
   return {number(change.pool), 0};
 }
 
-Verdict check(const ClusterMap& map, const NoteJoinRefusal& change) {
-  if (!map.backends.contains(change.backend)) return no_such("backend");
+Verdict check(const ClusterMap&, const NoteJoinRefusal& change) {
   const JoinRefusal& join_refusal = change.join_refusal;
   if (std::max(join_refusal.text.size(), join_refusal.warning.size()) > kMaxTextBytes ||
       join_refusal.next_attempt > base::kMaxFieldNumber ||

@@ -250,10 +250,7 @@ Applied carry_out(ClusterMap& map, const OpenSession& change) {
   return {number(id), 0};
 }
 
-Verdict check(const ClusterMap& map, const EndSession& change) {
-  if (!map.sessions.contains(change.session)) return no_such("session");
-  return std::nullopt;
-}
+Verdict check(const ClusterMap&, const EndSession&) { return std::nullopt; }
 
 Applied carry_out(ClusterMap& map, const EndSession& change) {
   erase_session(map, change.session);
@@ -262,6 +259,13 @@ Applied carry_out(ClusterMap& map, const EndSession& change) {
 }
 
 // ---- Leases.
+
+const Lease* lease_with(const ClusterMap& map, const Nonce& nonce) {
+  for (const auto& [id, lease] : map.leases) {
+    if (lease.nonce == nonce) return &lease;
+  }
+  return nullptr;
+}
 
 Verdict check(const ClusterMap& map, const TakeLease& change) {
   if (!change.nonce) return refuse(RefusalKind::kInvalid, "a lease's nonce must not be zero");
@@ -274,33 +278,23 @@ Verdict check(const ClusterMap& map, const TakeLease& change) {
   if (change.holder != SessionId{} && !map.sessions.contains(change.holder)) {
     return no_such("session");
   }
-  const bool taken = std::ranges::any_of(
-      map.leases, [&](const auto& lease) { return lease.second.nonce == change.nonce; });
-  if (taken) return std::nullopt;
+  if (lease_with(map, change.nonce) != nullptr) return std::nullopt;
   if (map.leases.size() >= kMaxLeases) return too_many("leases", kMaxLeases);
   return std::nullopt;
 }
 
 Applied carry_out(ClusterMap& map, const TakeLease& change) {
-  for (const auto& [id, lease] : map.leases) {
-    if (lease.nonce == change.nonce) return {number(id), 0};
-  }
+  if (const Lease* taken = lease_with(map, change.nonce)) return {number(taken->id), 0};
   const LeaseId id{map.next_lease++};
   map.leases[id] = {id, change.nonce, change.kind, change.holder, change.ttl_ms, change.what};
   return {number(id), 0};
 }
 
-Verdict check(const ClusterMap& map, const RenewLease& change) {
-  if (!map.leases.contains(change.lease)) return no_such("lease");
-  return std::nullopt;
-}
+Verdict check(const ClusterMap&, const RenewLease&) { return std::nullopt; }
 
 Applied carry_out(ClusterMap&, const RenewLease& change) { return {number(change.lease), 0}; }
 
-Verdict check(const ClusterMap& map, const EndLease& change) {
-  if (!map.leases.contains(change.lease)) return no_such("lease");
-  return std::nullopt;
-}
+Verdict check(const ClusterMap&, const EndLease&) { return std::nullopt; }
 
 Applied carry_out(ClusterMap& map, const EndLease& change) {
   if (const Lease* drill = map.drill(); drill != nullptr && drill->id == change.lease) {

@@ -15,12 +15,8 @@ namespace {
 /// Returns the pool's backends that belong to a node of its ring.
 std::vector<Backend*> backends_of_node(ClusterMap& map, PoolSerial pool, const std::string& node) {
   std::vector<Backend*> found;
-  for (auto& [serial, backend] : map.backends) {
-    if (backend.pool == pool && backend.state != BackendState::kRemoved &&
-        shard_name_of(backend.spec) == node) {
-      found.push_back(&backend);
-    }
-  }
+  for (const Backend* backend : servers_of(map, pool, node))
+    found.push_back(&map.backends.at(backend->serial));
   return found;
 }
 
@@ -97,9 +93,7 @@ bool is_valid(const MigrationProgress& progress) {
 /// Refuses unless the pool has a migration whose `field` has this value.
 Verdict check_migration(const ClusterMap& map, PoolSerial serial, uint64_t Migration::*field,
                         uint64_t value) {
-  const auto pool = map.pools.find(serial);
-  if (pool == map.pools.end()) return no_such("pool");
-  const std::optional<Migration>& migration = pool->second.migration;
+  const std::optional<Migration>& migration = map.pools.at(serial).migration;
   if (!migration) return no_such("migration");
   if (*migration.*field == value || mutated(MigrationMutation::kIgnoreEpoch)) return std::nullopt;
   return refuse(RefusalKind::kConflict, "the migration has changed in the meantime");
@@ -147,49 +141,31 @@ bool keeps_ring(const ClusterMap& map, const Pool& pool, const DefinePool& chang
 }
 
 /// Returns the pool whose ring or consistency the change would alter, or nullptr.
-class AlteredPool {
- public:
-  explicit AlteredPool(const ClusterMap& map) : map_(map) {}
+template <class Kind>
+const Pool* pool_altered_by(const ClusterMap& map, const Kind& change) {
+  if constexpr (OneOf<Kind, BeginMigration, RemoveShard, AdoptServers, ReleasePool>) {
+    return &map.pools.at(change.pool);
+  } else if constexpr (OneOf<Kind, DrainBackend, RemoveBackend, ReadyBackend>) {
+    const Backend& backend = map.backends.at(change.backend);
+    const Pool& pool = map.pools.at(backend.pool);
+    const bool is_node = pool.shards.empty() && backend.state != BackendState::kRemoved;
+    const bool stays = OneOf<Kind, ReadyBackend> && backend.state != BackendState::kDraining;
+    return is_node && !stays ? &pool : nullptr;
+  } else {
+    return nullptr;
+  }
+}
 
-  const Pool* operator()(const auto&) const { return nullptr; }
-  const Pool* operator()(const BeginMigration& change) const { return find(change.pool); }
-  const Pool* operator()(const RemoveShard& change) const { return find(change.pool); }
-  const Pool* operator()(const AdoptServers& change) const { return find(change.pool); }
-  const Pool* operator()(const DefinePool& change) const {
-    const Pool* pool = map_.find_pool(change.spec.name);
-    return pool == nullptr || change.only_if_absent || keeps_ring(map_, *pool, change) ? nullptr
-                                                                                       : pool;
-  }
-  const Pool* operator()(const AddBackend& change) const {
-    const Pool* pool = find(change.pool);
-    return pool == nullptr || pool->find_shard(shard_name_of(change.spec)) != nullptr ? nullptr
-                                                                                      : pool;
-  }
-  const Pool* operator()(const DrainBackend& change) const { return of_node(change.backend); }
-  const Pool* operator()(const RemoveBackend& change) const { return of_node(change.backend); }
-  const Pool* operator()(const ReadyBackend& change) const {
-    const Pool* pool = of_node(change.backend);
-    return pool != nullptr && map_.backends.at(change.backend).state == BackendState::kDraining
-               ? pool
-               : nullptr;
-  }
+const Pool* pool_altered_by(const ClusterMap& map, const DefinePool& change) {
+  const Pool* pool = map.find_pool(change.spec.name);
+  return pool == nullptr || change.only_if_absent || keeps_ring(map, *pool, change) ? nullptr
+                                                                                    : pool;
+}
 
- private:
-  const Pool* find(PoolSerial serial) const {
-    const auto found = map_.pools.find(serial);
-    return found == map_.pools.end() ? nullptr : &found->second;
-  }
-  /// Returns the pool of a backend that is a node of the ring by itself.
-  const Pool* of_node(BackendSerial serial) const {
-    const auto found = map_.backends.find(serial);
-    if (found == map_.backends.end() || found->second.state == BackendState::kRemoved)
-      return nullptr;
-    const Pool* pool = find(found->second.pool);
-    return pool->shards.empty() ? pool : nullptr;
-  }
-
-  const ClusterMap& map_;
-};
+const Pool* pool_altered_by(const ClusterMap& map, const AddBackend& change) {
+  const Pool& pool = map.pools.at(change.pool);
+  return pool.find_shard(shard_name_of(change.spec)) != nullptr ? nullptr : &pool;
+}
 
 void begin_migration(ClusterMap& map, Pool& pool, const BeginMigration& change) {
   change_ring(map, pool.serial, [&] {
@@ -250,7 +226,7 @@ std::optional<std::string> migration_problem(const ClusterMap& map, const Pool& 
 }
 
 Verdict check_no_migration(const ClusterMap& map, const Change& change) {
-  const Pool* pool = std::visit(AlteredPool(map), change);
+  const Pool* pool = std::visit([&](const auto& one) { return pool_altered_by(map, one); }, change);
   if (pool == nullptr || !pool->migration) return std::nullopt;
   return refuse(RefusalKind::kConflict, "the keys of pool " + pool->spec.name +
                                             " are migrating: wait for the end, which quorate pool "
@@ -276,9 +252,7 @@ void abandon_migration(ClusterMap& map, Pool& pool) {
 }
 
 Verdict check(const ClusterMap& map, const BeginMigration& change) {
-  const auto found = map.pools.find(change.pool);
-  if (found == map.pools.end()) return no_such("pool");
-  const Pool& pool = found->second;
+  const Pool& pool = map.pools.at(change.pool);
   if (ring_of(map, pool) != change.from) {
     return refuse(RefusalKind::kConflict, "the ring has changed in the meantime");
   }
@@ -428,10 +402,9 @@ Applied carry_out(ClusterMap& map, const EndMigration& change) {
 }
 
 Verdict check(const ClusterMap& map, const NoteOrphans& change) {
-  const auto pool = map.pools.find(change.pool);
-  if (pool == map.pools.end()) return no_such("pool");
   if (change.count > base::kMaxFieldNumber) return refuse(RefusalKind::kInvalid, "invalid count");
-  if (change.since != 0 && pool->second.orphans.since == change.since) return std::nullopt;
+  if (change.since != 0 && map.pools.at(change.pool).orphans.since == change.since)
+    return std::nullopt;
   return refuse(RefusalKind::kConflict, "the ring has changed in the meantime");
 }
 

@@ -215,9 +215,7 @@ void restart_rollout(Pool& pool) {
 }
 
 Verdict check(const ClusterMap& map, const SetPolicies& change) {
-  const auto found = map.pools.find(change.pool);
-  if (found == map.pools.end()) return no_such("pool");
-  const Pool& pool = found->second;
+  const Pool& pool = map.pools.at(change.pool);
   const KeyPolicies& from = pool.spec.policies;
   const KeyPolicies& to = change.policies;
   if (change.from != from)
@@ -265,7 +263,6 @@ Applied carry_out(ClusterMap& map, const SetPolicies& change) {
 }
 
 Verdict check(const ClusterMap& map, const NotePolicies& change) {
-  if (!map.sessions.contains(change.session)) return no_such("session");
   PoolSerial last{};
   size_t asked_bytes = 0;
   for (const PoolKeys& keys : change.keys) {
@@ -290,9 +287,7 @@ Applied carry_out(ClusterMap& map, const NotePolicies& change) {
 
 Verdict check(const ClusterMap& map, const AdvanceRollout& change) {
   using enum RolloutState;
-  const auto found = map.pools.find(change.pool);
-  if (found == map.pools.end()) return no_such("pool");
-  const Pool& pool = found->second;
+  const Pool& pool = map.pools.at(change.pool);
   const Rollout& rollout = pool.rollout;
   if (change.problem.size() > kMaxTextBytes || change.state == kAdopting)
     return refuse(RefusalKind::kInvalid, "the state of the rollout is not valid");

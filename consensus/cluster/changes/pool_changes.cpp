@@ -11,8 +11,10 @@
 namespace quorate::cluster::steps {
 namespace {
 
-bool has_room(const ClusterMap& map, size_t backends) {
-  return map.backends.size() + backends <= kMaxBackends && backends < UINT32_MAX - map.next_backend;
+Verdict check_room(const ClusterMap& map, size_t backends) {
+  if (map.backends.size() + backends <= kMaxBackends && backends < UINT32_MAX - map.next_backend)
+    return std::nullopt;
+  return refuse(RefusalKind::kLimit, "there are too many backends");
 }
 
 /// Updates a backend's spec. A new address means a new server, so the health history is reset.
@@ -42,15 +44,14 @@ Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const D
   if (auto problem = shards_problem(change.spec, change.backends)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const auto named = std::ranges::find(change.backends, backend.spec.name, &BackendSpec::name);
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    const auto named = std::ranges::find(change.backends, backend->spec.name, &BackendSpec::name);
     if (named == change.backends.end()) {
-      if (is_primary(map, backend))
-        return conflict(map, backend, "is the primary of its shard: drain it first");
-    } else if (named->address != backend.spec.address ||
-               shard_name_of(*named) != shard_name_of(backend.spec)) {
-      return conflict(map, backend, "belongs to a shard: replace it with a new backend");
+      if (is_primary(map, *backend))
+        return conflict(map, *backend, "is the primary of its shard: drain it first");
+    } else if (named->address != backend->spec.address ||
+               shard_name_of(*named) != shard_name_of(backend->spec)) {
+      return conflict(map, *backend, "belongs to a shard: replace it with a new backend");
     }
   }
   return pool.shards.empty() ? check_none_drains(map, pool.serial) : std::nullopt;
@@ -77,16 +78,15 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
   }
   // In a quorum pool, changes of weights, zones and the replica count are made by moving slots.
   auto places = std::ranges::count(change.backends, false, &BackendSpec::spare);
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const auto named = std::ranges::find(change.backends, backend.spec.name, &BackendSpec::name);
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    const auto named = std::ranges::find(change.backends, backend->spec.name, &BackendSpec::name);
     if (named == change.backends.end()) {
-      return conflict(map, backend, "holds replicas: drain and remove it first");
+      return conflict(map, *backend, "holds replicas: drain and remove it first");
     }
-    if (named->address != backend.spec.address || named->spare != backend.spec.spare) {
-      return conflict(map, backend, "holds replicas: replace it with a new backend");
+    if (named->address != backend->spec.address || named->spare != backend->spec.spare) {
+      return conflict(map, *backend, "holds replicas: replace it with a new backend");
     }
-    if (backend.state == BackendState::kDraining && !backend.spec.spare) --places;
+    if (backend->state == BackendState::kDraining && !backend->spec.spare) --places;
   }
   if (after.replicas > before.replicas && places < after.replicas) {
     return refuse(RefusalKind::kFloor, "pool " + before.name + " has " + std::to_string(places) +
@@ -159,9 +159,7 @@ Verdict check(const ClusterMap& map, const DefinePool& change) {
   if (pool != nullptr && change.only_if_absent) {
     return refuse(RefusalKind::kConflict, "pool " + change.spec.name + " already exists");
   }
-  if (!has_room(map, change.backends.size())) {
-    return refuse(RefusalKind::kLimit, "there are too many backends");
-  }
+  if (Verdict refusal = check_room(map, change.backends.size())) return refusal;
   if (pool != nullptr) {
     if (Verdict refusal = check_redefinition(map, *pool, change)) return refusal;
   }
@@ -228,10 +226,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   return {number(serial), epoch};
 }
 
-Verdict check(const ClusterMap& map, const RemovePool& change) {
-  if (!map.pools.contains(change.pool)) return no_such("pool");
-  return std::nullopt;
-}
+Verdict check(const ClusterMap&, const RemovePool&) { return std::nullopt; }
 
 Applied carry_out(ClusterMap& map, const RemovePool& change) {
   std::erase_if(map.backends, [&](const auto& entry) { return entry.second.pool == change.pool; });
@@ -244,24 +239,21 @@ Applied carry_out(ClusterMap& map, const RemovePool& change) {
 // ---- New backends.
 
 Verdict check(const ClusterMap& map, const AddBackend& change) {
-  const auto pool = map.pools.find(change.pool);
-  if (pool == map.pools.end()) return no_such("pool");
+  const Pool& pool = map.pools.at(change.pool);
   if (const Backend* known = map.find_backend(change.pool, change.spec.name)) {
     return conflict(map, *known, "already exists");
   }
-  if (!has_room(map, 1)) {
-    return refuse(RefusalKind::kLimit, "there are too many backends");
-  }
+  if (Verdict refusal = check_room(map, 1)) return refusal;
   std::vector<BackendSpec> all = specs_of_backends(map, change.pool);
   all.push_back(change.spec);
-  if (auto problem = problem_with(pool->second.spec.placement, all)) {
+  if (auto problem = problem_with(pool.spec.placement, all)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  if (pool->second.shards.empty() && !needs_shards(pool->second.spec, all)) return std::nullopt;
-  if (auto problem = shards_problem(pool->second.spec, all)) {
+  if (pool.shards.empty() && !needs_shards(pool.spec, all)) return std::nullopt;
+  if (auto problem = shards_problem(pool.spec, all)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  return pool->second.shards.empty() ? check_none_drains(map, change.pool) : std::nullopt;
+  return pool.shards.empty() ? check_none_drains(map, change.pool) : std::nullopt;
 }
 
 namespace {

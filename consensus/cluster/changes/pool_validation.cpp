@@ -112,10 +112,6 @@ bool is_sane(const BackendSpec& spec) {
          fits(spec.replicate_from);
 }
 
-ring::RingNode placed(const BackendSpec& spec) {
-  return {.name = spec.name, .weight = spec.weight, .on_ring = true, .zone = spec.zone};
-}
-
 }  // namespace
 
 std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
@@ -123,18 +119,15 @@ std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
   std::vector<ring::RingNode> nodes;
   for (const BackendSpec& spec : backends) {
     if (!is_sane(spec)) return "a backend needs a name and an address of at most 255 bytes";
-    nodes.push_back(placed(spec));
+    nodes.push_back({.name = spec.name, .weight = spec.weight, .zone = spec.zone});
   }
   return ring::problem_with(placement, nodes);
 }
 
 std::vector<BackendSpec> specs_of_backends(const ClusterMap& map, PoolSerial pool) {
-  std::vector<BackendSpec> spec;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool || backend.state == BackendState::kRemoved) continue;
-    spec.push_back(backend.spec);
-  }
-  return spec;
+  std::vector<BackendSpec> specs;
+  for (const Backend* backend : map.backends_in(pool)) specs.push_back(backend->spec);
+  return specs;
 }
 
 std::optional<std::string> problem_with(const PoolSpec& spec) {

@@ -7,20 +7,16 @@
 namespace quorate::cluster::steps {
 namespace {
 
-template <class Kind, class... Kinds>
-constexpr bool kIsAnyOf = (std::is_same_v<Kind, Kinds> || ...);
-
 /// Returns the pool whose servers or settings the change would alter, or 0.
 template <class Kind>
 PoolSerial pool_reconfigured_by(const ClusterMap& map, const Kind& change) {
   if constexpr (std::is_same_v<Kind, DefinePool>) {
     const Pool* pool = map.find_pool(change.spec.name);
     return pool != nullptr && !change.only_if_absent ? pool->serial : PoolSerial{};
-  } else if constexpr (kIsAnyOf<Kind, DrainBackend, RemoveBackend>) {
-    const auto backend = map.backends.find(change.backend);
-    return backend != map.backends.end() ? backend->second.pool : PoolSerial{};
-  } else if constexpr (kIsAnyOf<Kind, AddBackend, SetShard, RemoveShard, AdoptServers,
-                                BeginMigration, SetPolicies>) {
+  } else if constexpr (OneOf<Kind, DrainBackend, RemoveBackend>) {
+    return map.backends.at(change.backend).pool;
+  } else if constexpr (OneOf<Kind, AddBackend, SetShard, RemoveShard, AdoptServers, BeginMigration,
+                             SetPolicies>) {
     return change.pool;
   } else {
     return {};
@@ -42,17 +38,9 @@ Verdict check_not_released(const ClusterMap& map, const Change& change) {
 }
 
 Verdict check(const ClusterMap& map, const ReleasePool& change) {
-  const auto found = map.pools.find(change.pool);
-  if (found == map.pools.end()) return no_such("pool");
-  const Pool& pool = found->second;
+  const Pool& pool = map.pools.at(change.pool);
   if (pool.spec.is_quorum() || pool.spec.protocol != Protocol::kRedis) {
     return refuse(RefusalKind::kInvalid, "only plain Redis servers can be released");
-  }
-  if (pool.migration) {
-    return refuse(RefusalKind::kConflict,
-                  "the keys of pool " + pool.spec.name +
-                      " are migrating: wait for the end, which quorate pool migration -p " +
-                      pool.spec.name + " shows");
   }
   if (change.stage == ReleaseStage::kManaged || change.stage < pool.release ||
       (change.stage == ReleaseStage::kReleased && !pool.is_released())) {

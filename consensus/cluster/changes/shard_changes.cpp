@@ -114,18 +114,17 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
                 [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
   std::set<std::string> names;
   for (const Shard& shard : pool.shards) names.insert(shard.name);
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const std::string& name = shard_name_of(backend.spec);
+  for (const Backend* backend : map.backends_in(pool.serial)) {
+    const std::string& name = shard_name_of(backend->spec);
     if (!names.insert(name).second) continue;
     const bool is_new =
-        has_shard_replicas(pool.spec.consistency) && backend.state == BackendState::kJoining;
+        has_shard_replicas(pool.spec.consistency) && backend->state == BackendState::kJoining;
     // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
     const bool opens = pool.spec.protocol == Protocol::kRedis &&
                        !has_shard_replicas(pool.spec.consistency) &&
                        std::ranges::any_of(pool.shards, &Shard::is_open);
-    Shard& shard =
-        pool.shards.emplace_back(Shard{.name = name, .primary = {serial}, .is_new = is_new});
+    Shard& shard = pool.shards.emplace_back(
+        Shard{.name = name, .primary = {backend->serial}, .is_new = is_new});
     if (opens) shard.view = shard.since = 1;
   }
 }
@@ -166,10 +165,9 @@ void raise_views(Pool& pool, uint32_t by) {
 }
 
 Verdict check(const ClusterMap& map, const SetShard& change) {
-  const auto pool = map.pools.find(change.pool);
-  if (pool == map.pools.end()) return no_such("pool");
+  const Pool& pool = map.pools.at(change.pool);
   const Shard& next = change.next;
-  const Shard* shard = pool->second.find_shard(next.name);
+  const Shard* shard = pool.find_shard(next.name);
   if (shard == nullptr) return no_such("shard");
   if (shard->index != next.index) {
     return refuse(RefusalKind::kConflict,
@@ -181,14 +179,13 @@ Verdict check(const ClusterMap& map, const SetShard& change) {
   if (next.view < shard->view || next.since < shard->since || next.fence < shard->fence) {
     return refuse(RefusalKind::kInvalid, "the view of a shard cannot go back");
   }
-  if (auto problem = problem_with(map, pool->second, next)) {
+  if (auto problem = problem_with(map, pool, next)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
   const SetShard::OutsideWrites& outside = change.outside;
   if (outside.server.backend != BackendSerial{} &&
-      (!is_server_of(map, pool->second, next, outside.server.backend) ||
-       !fits(outside.server.run_id) || !fits(outside.stream) ||
-       std::max(outside.count, outside.offset) > base::kMaxFieldNumber)) {
+      (!is_server_of(map, pool, next, outside.server.backend) || !fits(outside.server.run_id) ||
+       !fits(outside.stream) || std::max(outside.count, outside.offset) > base::kMaxFieldNumber)) {
     return refuse(RefusalKind::kInvalid, "the writes outside the shard are not valid");
   }
   return std::nullopt;
@@ -211,12 +208,10 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
 }
 
 Verdict check(const ClusterMap& map, const RemoveShard& change) {
-  const auto pool = map.pools.find(change.pool);
-  if (pool == map.pools.end()) return no_such("pool");
-  if (pool->second.find_shard(change.name) == nullptr) return no_such("shard");
-  if (pool->second.shards.size() == 1) {
-    return refuse(RefusalKind::kFloor,
-                  change.name + " is the last shard of " + pool->second.spec.name);
+  const Pool& pool = map.pools.at(change.pool);
+  if (pool.find_shard(change.name) == nullptr) return no_such("shard");
+  if (pool.shards.size() == 1) {
+    return refuse(RefusalKind::kFloor, change.name + " is the last shard of " + pool.spec.name);
   }
   return std::nullopt;
 }

@@ -8,19 +8,25 @@
 #include "consensus/cluster/slot_targets.h"
 
 namespace quorate::cluster::steps {
-namespace {
-
-bool in_range(uint16_t first, uint16_t count) {
-  return count > 0 && first < kSlots && count <= kSlots - first;
-}
-
-}  // namespace
 
 bool is_one_run(const SlotRun& one, const SlotRun& other) {
   SlotRun same = other;
   same.first = one.first;
   same.count = one.count;
   return same == one;
+}
+
+std::vector<SlotRun> apart(const std::vector<SlotRun>& runs) {
+  std::vector<SlotRun> slots;
+  slots.reserve(kSlots);
+  for (const SlotRun& run : runs) {
+    for (uint16_t i = 0; i < run.count; ++i) {
+      SlotRun& slot = slots.emplace_back(run);
+      slot.first = static_cast<uint16_t>(run.first + i);
+      slot.count = 1;
+    }
+  }
+  return slots;
 }
 
 std::vector<SlotRun> joined(const std::vector<SlotRun>& runs) {
@@ -37,28 +43,14 @@ std::vector<SlotRun> joined(const std::vector<SlotRun>& runs) {
 
 namespace {
 
-/// Calls `change` for the parts of the runs that lie in [first, first + count).
+/// Calls `change` for each slot in [first, first + count).
 template <class Edit>
 void edit(std::vector<SlotRun>& runs, uint32_t first, uint32_t count, Edit change) {
-  const uint32_t end = first + count;
-  std::vector<SlotRun> result;
-  const auto put = [&](SlotRun run, uint32_t from, uint32_t to, bool inside) {
-    if (from >= to) return;
-    run.first = static_cast<uint16_t>(from);
-    run.count = static_cast<uint16_t>(to - from);
-    if (inside) change(run);
-    result.push_back(run);
-  };
-  for (const SlotRun& run : runs) {
-    const uint32_t from = run.first;
-    const uint32_t to = from + run.count;
-    const uint32_t inner_from = std::clamp(first, from, to);
-    const uint32_t inner_to = std::clamp(end, from, to);
-    put(run, from, inner_from, false);
-    put(run, inner_from, inner_to, true);
-    put(run, inner_to, to, false);
+  std::vector<SlotRun> slots = apart(runs);
+  for (SlotRun& slot : slots) {
+    if (slot.first >= first && slot.first < first + count) change(slot);
   }
-  runs = joined(result);
+  runs = joined(slots);
 }
 
 /// Returns the slot's first candidate, or 0. The newer session wins if two have the same name.
@@ -85,8 +77,8 @@ std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& p
 }
 
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
-  if (Verdict refusal = check_has_slots(map, serial)) return refusal;
-  if (!in_range(first, count)) {
+  if (Verdict refusal = check_has_slots(map.pools.at(serial))) return refusal;
+  if (count == 0 || first + count > kSlots) {
     return refuse(RefusalKind::kInvalid, "slots must be in 0.." + std::to_string(kSlots - 1));
   }
   return std::nullopt;
@@ -95,25 +87,13 @@ Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, ui
 }  // namespace
 
 void assign_missing_owners(const ClusterMap& map, Pool& pool) {
-  std::vector<SlotRun>& slots = pool.slots;
   const auto has_owner = [&](const SlotRun& run) { return map.sessions.contains(run.owner); };
-  if (std::ranges::all_of(slots, has_owner)) return;
+  if (std::ranges::all_of(pool.slots, has_owner)) return;
   const std::vector<const Session*> coordinators = coordinators_of(map, pool);
-  std::vector<SlotRun> result;
-  for (const SlotRun& run : slots) {
-    if (has_owner(run)) {
-      result.push_back(run);
-      continue;
-    }
-    for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
-      const auto one = static_cast<uint16_t>(slot);
-      SlotRun& alone = result.emplace_back(run);
-      alone.first = one;
-      alone.count = 1;
-      alone.owner = first_candidate(coordinators, one, pool.spec.placement.hash);
-    }
-  }
-  slots = joined(result);
+  edit(pool.slots, 0, kSlots, [&](SlotRun& slot) {
+    if (!has_owner(slot))
+      slot.owner = first_candidate(coordinators, slot.first, pool.spec.placement.hash);
+  });
 }
 
 void spread_owners(const ClusterMap& map, Pool& pool) {
@@ -134,14 +114,10 @@ void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t b
   edit(pool.slots, first, count, [by](SlotRun& run) { run.configuration += by; });
 }
 
-Verdict check_has_slots(const ClusterMap& map, PoolSerial serial) {
-  const auto pool = map.pools.find(serial);
-  if (pool == map.pools.end()) return no_such("pool");
-  if (!pool->second.spec.is_quorum()) {
-    return refuse(RefusalKind::kInvalid,
-                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
-  }
-  return std::nullopt;
+Verdict check_has_slots(const Pool& pool) {
+  if (pool.spec.is_quorum()) return std::nullopt;
+  return refuse(RefusalKind::kInvalid,
+                "pool " + pool.spec.name + " has no replicas, and so no slots");
 }
 
 Verdict check_raise(const Pool& pool, uint16_t first, uint16_t count, uint32_t by) {

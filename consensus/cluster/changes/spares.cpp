@@ -30,9 +30,9 @@ bool needs_stand_in(const ClusterMap& map, const Backend& backend) {
 void assign_spares(ClusterMap& map, PoolSerial pool) {
   for (auto& [serial, backend] : map.backends) {
     if (backend.pool != pool || backend.stands_in_for == BackendSerial{}) continue;
-    const Backend* target = find_backend(map, backend.stands_in_for);
+    const auto target = map.backends.find(backend.stands_in_for);
     const bool able = backend.spec.spare && backend.state == BackendState::kUp;
-    const bool needed = target != nullptr && needs_stand_in(map, *target);
+    const bool needed = target != map.backends.end() && needs_stand_in(map, target->second);
     if (!able || !(needed || mutated(Mutation::kKeepStandIn))) backend.stands_in_for = {};
   }
   for (const auto& [serial, backend] : map.backends) {

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <set>
 
+#include "consensus/base/bytes.h"
 #include "consensus/base/format.h"
-#include "consensus/base/little_endian.h"
 #include "consensus/base/text.h"
 #include "proxy/relay/shared/forward.h"
 

@@ -48,6 +48,7 @@ class Alone {
         for (const auto& entry : output.persist->entries) durable.entries.push_back(entry);
         group.on_persisted(output.persist->sequence, now);
       }
+      if (output.map) published = output.map;
       for (auto& end : output.ended) ended.push_back(std::move(end));
       for (auto& order : output.probes) probes.push_back(order);
       for (auto& envelope : output.to_observers) to_observer.push_back(*envelope.bytes);
@@ -100,6 +101,7 @@ class Alone {
   Group group;
   uint64_t last = 0;
   std::optional<std::string> fatal;
+  std::shared_ptr<const cluster::ClusterMap> published;
   std::vector<RequestEnd> ended;
   std::vector<ProbeOrder> probes;
   std::vector<std::string> to_observer;
@@ -113,7 +115,7 @@ TEST_CASE("a group of one leads, has an id, a name and a session without time pa
   CHECK(alone.group.map().members.at(kSelf).name == "one");
   CHECK(alone.group.session() == SessionId{1});
   CHECK(alone.now == Instant{});
-  CHECK(*alone.group.published() == alone.group.map());
+  CHECK(*alone.published == alone.group.map());
 }
 
 TEST_CASE("the result of a probe orders no probe, however late it is") {

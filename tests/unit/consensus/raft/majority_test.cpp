@@ -97,28 +97,6 @@ TEST_CASE("the majority index is the highest that a majority has reached") {
         }) == 0);
 }
 
-TEST_CASE("an election is won by a majority, and lost as soon as none can come together") {
-  CHECK(exceptions([](const Configuration& c) {
-          for (uint32_t answers = 0; answers < 243;
-               ++answers) {  // each vote is missing, granted or refused
-            std::map<MemberId, bool> votes;
-            uint32_t granted = 0;
-            uint32_t refused = 0;
-            uint32_t rest = answers;
-            for (uint64_t id = 0; id < 5; ++id, rest /= 3) {
-              if (rest % 3 == 0) continue;
-              votes[MemberId{id}] = rest % 3 == 1;
-              (rest % 3 == 1 ? granted : refused) |= 1u << id;
-            }
-            const Tally expected = quorum_of(c, granted)         ? Tally::kWon
-                                   : quorum_of(c, 31 & ~refused) ? Tally::kPending
-                                                                 : Tally::kLost;
-            if (tally(c, votes) != expected) return false;
-          }
-          return true;
-        }) == 0);
-}
-
 TEST_CASE("learners are not counted") {
   Configuration c = configuration_of(0b00111, 0);
   c.learners = {{MemberId{3}, false}, {MemberId{4}, true}};

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "consensus/base/little_endian.h"
+#include "consensus/base/bytes.h"
 #include "consensus/base/random.h"
 
 namespace quorate::ring {
