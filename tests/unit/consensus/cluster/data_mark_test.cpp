@@ -133,5 +133,49 @@ TEST_CASE_FIXTURE(TwoShards, "a shard that serves its own data adopts no other")
   CHECK(refused(map, adoption()) == RefusalKind::kConflict);
 }
 
+TEST_CASE_FIXTURE(TwoShards,
+                  "an ejected backend whose server is found gets that address, and is up again") {
+  open("c");
+  Shard next = *pool().find_shard("c");
+  next.managed = {{.server = next.primary, .address = "c:1"}};
+  done(map, SetShard{pool().serial, next});
+  done(map, eject(map, "c"));
+  find_at("b", origin("c"));
+  done(map, adoption());
+  CHECK(backend("c").state == BackendState::kUp);
+  CHECK(pool().find_shard("c")->managed.front().address == "b:1");
+}
+
+TEST_CASE_FIXTURE(TwoShards,
+                  "a shard adopts only data of a shard, once all its servers have answered") {
+  done(map, NoteJoinRefusal{named(map, "a"), {.foreign = {0, 0, of_lost_cluster("c")}}});
+  check_refused(map, adoption(), "a:1 has the data of a quorum pool");
+  find_at("a", of_lost_cluster("c"));
+  check_refused(map, adoption(), "b:1 does not answer, and may have newer keys than a:1");
+  find_at("b", of_lost_cluster("c"));
+  open("c");
+  check_refused(map, adoption(), "the pool already serves them from other servers");
+}
+
+TEST_CASE_FIXTURE(TwoShards, "the advice for a foreign server tells what has become of its shard") {
+  const auto advises = [&](const Origin& found, std::string_view words) {
+    return refusal_of_foreign(map, backend("b"), {2, 0, found}, 9, "").find(words) !=
+           std::string::npos;
+  };
+  CHECK(advises({map.cluster, PoolSerial{9}, "gone", "a"},
+                "which was removed: keep the data with quorate pool adopt -p cache"));
+  open("c");
+  done(map, NoteIdentity{named(map, "c"), "", "run-c"});
+  CHECK(advises(origin("c"), "give each server its own address again"));
+  Shard next = *pool().find_shard("c");
+  next.replicas = {{{named(map, "d"), "run-d"}, ReplicaStage::kInSync}};
+  done(map, SetShard{pool().serial, next});
+  CHECK(advises(origin("c"), "which has other servers now"));
+  ++next.index;
+  next.rollbacks = {{.from_view = 2, .to_view = 1}};
+  done(map, SetShard{pool().serial, next});
+  CHECK(advises(origin("c"), "which has lost these keys in a restart"));
+}
+
 }  // namespace
 }  // namespace quorate::cluster

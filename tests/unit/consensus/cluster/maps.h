@@ -28,6 +28,12 @@ inline RefusalKind refused(ClusterMap& map, const Change& change) {
   return result.error().kind;
 }
 
+/// Checks that a proposer gets a refusal with these words.
+inline void check_refused(const ClusterMap& map, const Change& change, std::string_view words) {
+  const std::string text = refusal_for(map, change).value_or(Refusal{}).text;
+  CHECK_MESSAGE(text.find(words) != std::string::npos, "the refusal \"", text, "\" lacks: ", words);
+}
+
 /// Returns a map with a pool "cache" of backends a, b, c …, followed by the spares. `zones` has one
 /// letter per backend, or '-' for no zone.
 inline ClusterMap map_with_pool(OnEject on_eject, const std::string& zones = "---",

@@ -208,5 +208,10 @@ TEST_CASE("a replica lags since the first offset of the primary that it lacks") 
   CHECK(offsets.bytes_per_second() == 100);
 }
 
+TEST_CASE_FIXTURE(Applicant, "no server joins a primary that lacks what a copy needs") {
+  primary.capabilities.refusal = "denies PSYNC";
+  CHECK(refusal() == "has a primary that denies PSYNC");
+}
+
 }  // namespace
 }  // namespace quorate::failover

@@ -625,5 +625,91 @@ TEST_CASE("an observer that is sent a change or a map it does not know keeps its
   CHECK(pair.core.status(pair.voter.now).outdated.find("upgrade quorate") != std::string::npos);
 }
 
+TEST_CASE("a snapshot whose map has another index stops the member for good") {
+  raft::Durable durable = founded();
+  const auto members = std::get<raft::Configuration>(durable.entries.at(0)->data);
+  durable.entries.clear();
+  durable.snapshot = raft::make_snapshot(1, 1, members, cluster::encode(cluster::ClusterMap{}));
+  Alone alone(durable);
+  CHECK(alone.fatal == "the snapshot at index 1 cannot be read: its map has a different index");
+  CHECK(alone.group.take_output().fatal == alone.fatal);
+}
+
+TEST_CASE("an observer of another protocol version is sent away") {
+  Alone alone;
+  alone.group.on_observer_connected(kLine, {}, alone.now);
+  CHECK(alone.group.on_observer_message(kLine, encode(ObserverMessage(Subscribe{.version = 1})),
+                                        alone.now));
+  alone.settle();
+  CHECK(alone.to_observer ==
+        std::vector{encode(VoterMessage(Goodbye{Goodbye::Reason::kProtocol}))});
+}
+
+TEST_CASE("a change of the members that Raft refuses ends with the reason") {
+  Alone alone;
+  const auto refusal = [&](Request request) {
+    return std::get<Refused>(alone.ask(std::move(request))).text;
+  };
+  raft::Change crowd;
+  for (uint64_t id = 2; id <= raft::kMaxMembers + 1; ++id) {
+    alone.ask(cluster::AddMember{std::to_string(id), "x:1"});
+    crowd.emplace_back(raft::AddLearner{MemberId{id}, "x:1"});
+  }
+  constexpr MemberId kNew{2};
+  CHECK(refusal(crowd) == "the cluster would have too many members");
+  CHECK(refusal(raft::Change{}) == "nothing would change");
+  CHECK(refusal(raft::Change{raft::AddLearner{kSelf}}) == "it belongs to the cluster already");
+  CHECK(refusal(raft::Change{raft::AddLearner{kNew, std::string(999, 'x')}}) == "invalid address");
+  CHECK(refusal(raft::Change{raft::Promote{kNew}}) == "only a learner can be promoted");
+  CHECK(refusal(raft::Change{raft::Remove{kNew}}) == "it does not belong to the cluster");
+  CHECK(refusal(raft::Change{raft::Remove{kSelf}}) == "nobody would be left to vote");
+  CHECK(refusal(TransferLeadership{kNew}) == "only a voter can lead");
+  alone.ask(raft::Change{crowd.front()});
+  CHECK(refusal(raft::Change{raft::Promote{kNew}}) == "the member is too far behind to vote");
+}
+
+TEST_CASE("a request beyond a limit of the leader is refused at once") {
+  Options options;
+  Request request = cluster::AddMember{"three", "three:1"};
+  std::string words;
+  SUBCASE("the number of requests") {
+    options.max_requests = 1;
+    words = "too many requests are under way";
+  }
+  SUBCASE("the uncommitted bytes") {
+    options.raft.max_uncommitted_bytes = 1;
+    words = "too much is waiting to be committed";
+  }
+  SUBCASE("the size") {
+    options.raft.max_command_bytes = 200;
+    request = cluster::AddMember{"three", std::string(200, 'x')};
+    words = "the change is too large";
+  }
+  SUBCASE("one change of the members") {
+    request = raft::Change{raft::Remove{MemberId{2}}};
+    words = "another change of the members is under way";
+  }
+  Alone alone(founded(), options);
+  alone.pass(2s);
+  alone.ask(cluster::AddMember{"two", "two:1"});
+  alone.group.request(RequestId{100}, raft::Change{raft::AddLearner{MemberId{2}, "two:1"}},
+                      alone.now);
+  alone.group.request(RequestId{101}, request, alone.now);
+  alone.settle();
+  REQUIRE(alone.ended.size() == 2);
+  CHECK(std::get<Refused>(alone.ended.front().outcome).text == words);
+  CHECK(std::holds_alternative<Done>(alone.ended.back().outcome));
+}
+
+TEST_CASE("an observer's request to add a learner reaches the leader whole") {
+  Pair pair;
+  pair.pass(50ms);
+  pair.voter.ask(cluster::AddMember{"two", "two:1"});
+  pair.core.request(RequestId{5}, raft::Change{raft::AddLearner{MemberId{2}, "two:1", true}},
+                    pair.voter.now);
+  pair.settle();
+  CHECK(pair.voter.group.configuration().learners == std::vector{raft::Learner{MemberId{2}, true}});
+}
+
 }  // namespace
 }  // namespace quorate::group

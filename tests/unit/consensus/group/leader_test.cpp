@@ -1,4 +1,4 @@
-// The EjectionVote's proposals during a leadership transfer among three voters.
+// What the leader of three voters does by itself: ejections, transfers of its role, and owners.
 #include <doctest/doctest.h>
 
 #include <map>
@@ -8,6 +8,7 @@
 
 #include "consensus/group/group.h"
 #include "consensus/group/messages.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::group {
 namespace {
@@ -28,7 +29,10 @@ class Three {
     const raft::Persist order = raft::founding(three);
     const raft::Durable disk{*order.hard_state, nullptr, order.entries};
     for (const MemberId id : kMembers) {
-      const ProcessInfo self{.name = three.addresses[id], .address = three.addresses[id]};
+      const ProcessInfo self{.name = three.addresses[id],
+                             .address = three.addresses[id],
+                             .nonce = {1, raft::number(id)},
+                             .coordinator = true};
       groups_[id] = std::make_unique<Group>(id, self, Options{}, disk, raft::number(id), now_);
     }
     pass(2s);
@@ -43,14 +47,16 @@ class Three {
     }
   }
   Group& leader() { return *groups_.at(*leader_); }
+  Group& member(MemberId id) { return *groups_.at(id); }
   MemberId follower() const { return kMembers[0] == *leader_ ? kMembers[1] : kMembers[0]; }
   void request(Request what) {
     leader().request(RequestId{1}, std::move(what), now_);
     settle();
   }
 
-  std::optional<MemberId> deaf;  ///< receives no messages
-  bool answers = true;           ///< the result of every probe
+  std::optional<MemberId> deaf;   ///< receives no messages
+  std::optional<MemberId> blind;  ///< its probes fail
+  bool answers = true;            ///< the result of every other probe
   int ejections = 0;
 
  private:
@@ -65,7 +71,7 @@ class Three {
     bool more = output.more || output.persist.has_value();
     if (output.persist) group.on_persisted(output.persist->sequence, now_);
     for (const ProbeOrder& order : output.probes) {
-      group.on_probe({.probe = order.probe, .answered = answers}, now_);
+      group.on_probe({.probe = order.probe, .answered = answers && id != blind}, now_);
       more = true;
     }
     for (const MemberEnvelope& envelope : output.to_members) {
@@ -111,6 +117,33 @@ TEST_CASE("what was concluded while the leader was transferring its role is not 
   three.answers = false;
   three.pass(300ms);
   CHECK(three.ejections > 0);
+}
+
+TEST_CASE("a leader that alone misses the server of a shard hands its role over") {
+  Three three;
+  three.request(cluster::DefinePool{{.name = "p", .consistency = cluster::Consistency::kAsync},
+                                    {{.name = "a", .address = "a:1"}}});
+  three.blind = three.leader().leader();
+  three.pass(2s);
+  CHECK(three.leader().leader() != three.blind);
+  CHECK(three.ejections == 0);
+}
+
+TEST_CASE("a voter that misses the servers of a quorum pool loses its slots") {
+  Three three;
+  three.request(cluster::pool_of(3));
+  three.blind = three.follower();
+  three.pass(2s);
+  CHECK(store(three.leader().map()).excluded_owners ==
+        std::vector{three.member(*three.blind).session()});
+}
+
+TEST_CASE("a voter learns that it was removed") {
+  Three three;
+  Group& follower = three.member(three.follower());
+  three.request(raft::Change{raft::Remove{three.follower()}});
+  three.pass(100ms);
+  CHECK(follower.status().removed);
 }
 
 }  // namespace

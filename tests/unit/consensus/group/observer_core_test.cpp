@@ -10,6 +10,7 @@
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/messages.h"
+#include "consensus/raft/jumps.h"
 
 namespace quorate::group {
 namespace {
@@ -26,10 +27,11 @@ cluster::ClusterMap founded_map() {
 /// An observer whose voter is played by the test.
 class Following {
  public:
-  Following() : core_(ProcessInfo{.name = "o", .nonce = {7, 7}}, {}, {"one:1"}, 1, now_) {
+  explicit Following(const cluster::Program& voter = {})
+      : core_(ProcessInfo{.name = "o", .nonce = {7, 7}}, {}, {"one:1"}, 1, now_) {
     core_.on_time(now_);
     REQUIRE(core_.take_output().connect == "one:1");
-    core_.on_connected({}, {}, now_);
+    core_.on_connected({}, voter, now_);
     const std::string map = cluster::encode(founded_map());
     hear(Piece{0, map.size(), map});
     REQUIRE(core_.map().index == 2);
@@ -51,6 +53,8 @@ class Following {
     core_.on_time(now_);
     hear(Keepalive{2, 1, MemberId{1}});
   }
+  ObserverCore& core() { return core_; }
+  Instant now() const { return now_; }
   const cluster::ClusterMap& map() const { return core_.map(); }
   const std::vector<uint64_t>& asked() const { return asked_; }
 
@@ -94,6 +98,55 @@ TEST_CASE("why it gets no session is said once, and it asks again") {
   }
   CHECK(said == 1);
   CHECK(observer.asked().size() == 4);
+}
+
+TEST_CASE("an observer leaves a voter that says goodbye or sends what cannot be, and says why") {
+  const auto why_it_leaves = [](const VoterMessage& message) {
+    Following observer;
+    const ObserverOutput output = observer.hear(message);
+    CHECK(output.disconnect);
+    CHECK(observer.map().index == 2);
+    return output.events.at(0).text;
+  };
+  cluster::ClusterMap far = founded_map();
+  far.index += raft::kMaxCatchUp + 1;
+  const std::string bytes = cluster::encode(far);
+  CHECK(why_it_leaves(Piece{0, bytes.size(), bytes}).ends_with("implausibly high"));
+  CHECK(why_it_leaves(Changes{2, far.index}).ends_with("implausibly high"));
+  CHECK(why_it_leaves(Piece{0, uint64_t{1} << 40}).ends_with("snapshot is too large"));
+  using enum Goodbye::Reason;
+  CHECK(why_it_leaves(Goodbye{kOtherCluster}).ends_with("belongs to another cluster"));
+  CHECK(why_it_leaves(Goodbye{kTooMany}).ends_with("too many observers"));
+  CHECK(why_it_leaves(Goodbye{kRemoved}).ends_with("removed from the cluster"));
+  CHECK(why_it_leaves(Goodbye{kProtocol}).ends_with("protocol versions differ"));
+  CHECK(why_it_leaves(Goodbye{kOutdated}).ends_with("must be upgraded"));
+}
+
+TEST_CASE("bytes that are no message end the connection to the voter") {
+  Following observer;
+  CHECK_FALSE(observer.core().on_message("?", observer.now()));
+  CHECK(observer.core().take_output().disconnect);
+}
+
+TEST_CASE("a request that the voter could not read is refused, and not sent") {
+  Following observer({3, "0.3.0"});
+  observer.core().request(RequestId{1}, cluster::NoteUnmarked{}, observer.now());
+  const ObserverOutput output = observer.core().take_output();
+  CHECK(output.send.empty());
+  CHECK(std::get<Refused>(output.ended.at(0).outcome)
+            .text.starts_with("every member must know cluster version 4"));
+}
+
+TEST_CASE("an observer without a voter rests between its tries, and holds few requests") {
+  const Options options{.max_requests = 1};
+  ObserverCore core({}, options, {}, 1, Instant{});
+  core.on_time(Instant{});
+  CHECK(core.next_deadline() == Instant{} + options.reconnect_backoff_max);
+  for (const uint64_t id : {1, 2}) core.request(RequestId{id}, TransferLeadership{}, Instant{});
+  const ObserverOutput output = core.take_output();
+  CHECK_FALSE(output.connect);
+  REQUIRE(output.ended.size() == 1);
+  CHECK(std::get<Refused>(output.ended.front().outcome).reason == Refused::Reason::kBusy);
 }
 
 }  // namespace quorate::group

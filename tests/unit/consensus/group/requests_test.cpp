@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/cluster_codec.h"
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
 #include "consensus/group/messages.h"
 
@@ -155,6 +157,33 @@ TEST_CASE("what it may have done in an earlier life is unknown; what it cannot h
   const auto* refused = std::get_if<Refused>(&voter.answered.back());
   REQUIRE(refused != nullptr);
   CHECK(refused->reason == Refused::Reason::kNoLeader);
+}
+
+TEST_CASE("a member knows that it was set back once a peer shows what it has forgotten") {
+  const auto is_proof = [](const MemberMessage& message) {
+    Group group(kMe, {.nonce = {cluster::kStartsTag + 2, 1}}, {}, founded_by_three(), 1, {});
+    REQUIRE(group.on_message(kLeader, {}, encode(message), {}));
+    return group.was_set_back();
+  };
+  const auto session_of_start = [](uint64_t start) {
+    const cluster::OpenSession open{.nonce = {cluster::kStartsTag + start, 9}, .member = kMe};
+    const raft::Entry entry{2, 2, raft::Command{cluster::encode(open)}};
+    return raft::Message(raft::AppendEntries{2, 1, 1, 0, {std::make_shared<raft::Entry>(entry)}});
+  };
+  CHECK_FALSE(is_proof(session_of_start(1)));
+  CHECK(is_proof(session_of_start(2)));
+  CHECK_FALSE(is_proof(raft::Message(raft::Heartbeat{2, 1})));
+  CHECK(is_proof(raft::Message(raft::Heartbeat{2, 2})));
+  CHECK_FALSE(is_proof(Advertisements{.stored = {{kMe, 77, 1}}}));
+  CHECK(is_proof(Advertisements{.stored = {{kMe, 77, 2}}}));
+}
+
+TEST_CASE("each reason of a refusal has its words") {
+  using enum Refused::Reason;
+  std::string words;
+  for (const Refused::Reason reason : {kInvalid, kNoLeader, kBusy, kRejected})
+    words.append(to_string(reason)).append(";");
+  CHECK(words == "invalid;no leader;busy;rejected;");
 }
 
 }  // namespace

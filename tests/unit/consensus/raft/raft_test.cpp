@@ -123,5 +123,26 @@ TEST_CASE("a snapshot whose bytes are not those that were announced is asked for
   CHECK(raft.status().last == 5);
 }
 
+TEST_CASE("a snapshot that a newer one has overtaken is dropped") {
+  Raft raft = follower();
+  raft.on_message(kPeer, Heartbeat{2, 5}, Instant{});
+  answers(raft);
+  raft.on_snapshot_taken(5, "newer");
+  raft.on_snapshot_taken(4, "older");
+  CHECK(raft.snapshot()->state == "newer");
+}
+
+TEST_CASE("a read that was confirmed outlives the leader, and ends when its index is applied") {
+  Raft raft = follower();
+  raft.on_message(kPeer, Heartbeat{2}, Instant{});
+  raft.read(ReadId{7}, Instant{});
+  const uint64_t request = std::get<ReadIndex>(answers(raft).back()).request;
+  raft.on_message(kPeer, ReadIndexResponse{2, request, 5}, Instant{});
+  raft.on_message(kPeer, StaleTerm{3}, Instant{});
+  CHECK(raft.take_output().reads.empty());
+  raft.on_message(kPeer, Heartbeat{3, 5}, Instant{});
+  CHECK(raft.take_output().reads.at(0).index == 5);
+}
+
 }  // namespace
 }  // namespace quorate::raft

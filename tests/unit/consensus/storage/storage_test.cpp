@@ -297,5 +297,34 @@ TEST_CASE("a snapshot that was not finished is no snapshot") {
   CHECK(!disk.files().contains("snapshot-0000000000000001.partial"));
 }
 
+TEST_CASE("a log whose checksums hold is still refused if its content cannot be") {
+  SimulatedDisk disk(1);
+  std::string words;
+  SUBCASE("a gap") {
+    REQUIRE(tell(*open(disk).storage, {entries({entry(1, 0), entry(3, 0)})}) == 1);
+    words = "entry 3 follows entry 1";
+  }
+  SUBCASE("a term that has not begun") {
+    REQUIRE(tell(*open(disk).storage, {vote(1, 2), entries({entry(1, 2)})}) == 2);
+    words = "the log has a higher term than the hard state";
+  }
+  SUBCASE("an entry of an unknown kind") {
+    open(disk);
+    std::string bytes = disk.files().at(segment_name(1));
+    encode(Record{.kind = RecordKind::kEntry, .index = 1, .offset = bytes.size(), .payload = "?"},
+           1, bytes);
+    disk.replace(segment_name(1), bytes);
+    words = "invalid entry: unknown kind";
+  }
+  SUBCASE("only an unfinished second segment") {
+    disk.replace(segment_name(2), "");
+    words = "the log before this file is missing";
+  }
+  const auto opened = Storage::open(disk);
+  REQUIRE(!opened);
+  CHECK(opened.error().kind == ErrorKind::kCorrupt);
+  CHECK(opened.error().what == words);
+}
+
 }  // namespace
 }  // namespace quorate::storage::tests

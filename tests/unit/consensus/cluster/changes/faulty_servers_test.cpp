@@ -147,5 +147,11 @@ TEST_CASE("a byzantine pool adopts no data of another cluster") {
   CHECK(adopt_servers(map, store(map).serial).error().starts_with("a byzantine pool adopts no"));
 }
 
+TEST_CASE("the faulty backends of a pool are those with evidence") {
+  ClusterMap map = byzantine_map_of(4);
+  done(map, NoteEvidence{named(map, "b"), 0, {.what = "lies"}});
+  CHECK(faulty_backends(map, store(map).serial) == std::vector{&backend_named(map, "b")});
+}
+
 }  // namespace
 }  // namespace quorate::cluster

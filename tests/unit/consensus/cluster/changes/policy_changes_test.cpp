@@ -4,6 +4,7 @@
 #include "consensus/cluster/changes/rollout.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "tests/unit/consensus/cluster/migration_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster::rollouts {
 namespace {
@@ -276,6 +277,30 @@ TEST_CASE("a rewrite stays valid through a change of the leases, and through its
   done(map, step(map, encrypting(kRead)));
   complete(map);
   CHECK(pool_in(map).rollout.state == kComplete);
+}
+
+TEST_CASE("an encryption is not lowered while the file of a proxy still asks for it") {
+  ClusterMap map = map_with(encrypting(kWrite));
+  done(map, RaiseVersion{4});
+  done(map, NotePolicies{kFirst, 0, {{kPool, {kOld}, encrypting(kWrite).prefixes}}});
+  check_refused(map, step(map, encrypting(kRead)), "still ask for this encryption in pool p: a;");
+  done(map, NotePolicies{kFirst, 0, {{kPool, {kOld}, encrypting(kRead).prefixes}}});
+  done(map, step(map, encrypting(kRead)));
+}
+
+TEST_CASE("a step must begin at the pool's policies, and its lists are bounded") {
+  const ClusterMap map = map_with(encrypting(kWrite));
+  check_refused(map, SetPolicies{kPool, {}, encrypting(kRead)}, "has changed in the meantime");
+  check_refused(map, step(map, {std::vector<ListedPrefix>(2 * kMaxListedPrefixes + 1)}),
+                "too many prefixes");
+  check_refused(map, advance(map, kAdopting), "the state of the rollout is not valid");
+}
+
+TEST_CASE("a byzantine pool is not sent to a rewrite, which it cannot have") {
+  DefinePool pool = byzantine_pool_of(4);
+  pool.spec.policies = encrypting(kWrite);
+  const ClusterMap map = with_admitted({.cluster_version = 3}, pool);
+  check_refused(map, step(map, encrypting(kStrict)), kNoRewriteOfByzantine);
 }
 
 }  // namespace quorate::cluster::rollouts
