@@ -41,7 +41,7 @@ struct ListenHandle {
     uv_pipe_t pipe;
   };
   const std::function<void(ListenHandle&)>* on_connection;
-  ListenerConfig config;       ///< the newest; libuv owns its descriptors
+  ListenerConfig config;       ///< the newest; its `descriptors` are not used
   const std::string* address;  ///< lives as long as a session points to it
 };
 

@@ -17,7 +17,8 @@ void add_daily_commands(CLI::App& app, int& result);
 void add_setup_commands(CLI::App& app, const std::vector<std::string>& words, int& result);
 /// `quorate init`. It is declared in init/init_command.cpp.
 void add_init_command(CLI::App& app, int& result);
-/// `backup`, `restore`, `import redis` and `pool reencrypt`. REQUIRES: `app` has `import`.
+/// `backup`, `restore`, `import redis` and `pool reencrypt`.
+/// REQUIRES: `app` has `import` and `pool`.
 void add_backup_commands(CLI::App& app, int& result);
 /// The commands for a cluster or a proxy that has failed.
 void add_recovery_commands(CLI::App& app, int& result);

@@ -121,12 +121,6 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
          "  # only ids: in a proxy's own file, keep the line that has the keys\n";
 }
 
-/// A file of pools leaves the probe settings that it omits as they are, so the export has them also
-/// at their defaults. But a proxy of release 0.3.0 (cluster version 3) would refuse such a file.
-bool exports_all_probes(const cluster::ClusterMap& map) {
-  return !map.members.empty() && map.cluster_version >= 4;
-}
-
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
   const cluster::PoolSpec& spec = pool.spec;
@@ -153,7 +147,7 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
     // The distribution decides the default of the hash. So it comes first, and `usual` has it.
     if (setting.key == "hash")
       add("distribution", spec.placement.distribution, ring::Distribution::kRing);
-    if (setting.differs(spec, defaults) || (setting.is_of_probes() && exports_all_probes(map)))
+    if (setting.differs(spec, defaults))
       text += setting.key + " = " + setting.toml_text(spec) + "\n";
   }
   add("resolve", own.resolve, usual.resolve);
@@ -177,8 +171,6 @@ std::optional<std::string> export_pools(const cluster::ClusterMap& map,
       "needs\n"
       "# its other keys: TLS, limits, timeouts, and the user, password and db of each backend.\n",
       map.epoch);
-  if (exports_all_probes(map))
-    text += "# The probe_ keys are for the voters. Leave them out of an observer's file.\n";
   for (const auto& [serial, pool] : map.pools) {
     if (name.empty() || pool.spec.name == name) text += exported_pool(map, pool, settings);
   }

@@ -154,27 +154,6 @@ TEST_CASE("the export has each agreed setting, unless it has its default") {
   });
 }
 
-TEST_CASE("in a cluster, an export that is applied resets each agreed setting to its default") {
-  for_each_agreed_setting([](const AgreedSetting& setting, OneDifference pool) {
-    OperatorRequest request{.action = "pool set"};
-    request.set(setting, setting.members.get(pool.wanted));
-    cluster::ClusterMap changed = pool.after(request);
-    for (auto* map : {&pool.map, &changed}) map->members[raft::MemberId{1}].name = "a";
-    const auto file = config::load(process::export_pools(pool.map, pool.usual, "p").value(),
-                                   "pools.toml", config::Environment{}, config::Scope::kPools);
-    REQUIRE(file.ok());
-    CHECK(file.value().warnings.empty());
-    CHECK(differences_to_apply(file.value().settings, pool.map, {}).empty());
-    const auto differences = differences_to_apply(file.value().settings, changed, {});
-    REQUIRE(differences.size() == 1);
-    CHECK(differences.front().key == setting.key);
-
-    pool.map.cluster_version = 3;  // a proxy of release 0.3.0 may get the text
-    const std::string for_old = process::export_pools(pool.map, pool.usual, "p").value();
-    CHECK(for_old.find("probe_") == std::string::npos);
-  });
-}
-
 TEST_CASE("a file of pools changes only the probe settings that it sets, and only in a cluster") {
   const OneDifference pool(agreed_settings().back());
   cluster::ClusterMap map = pool.map;
