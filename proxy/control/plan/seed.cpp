@@ -54,7 +54,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   spec.policies = pool.policies();
   copy_agreed_settings(pool, spec);
   // Health uses the file's probe settings, which allow values that the map refuses.
-  if (!cluster.may_vote()) spec.detection = {.readmit_count = pool.readmit_after};
+  if (!cluster.may_vote()) spec.detection = {.readmit_count = spec.detection.readmit_count};
   for (const config::BackendSettings& backend : pool.backends) {
     if (!config::is_expanded(pool, backend)) seed.backends.push_back(spec_of(backend));
   }
