@@ -143,7 +143,10 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
   };
   CHECK(sum_of_first(25) == 460735117);   // release 0.1.0
   CHECK(sum_of_first(27) == 3793423814);  // release 0.2.0
+  ClusterMap empty;
+  empty.cluster_version = kNewestClusterVersion;
   for (const Change& change : changes) {
+    CHECK_NOTHROW(refusal_for(empty, change));  // whatever the change names is missing
     const std::string bytes = encode(change);
     const auto decoded = decode_change(bytes);
     REQUIRE(decoded.ok());

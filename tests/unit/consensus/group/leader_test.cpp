@@ -126,6 +126,7 @@ TEST_CASE("a leader that alone misses the server of a shard hands its role over"
   three.blind = three.leader().leader();
   three.pass(2s);
   CHECK(three.leader().leader() != three.blind);
+  CHECK(three.leader().status().leads);
   CHECK(three.ejections == 0);
 }
 
