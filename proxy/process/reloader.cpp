@@ -49,8 +49,8 @@ std::optional<std::string> problem_with_log_file(const std::string& file) {
   return "cannot open " + file + ": " + std::strerror(errno) + " (log.file)";
 }
 
-/// Blocks. `log` is the running log. The names of `sockets` are not resolved again.
-ReloadFiles read_reload_files(const std::string& config_file, const config::LogSettings& log,
+/// Blocks. The names of `sockets` are not resolved again.
+ReloadFiles read_reload_files(const std::string& config_file, const config::Settings& running,
                               const std::vector<common::ListeningSockets::Entry>& sockets,
                               const std::set<std::string>& started_pools) {
   ConfigSources sources;
@@ -58,10 +58,10 @@ ReloadFiles read_reload_files(const std::string& config_file, const config::LogS
   files.sources = std::move(sources);
   if (!files.loaded.ok()) return files;
   const config::Settings& wanted = files.loaded.value().settings;
-  if (!(wanted.log == log)) files.log_problem = problem_with_log_file(wanted.log.file);
+  if (!(wanted.log == running.log)) files.log_problem = problem_with_log_file(wanted.log.file);
   files.listen_hosts = resolve_new_sockets(wanted, sockets);
-  files.first_starts =
-      control::check_first_starts(wanted, started_pools, /*may_have_served=*/false);
+  files.first_starts = control::check_first_starts(config::live_settings(running, wanted),
+                                                   started_pools, /*may_have_served=*/false);
   return files;
 }
 
@@ -85,7 +85,8 @@ FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings
     const auto is_of_pool = [path = "pool." + pool + "."](const config::Change& change) {
       return (change.path + ".").starts_with(path);
     };
-    if (std::ranges::any_of(config::diff(running, files.loaded.value().settings), is_of_pool)) {
+    const config::Settings next = config::live_settings(running, files.loaded.value().settings);
+    if (std::ranges::any_of(config::diff(running, next), is_of_pool)) {
       result.refusal = std::move(text);
     } else {
       result.warnings += "warning: " + text + "\n";
@@ -167,10 +168,10 @@ void Reloader::read() {
     read();
   };
   const bool has_begun =
-      thread_.run([file = config_file_, log = settings_.log, has_signal, sockets = sockets_.list(),
+      thread_.run([file = config_file_, running = settings_, has_signal, sockets = sockets_.list(),
                    started = topology_.started_pools(), done] {
-        if (has_signal) common::open_log(log);
-        return [files = read_reload_files(file, log, sockets, started), done] { done(files); };
+        if (has_signal) common::open_log(running.log);
+        return [files = read_reload_files(file, running, sockets, started), done] { done(files); };
       });
   if (!has_begun) done({config::unreadable_file(config_file_, "the system has no thread left")});
 }

@@ -290,6 +290,17 @@ class FirstStart(ApplyTest):
         self.applied(member)
         self.assertEqual((self.found_keys(member.proxy), len(self.counting(member))), (len(KEYS), 2))
 
+    def test_a_file_for_another_role_does_not_start_a_refused_pool(self):
+        ((full, empty),) = self.shard_servers()
+        store(full)
+        member = self.lone_member(consistency="all", backends=[full.address, empty.address])
+        self.refusal(member.proxy)
+        member.cluster.update(role="observer", join=[member.peer], listen=None, data_dir=None, bootstrap=None)
+        member.write_config()
+        reload = member.proxy.reload()
+        self.assertEqual((reload.returncode, "does not start" in reload.stderr), (0, True), reload.stderr)
+        self.refusal(member.proxy)
+
     @slow
     def test_a_pool_that_was_forced_to_start_gets_its_keys_back(self):
         ((full, empty),) = self.shard_servers()
