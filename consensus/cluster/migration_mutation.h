@@ -22,6 +22,7 @@ enum class MigrationMutation : uint16_t {
   kForgetReplicas,
   kCleanAfterRestart,
   kEndWithoutView,
+  kDeleteStayingKeys,
   kEnd,
 };
 

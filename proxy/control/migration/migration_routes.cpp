@@ -8,6 +8,7 @@
 #include "backends/redis/lease_script.h"
 #include "consensus/base/assert.h"
 #include "consensus/cluster/canary_keys.h"
+#include "consensus/cluster/migration_mutation.h"
 
 namespace quorate::control {
 
@@ -90,6 +91,17 @@ std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view
   if (route.owner == route.copy) return std::nullopt;
   ASSERT(route.owner != kNoPart && route.copy != kNoPart);
   return route;
+}
+
+bool MigrationRoutes::is_original_at(std::string_view key, size_t node) const {
+  const auto route = route_of(key);
+  return route && route->owner == node;
+}
+
+bool MigrationRoutes::is_copy_at(std::string_view key, size_t node) const {
+  const auto route = route_of(key);
+  if (!route) return cluster::mutated(cluster::MigrationMutation::kDeleteStayingKeys);
+  return route->copy == node;
 }
 
 }  // namespace quorate::control

@@ -37,6 +37,11 @@ class MigrationRoutes {
   bool uses_one_node() const { return used_.nodes.size() == 1; }
   /// Returns nullopt if the key stays where it is.
   std::optional<Route> route_of(std::string_view key) const;
+  /// Returns true if the key migrates, and clients use it at this node.
+  bool is_original_at(std::string_view key, size_t node) const;
+  /// Returns true if the key migrates, and no client uses it at this node. The copier deletes only
+  /// such keys.
+  bool is_copy_at(std::string_view key, size_t node) const;
 
  private:
   static constexpr size_t kNoPart = SIZE_MAX;

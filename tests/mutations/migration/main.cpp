@@ -25,6 +25,7 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kCleanAfterRestart, "clean_after_restart", "the cleanup goes on after a target has restarted"},
     {kEndWithoutView, "end_without_view",
      "the cleanup ends though a shard has changed its servers"},
+    {kDeleteStayingKeys, "delete_staying_keys", "a key that does not migrate is taken for a copy"},
 });
 static_assert(kFaults.size() + 1 == static_cast<size_t>(kEnd) - static_cast<size_t>(kNone));
 

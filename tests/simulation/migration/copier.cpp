@@ -14,6 +14,7 @@ Copier::Copier(Site& site, const Version& version, const control::MigrationRoute
                const Instant& stalled_until)
     : site_(site),
       version_(version),
+      routes_(routes),
       stalled_until_(stalled_until),
       fence_name_(cluster::fence_name_of(version.map, version.pool())) {
   for (size_t key = 0; key < kKeys; ++key) {
@@ -21,7 +22,7 @@ Copier::Copier(Site& site, const Version& version, const control::MigrationRoute
     if (!route) continue;
     if (!routes.nodes()[route->owner].is_owner || !routes.nodes()[route->copy].gets_copies)
       throw Violation{"a route has a node that the copier does not read"};
-    routes_.push_back({key, route->owner, route->copy});
+    migrating_.push_back({key, route->owner, route->copy});
   }
 }
 
@@ -69,19 +70,27 @@ void Copier::plan_servers(Command command, bool with_primaries, bool with_replic
 
 /// A scan meets each key at some time, and this is that time.
 void Copier::plan_keys() {
-  for (const Route& route : routes_) {
-    if (!servers_.contains(route.copy)) continue;
-    const size_t copy = servers_.at(route.copy);
-    if (task_.step == CopierStep::kCopyAll) {
-      requests_.push_back({Command::kRead, servers_.at(route.owner), route.key});
-    } else if (task_.step == CopierStep::kCheckTargets || task_.step == CopierStep::kKeepOrphans) {
-      requests_.push_back({Command::kFindOrphan, copy, route.key});
-    } else {
-      if (task_.step == CopierStep::kCleanUp && servers_.contains(route.owner))
-        requests_.push_back({Command::kPing, servers_.at(route.owner), route.key});
-      requests_.push_back({Command::kWrite, copy, route.key});
+  for (size_t key = 0; key < kKeys; ++key) {
+    for (const auto& [node, server] : servers_) {
+      if (task_.step == CopierStep::kCopyAll) {
+        if (routes_.is_original_at(key_name(key), node))
+          requests_.push_back({Command::kRead, server, key});
+      } else if (routes_.is_copy_at(key_name(key), node)) {
+        plan_copy(key, server);
+      }
     }
   }
+}
+
+void Copier::plan_copy(size_t key, size_t server) {
+  if (task_.step == CopierStep::kCheckTargets || task_.step == CopierStep::kKeepOrphans) {
+    requests_.push_back({Command::kFindOrphan, server, key});
+    return;
+  }
+  const auto route = routes_.route_of(key_name(key));
+  if (task_.step == CopierStep::kCleanUp && route && servers_.contains(route->owner))
+    requests_.push_back({Command::kPing, servers_.at(route->owner), key});
+  requests_.push_back({Command::kWrite, server, key});
 }
 
 void Copier::end() {
@@ -149,11 +158,12 @@ Duration Copier::execute(const Request& request, Connection& connection) {
       site_.scheduler.counts[kKilledProxies] += process.kill_clients(listed_);
       break;
     case Command::kTrack:
-      connection.is_tracking = std::ranges::any_of(
-          routes_, [&](const Route& route) { return servers_.at(route.owner) == request.server; });
+      connection.is_tracking = std::ranges::any_of(migrating_, [&](const Route& route) {
+        return servers_.at(route.owner) == request.server;
+      });
       break;
     case Command::kTakeChanges:
-      for (const Route& route : routes_) {
+      for (const Route& route : migrating_) {
         if (connection.changed[route.key] && servers_.at(route.owner) == request.server)
           requests_.push_back({Command::kRead, request.server, route.key});
       }
@@ -223,7 +233,9 @@ void Copier::finish(End end, std::string text) {
 }
 
 const Copier::Route& Copier::route_of(size_t key) const {
-  return *std::ranges::find(routes_, key, &Route::key);
+  const auto found = std::ranges::find(migrating_, key, &Route::key);
+  if (found == migrating_.end()) throw Violation{"the copier moves a key that does not migrate"};
+  return *found;
 }
 
 }  // namespace quorate::migration_simulation

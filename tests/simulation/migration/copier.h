@@ -58,6 +58,7 @@ class Copier {
 
   void plan_servers(Command command, bool with_primaries, bool with_replicas);
   void plan_keys();
+  void plan_copy(size_t key, size_t server);
   void send_next(Duration delay = {});
   void arrive();
   /// Returns the time before the next request.
@@ -69,8 +70,9 @@ class Copier {
 
   Site& site_;
   const Version& version_;
+  const control::MigrationRoutes routes_;
   const Instant& stalled_until_;
-  std::vector<Route> routes_;
+  std::vector<Route> migrating_;
   std::string fence_name_;
 
   uint64_t epoch_ = 0;                // in the name

@@ -67,7 +67,7 @@ KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
       reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::nullopt; }}),
       counts_(counts) {
   for (auto& [index, node] : nodes_) {
-    facts_[index] = {
+    states_[index] = {
         .has_exact_expiry = !node.keyspace().ask(0, {"PEXPIRETIME", "~q:0"}).is_error(),
         .has_max_memory = node.room().has_value(),
         .clock_ms = clock_of(node.keyspace())};
@@ -82,7 +82,7 @@ ServerActivity::Changes KeyCopier::look_at(size_t node) {
       2);
   redis::Info info;
   for (const wire::RespTree& section : sections) info.add(section.text);
-  ServerActivity::Changes changes = facts_.at(node).activity.look(info);
+  ServerActivity::Changes changes = states_.at(node).activity.look(info);
   if (!changes.reset.empty())
     throw keys::TransientError(server.server().label + " " + changes.reset);
   return changes;
@@ -90,7 +90,7 @@ ServerActivity::Changes KeyCopier::look_at(size_t node) {
 
 void KeyCopier::require_no_evictions(size_t node) {
   NodeConnection& target = nodes_.at(node);
-  std::optional<ServerActivity>& activity = facts_.at(node).since_first_copy;
+  std::optional<ServerActivity>& activity = states_.at(node).since_first_copy;
   if (!activity) activity.emplace();
   const std::string stats = target.keyspace().info("stats");
   if (!activity->look(redis::Info(stats)).has_evicted) return;
@@ -130,8 +130,8 @@ void KeyCopier::scan(size_t Route::*end, bool shows_progress, const Visit& visit
     nodes_.at(index).scan([&](uint32_t database, keys::Words& page) {
       const size_t listed = page.size();
       std::erase_if(page, [&](const std::string& key) {
-        const auto route = site_.routes->route_of(key);
-        return !route || *route.*end != index;
+        return !(end == &Route::owner ? site_.routes->is_original_at(key, index)
+                                      : site_.routes->is_copy_at(key, index));
       });
       listen();
       pace(page.size());
@@ -158,7 +158,7 @@ void KeyCopier::keep_orphans() {
     in_groups(node, database, std::move(page), [&](std::span<const keys::KeyFacts> group) {
       std::map<size_t, std::vector<keys::Record>> by_owner;
       for (keys::Record& record : keys::dump_records(holder.keyspace(), database, group,
-                                                     facts_.at(node).has_exact_expiry)) {
+                                                     states_.at(node).has_exact_expiry)) {
         if (!record.exists()) continue;
         const size_t owner = site_.routes->route_of(record.key)->owner;
         keys::shift_expiry(record, clock_shift_ms(node, owner));
@@ -195,8 +195,7 @@ void KeyCopier::start_feed() {
   for (auto& [index, node] : nodes_) {
     if (!node.node().is_owner) continue;
     const auto leaves = [this, owner = index](const std::string& key) {
-      const auto route = site_.routes->route_of(key);
-      return route && route->owner == owner;
+      return site_.routes->is_original_at(key, owner);
     };
     Source& source =
         sources_.try_emplace(index, node.endpoint(), backlog, retry_policy_).first->second;
@@ -237,8 +236,8 @@ base::Problem KeyCopier::copy_changes() {
     }
   }
   if (has_new_functions) copy_functions();
-  for (const auto& [index, facts] : facts_) {
-    if (facts.since_first_copy) require_no_evictions(index);
+  for (const auto& [index, state] : states_) {
+    if (state.since_first_copy) require_no_evictions(index);
   }
   std::string count = base::counted(counts_.copied - before, "key");
   if (unchanged != 0) {
@@ -335,7 +334,7 @@ void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
     by_target[site_.routes->route_of(one.key)->copy] += one.bytes;
   for (const auto& [index, bytes] : by_target) {
     NodeConnection& target = nodes_.at(index);
-    if (bytes == 0 || !facts_.at(index).has_max_memory || target.room().value_or(bytes) >= bytes)
+    if (bytes == 0 || !states_.at(index).has_max_memory || target.room().value_or(bytes) >= bytes)
       continue;
     throw keys::Error(target.server().label + " has no room for further keys within its maxmemory");
   }
@@ -366,7 +365,7 @@ keys::Words KeyCopier::copy_dumps(size_t node, uint32_t database,
     source.has_refused_dumps || needs_shift ? left.push_back(one.key) : dumped.push_back(one);
   }
   auto records = keys::dump_records(nodes_.at(node).keyspace(), database, dumped,
-                                    facts_.at(node).has_exact_expiry);
+                                    states_.at(node).has_exact_expiry);
   try {
     write(node, database, records);
   } catch (const keys::Error& error) {
@@ -386,7 +385,7 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
   }
   for (const auto& [index, some] : by_target) {
     NodeConnection& target = nodes_.at(index);
-    if (!facts_.at(index).since_first_copy) require_no_evictions(index);
+    if (!states_.at(index).since_first_copy) require_no_evictions(index);
     target.keyspace().write(nodes_.at(node).database_at(target, database), some);
     counts_.copied += static_cast<uint64_t>(std::ranges::count_if(some, &keys::Record::exists));
   }
@@ -467,7 +466,7 @@ void KeyCopier::copy_uncounted_misses(size_t source) {
 int64_t KeyCopier::clock_shift_ms(size_t from, size_t to) const {
   // A smaller difference may come from the measurement, and expiries should stay exact.
   constexpr int64_t kNoiseMs = 100;
-  const int64_t shift = facts_.at(to).clock_ms - facts_.at(from).clock_ms;
+  const int64_t shift = states_.at(to).clock_ms - states_.at(from).clock_ms;
   return std::abs(shift) <= kNoiseMs ? 0 : shift;
 }
 

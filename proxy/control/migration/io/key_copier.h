@@ -54,7 +54,7 @@ class KeyCopier {
   void listen();
 
  private:
-  struct ServerFacts {
+  struct NodeState {
     ServerActivity activity{};
     std::optional<ServerActivity> since_first_copy{};
     bool has_exact_expiry = true;
@@ -111,7 +111,7 @@ class KeyCopier {
   keys::RetryPolicy& retry_policy_;
   keys::RetryPolicy reader_policy_;
   SharedCopierCounts& counts_;
-  std::map<size_t, ServerFacts> facts_;
+  std::map<size_t, NodeState> states_;
   std::map<size_t, Source> sources_;
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
