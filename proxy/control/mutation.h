@@ -32,7 +32,7 @@ enum class ControlMutation : uint16_t {
   kSkipEjectedServer,
   kTrustFaultyServer,
   kSkipLeaseWait,
-  kSkipFenceRenewal,
+  kSkipFenceRefresh,
   kRepairWithoutCommit,
   kRepairWithOldMap,
   // Decisions without a state.

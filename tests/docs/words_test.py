@@ -52,6 +52,7 @@ RETIRED = {
     "lookout|onlooker": "poller",
     "signs? of life": "heartbeat",
     "fence (?:form|purpose|state)|needs fences": "sync marker",
+    "fence renewal": "fence refresh",
     "motions?": "rebalance",
     "upkeep": "managed servers",
     "whole (?:within|again)|until whole": "healthy",

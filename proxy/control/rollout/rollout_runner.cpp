@@ -12,7 +12,7 @@ namespace quorate::control {
 namespace {
 
 constexpr base::Duration kFenceRetry = std::chrono::milliseconds(300);
-constexpr base::Duration kFenceRenewal = std::chrono::seconds(10);
+constexpr base::Duration kFenceRefresh = std::chrono::seconds(10);
 /// The lease of the workers, and the time in which a proxy notices that it has no leader.
 constexpr base::Duration kMemcachedWait = relay::FenceLease::kLongest + std::chrono::seconds(2);
 /// A proxy without a session notes nothing. It gets this time for each state, before it is fenced.
@@ -83,9 +83,9 @@ RolloutRunner::Output RolloutRunner::step(const Input& input) {
     const bool is_tried =
         attempt.fencing_epoch == rollout.fencing_epoch ||
         (mutated(ControlMutation::kReuseOldResults) && attempt.fencing_epoch != 0);
-    if (rollout.is_complete() && mutated(ControlMutation::kSkipFenceRenewal)) continue;
+    if (rollout.is_complete() && mutated(ControlMutation::kSkipFenceRefresh)) continue;
     const base::Instant due = !is_tried               ? base::Instant{}
-                              : rollout.is_complete() ? attempt.ended + kFenceRenewal
+                              : rollout.is_complete() ? attempt.ended + kFenceRefresh
                                                       : advance(input, pool, attempt, output);
     if (due >= earliest) continue;
     earliest = due;
@@ -105,7 +105,7 @@ base::Instant RolloutRunner::advance(const Input& input, const cluster::Pool& po
   if (!problem && (!has_leases || input.now >= attempt.ended + kMemcachedWait)) {
     output.proposals.push_back({pool.serial, pool.rollout.epoch, cluster::RolloutState::kComplete});
   } else if (text.empty() != pool.rollout.problem.empty() ||
-             (text != pool.rollout.problem && input.now >= reported_at_ + kFenceRenewal)) {
+             (text != pool.rollout.problem && input.now >= reported_at_ + kFenceRefresh)) {
     reported_at_ = input.now;
     output.proposals.push_back(
         {pool.serial, pool.rollout.epoch, cluster::RolloutState::kFencing, false, text});

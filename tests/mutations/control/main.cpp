@@ -36,7 +36,7 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kSkipEjectedServer, "skip_ejected_server", "an ejected server is not fenced"},
     {kTrustFaultyServer, "trust_faulty_server", "each server of a byzantine pool is believed"},
     {kSkipLeaseWait, "skip_lease_wait", "a rollout ends before the leases of memcached do"},
-    {kSkipFenceRenewal, "skip_fence_renewal", "a lost fence is not written again"},
+    {kSkipFenceRefresh, "skip_fence_refresh", "a lost fence is not written again"},
     {kRepairWithoutCommit, "repair_without_commit", "a deposed leader sets a fence back"},
     {kRepairWithOldMap, "repair_with_old_map", "a repair does not wait for its commit's map"},
     {kDeleteClaimedMark, "delete_claimed_mark", "the true mark of a cluster is deleted", kUnit},
