@@ -64,7 +64,7 @@ struct MemberReply {
   std::string name{};
   uint64_t id = 0;
   std::string address{};
-  std::string state{};
+  std::string state{};  ///< the role or "leader", and remarks such as " (snapshot)"
   std::optional<uint64_t> applied{};
   std::optional<uint64_t> behind{};
   std::optional<double> last_contact{};
@@ -73,6 +73,9 @@ struct MemberReply {
   std::string zone{};
   std::optional<double> down_seconds{};
   std::optional<uint64_t> epoch{};
+
+  bool is_leader() const { return state.starts_with("leader"); }
+  bool votes() const { return is_leader() || state.starts_with("voter"); }
 
   JSON_FIELDS(name, id, address, state, applied, behind, last_contact, release,
               known_cluster_version, zone, omit_empty(down_seconds), omit_empty(epoch))

@@ -83,13 +83,12 @@ DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, admin::Stat
   const auto members = reply_at<admin::MembersReply>(admin, "/api/v1/members", timeout);
   if (!members.ok()) return base::Failure{members.error()};
   for (const admin::MemberReply& row : members.value().members) {
-    const bool is_leader = row.state == "leader";
     const bool is_heard = row.last_contact.value_or(kUnreachableSeconds) < kUnreachableSeconds;
     fleet.proxies.push_back({.name = row.name,
                              .zone = row.zone,
-                             .votes = is_leader || row.state == "voter",
-                             .is_leader = is_leader,
-                             .is_reachable = is_leader || (is_heard && !row.down_seconds)});
+                             .votes = row.votes(),
+                             .is_leader = row.is_leader(),
+                             .is_reachable = row.is_leader() || (is_heard && !row.down_seconds)});
   }
   if (fleet.proxies.empty()) return base::Failure{no_leader};
   return fleet;

@@ -15,6 +15,13 @@ TEST_CASE("a reply is written as it was read") {
   CHECK(common::write_json(common::read_json<RingsReply>(json).value()) == json);
 }
 
+TEST_CASE("a voter votes, whatever the leader remarks about it") {
+  for (const char* state : {"leader", "voter", "voter (snapshot)", "voter (outdated)"})
+    CHECK(MemberReply{.state = state}.votes());
+  for (const char* state : {"learner", "learner (snapshot)", "observer"})
+    CHECK_FALSE(MemberReply{.state = state}.votes());
+}
+
 TEST_CASE("the states of the replies have the names of the map's states") {
   for (uint8_t i = 0; i <= static_cast<uint8_t>(cluster::BackendState::kRemoved); ++i)
     CHECK(common::json_name(BackendStatus{i}) == to_string(cluster::BackendState{i}));
