@@ -34,7 +34,7 @@ struct AuditedRequest {
 
 /// The fields that tell the outcome in a response of any route.
 struct AuditedResponse {
-  std::string outcome;
+  common::OpenEnum<CommandOutcome> outcome;
   std::string what;
   std::vector<std::string> changes;
   bool partly_done = false;
@@ -102,7 +102,7 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
 
 std::optional<AuditRecord> audit_response(AuditRecord record, const HttpResponse& response) {
   const auto body = common::read_json_loosely<AuditedResponse>(response.body);
-  if (body.outcome == "planned") return std::nullopt;
+  if (body.outcome == CommandOutcome::kPlanned) return std::nullopt;
   if (response.status == 200) {
     record.outcome = "succeeded";
     record.detail = fmt::format("{}{}", body.what, fmt::join(body.changes, "; "));

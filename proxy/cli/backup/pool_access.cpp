@@ -119,7 +119,7 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     versions.insert(version);
     if (backend.state == admin::BackendStatus::kEjected) access.absent_backend = address;
     if (!backend.run_id.empty()) access.run_ids[address] = backend.run_id;
-    if (is_primary(pool, backend)) access.primaries[address] = backend.state.name;
+    if (is_primary(pool, backend)) access.primaries[address] = backend.state;
   }
   access.failovers = pool.failovers ? pool.failovers->count : 0;
   access.policies = pool.policies.value_or(admin::PoliciesReply());
@@ -154,10 +154,11 @@ cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
   cluster::KeyPolicies policies{.lease_prefixes = reply.lease_prefixes,
                                 .near_cache_prefixes = reply.near_cache_prefixes};
   const auto add = [&](cluster::Feature feature, const admin::ListedPrefixReply& listed) {
-    policies.prefixes.push_back({feature, listed.prefix,
-                                 listed.stage == "read"     ? RolloutStage::kRead
-                                 : listed.stage == "strict" ? RolloutStage::kStrict
-                                                            : RolloutStage::kWrite});
+    RolloutStage stage = RolloutStage::kWrite;  // compression calls it "on"
+    for (const RolloutStage other : {RolloutStage::kRead, RolloutStage::kStrict}) {
+      if (listed.stage == to_string(other)) stage = other;
+    }
+    policies.prefixes.push_back({feature, listed.prefix, stage});
   };
   for (const auto& listed : reply.compress) add(cluster::Feature::kCompress, listed);
   for (const auto& listed : reply.encrypt) add(cluster::Feature::kEncrypt, listed);

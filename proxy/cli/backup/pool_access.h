@@ -36,7 +36,7 @@ struct PoolAccess {
   std::string absent_backend;                  ///< a backend that has failed, or ""
   std::map<std::string, std::string> run_ids;  ///< by address, as far as they are known
   /// The state of each server that has keys of its own, by address. Empty for a quorum pool.
-  std::map<std::string, std::string> primaries;
+  std::map<std::string, common::OpenEnum<admin::BackendStatus>> primaries;
   uint64_t failovers = 0;
 
   admin::PoliciesReply policies;

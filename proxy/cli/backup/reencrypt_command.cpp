@@ -112,9 +112,10 @@ class Reencryption {
                            " is not complete (quorate status tells why)");
     }
     for (const auto& [address, state] : pool.primaries) {
-      if (state != "ejected" && state != "draining") continue;
+      if (state != admin::BackendStatus::kEjected && state != admin::BackendStatus::kDraining)
+        continue;
       throw TransientError(fmt::format("pool {}: backend {} is {}, so its keys would be missed",
-                                       pool.name, address, state));
+                                       pool.name, address, state.name));
     }
     return pool;
   }

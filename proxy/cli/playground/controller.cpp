@@ -11,6 +11,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/playground/keys.h"
 #include "proxy/common/clock.h"
+#include "proxy/drill/api/drill_request.h"
 
 namespace quorate::cli::playground {
 
@@ -100,7 +101,9 @@ bool Controller::bring_all_back() {
   bool was_away = scene_.has_drill || drill_;
   if (was_away) {
     // The drill ends by itself if no proxy answers.
-    admin_post(poller_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})");
+    admin_post(poller_.admin(), "/api/v1/drill",
+               drill::encode(drill::DrillRequest{.kind = drill::DrillRequest::Kind::kStop,
+                                                 .by = "the playground"}));
   }
   for (size_t index = 0; index < local_cluster_.processes().size(); ++index) {
     if (local_cluster_.runs(index)) continue;

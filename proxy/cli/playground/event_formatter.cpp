@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "proxy/control/timeline/timeline.h"
 
 namespace quorate::cli::playground {
 
@@ -17,7 +18,8 @@ constexpr int64_t kLongestEffectMs = 20'000;
 
 EventFormatter::EventFormatter(std::map<std::string, std::string> servers, int64_t now_ms)
     : servers_(std::move(servers)), began_ms_(now_ms) {
-  for (const auto& [address, name] : servers_) told_[address].state = "in_use";
+  for (const auto& [address, name] : servers_)
+    told_[address].state = to_string(control::EventKind::kInUse);
 }
 
 std::string EventFormatter::with_names(std::string text) const {
@@ -32,23 +34,25 @@ std::string EventFormatter::with_names(std::string text) const {
 std::string EventFormatter::tell(const admin::EventReply& event) {
   const auto time_ms = static_cast<int64_t>(event.time_ms);
   if (time_ms < began_ms_) return {};
-  if (event.kind == "ejected" || event.kind == "in_use") {
+  using enum control::EventKind;
+  const auto is = [&event](control::EventKind kind) { return event.kind == to_string(kind); };
+  if (is(kEjected) || is(kInUse)) {
     const auto server = servers_.find(event.backend);
     if (server == servers_.end() || !is_news(event.backend, event.kind, time_ms)) return {};
-    if (event.kind == "in_use") {
+    if (is(kInUse)) {
       return fmt::format("server {} is in use again{}", server->second, after(time_ms));
     }
     std::string text = fmt::format("server {} is out{}", server->second, after(time_ms));
     if (event.seen_by.empty()) return text;
     return fmt::format("{}: proxies {} saw it fail", text, fmt::join(event.seen_by, " and "));
   }
-  if (event.kind == "leader" && is_news("leader", event.member, time_ms)) {
+  if (is(kLeader) && is_news("leader", event.member, time_ms)) {
     return fmt::format("proxy {} is the leader{}", event.member, after(time_ms));
   }
-  const bool is_drill = event.kind == "drill_began" || event.kind == "fault_began" ||
-                        event.kind == "fault_ended" || event.kind == "drill_ended";
+  const bool is_fault = is(kFaultBegan) || is(kFaultEnded);
+  const bool is_drill = is_fault || is(kDrillBegan) || is(kDrillEnded);
   if (!is_drill || !is_news("drill", event.kind, time_ms)) return {};
-  if (event.kind.starts_with("fault")) key_ms_ = time_ms;
+  if (is_fault) key_ms_ = time_ms;
   return event.text;
 }
 

@@ -29,6 +29,7 @@
 #include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/control/changes/operator_request.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -144,7 +145,8 @@ std::optional<std::string> wait_until_ready(LocalCluster& local_cluster, StatusP
 /// first.
 void spare_first_proxy(StatusPoller& poller) {
   if (!poller.look({}).instances[LocalCluster::kServers].is_leader) return;
-  admin_post(poller.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})");
+  const control::OperatorRequest request{.action = "member transfer-leader", .name = "b"};
+  admin_post(poller.admin(), "/api/v1/change", common::write_json(request));
 }
 
 CanaryOptions load_for(const LocalCluster& local_cluster) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/admin/states.h"
 #include "proxy/drill/canary/canary_results.h"
 
 namespace quorate::cli::playground {
@@ -46,10 +47,10 @@ struct LeaseComparison {
 };
 
 struct Scene {
-  std::vector<Instance> instances;  ///< in the order of LocalCluster::processes()
-  std::string headline;             ///< the first line of `quorate status`
-  std::string state;                ///< "well", "degraded" or "down"; empty if no proxy answers
-  bool is_healthy = false;          ///< every key of the quorum pool has all its copies
+  std::vector<Instance> instances;              ///< in the order of LocalCluster::processes()
+  std::string headline;                         ///< the first line of `quorate status`
+  common::OpenEnum<admin::ServiceState> state;  ///< empty if no proxy answers
+  bool is_healthy = false;                      ///< every key of the quorum pool has all its copies
   bool has_drill = false;
   drill::CanaryResults load;
   std::optional<LeaseComparison> leases;  ///< set while the cache-aside load runs

@@ -110,7 +110,9 @@ std::vector<std::string> render_screen(const ScreenText& text, size_t rows, bool
     zones += fmt::format("{:<{}}", zone_name(zone), zone + 1 < kZones ? kZoneWidth : 0);
   }
   const auto [headline, rest] = two_lines(scene.headline);
-  const auto mood = scene.state == "well" ? kGreen : scene.state == "degraded" ? kYellow : kRed;
+  const auto mood = scene.state == admin::ServiceState::kWell       ? kGreen
+                    : scene.state == admin::ServiceState::kDegraded ? kYellow
+                                                                    : kRed;
   std::vector<std::string> lines = {
       pen(kBold, "quorate playground") + fmt::format("{:>60}", text.page),
       "",

@@ -60,7 +60,7 @@ Scene StatusPoller::look(std::optional<size_t> cut_off) {
   if (!status_shown) return scene;
   source_ = source;
   scene.headline = status_shown->incidents.headline;
-  scene.state = status_shown->incidents.state.name;
+  scene.state = status_shown->incidents.state;
   scene.has_drill = status_shown->drill.has_value();
   read_sessions(*status_shown, scene);
   return scene;

@@ -43,7 +43,7 @@ void Collection::on_observations(const std::string& proxy, bool is_trusted,
   attribute_to(proxy, *observations);
   if (!is_trusted) {
     std::erase_if(observations->events,
-                  [](const ObservedEvent& one) { return one.kind == "writes_lost"; });
+                  [](const ObservedEvent& one) { return one.is(control::EventKind::kWritesLost); });
   }
   sum_.add(std::move(*observations));
   if (is_brief_) sum_ = sum_.brief();

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "proxy/common/json_fields.h"
+#include "proxy/control/timeline/timeline.h"
 #include "proxy/drill/record/traffic.h"
 
 namespace quorate::drill {
@@ -55,6 +56,7 @@ struct ObservedEvent {
   std::vector<std::string> keys{};
   std::string file{};
 
+  bool is(control::EventKind wanted) const { return kind == to_string(wanted); }
   int64_t first_ms() const { return seen.front().time_ms; }
   bool operator==(const ObservedEvent&) const = default;
 };

@@ -14,6 +14,8 @@ namespace quorate::drill {
 
 namespace {
 
+using enum control::EventKind;
+
 constexpr size_t kMaxFaultsTold = 20;
 constexpr size_t kMaxRowsOfALabel = 4;
 
@@ -34,7 +36,7 @@ class FaultLines {
     add_rows(lines, "named", named());
     add_rows(lines, "ejected", ejected());
     add_rows(lines, "failover",
-             backends_that_were("the primary", find("primary_changed", window_.began_ms)));
+             backends_that_were("the primary", find(to_string(kPrimaryChanged), window_.began_ms)));
     add_rows(lines, "ring", rings());
     add_rows(lines, "leader", leaders());
     add_rows(lines, "rejoined", returns());
@@ -74,10 +76,10 @@ class FaultLines {
   }
 
   /// Returns the first event of a kind for each pool and target of the fault.
-  Events firsts(std::string_view kind, int64_t from_ms) const {
+  Events firsts(control::EventKind kind, int64_t from_ms) const {
     Events found;
     std::set<std::pair<std::string, std::string>> told;
-    for (const ObservedEvent* event : find(kind, from_ms)) {
+    for (const ObservedEvent* event : find(to_string(kind), from_ms)) {
       if (concerns(*event) && told.emplace(event->pool, event->backend + event->member).second) {
         found.push_back(event);
       }
@@ -113,11 +115,11 @@ class FaultLines {
   Rows noticed() const {
     Rows rows;
     std::set<std::string> told;
-    for (const ObservedEvent* event : firsts("noticed", window_.began_ms)) {
+    for (const ObservedEvent* event : firsts(kNoticed, window_.began_ms)) {
       if (!told.insert(event->backend).second) continue;
       rows.push_back(event->backend + ": " + occurrences(*event));
     }
-    for (const ObservedEvent* event : firsts("member_down", window_.began_ms)) {
+    for (const ObservedEvent* event : firsts(kMemberDown, window_.began_ms)) {
       rows.push_back("proxy " + event->member + ": " + occurrences(*event));
     }
     if (rows.empty() && !observations_.lacks_events && named().empty() && leaders().empty() &&
@@ -145,9 +147,7 @@ class FaultLines {
     return rows;
   }
 
-  Rows ejected() const {
-    return backends_that_were("ejected", firsts("ejected", window_.began_ms));
-  }
+  Rows ejected() const { return backends_that_were("ejected", firsts(kEjected, window_.began_ms)); }
 
   /// The times come from several clocks, so a small difference says only "at about the same time".
   static std::string spread(const ObservedEvent& event) {
@@ -160,7 +160,7 @@ class FaultLines {
   Rows rings() const {
     Rows rows;
     std::set<std::string> told;
-    for (const ObservedEvent* event : find("ring_changed", window_.began_ms)) {
+    for (const ObservedEvent* event : find(to_string(kRingChanged), window_.began_ms)) {
       if (event->first_ms() > window_.ended_ms || !told.insert(event->pool).second) continue;
       rows.push_back(fmt::format("{}: epoch {} after {}{}", event->pool, event->epoch,
                                  after_begin(event->first_ms()), spread(*event)));
@@ -170,7 +170,7 @@ class FaultLines {
 
   Rows leaders() const {
     Rows rows;
-    for (const ObservedEvent* event : find("leader", window_.began_ms)) {
+    for (const ObservedEvent* event : find(to_string(kLeader), window_.began_ms)) {
       rows.push_back(event->member + " was the leader after " + after_begin(event->first_ms()));
     }
     return rows;
@@ -183,7 +183,7 @@ class FaultLines {
     int64_t time_ms = window_.ended_ms - kClockErrorMs;
     for (const ObservedEvent& other : observations_.events) {
       if (other.first_ms() > window_.ended_ms) break;
-      if ((other.kind == "noticed" || other.kind == "ejected") && other.pool == event.pool &&
+      if ((other.is(kNoticed) || other.is(kEjected)) && other.pool == event.pool &&
           other.backend == event.backend && other.first_ms() >= window_.began_ms - kClockErrorMs) {
         time_ms = other.first_ms();
       }
@@ -198,16 +198,16 @@ class FaultLines {
       const ObservedEvent* in_use = nullptr;
     };
     std::map<std::pair<std::string, std::string>, Return> backends;
-    const auto collect = [&](std::string_view kind, const ObservedEvent* Return::*field) {
-      for (const ObservedEvent* event : find(kind, window_.began_ms)) {
+    const auto collect = [&](control::EventKind kind, const ObservedEvent* Return::*field) {
+      for (const ObservedEvent* event : find(to_string(kind), window_.began_ms)) {
         if (!concerns(*event) || event->first_ms() < gone_ms(*event)) continue;
         const ObservedEvent*& first = backends[{event->pool, event->backend}].*field;
         if (first == nullptr) first = event;
       }
     };
-    collect("connected", &Return::connected);
-    collect("filling", &Return::filling);
-    collect("in_use", &Return::in_use);
+    collect(kConnected, &Return::connected);
+    collect(kFilling, &Return::filling);
+    collect(kInUse, &Return::in_use);
     const auto after_end = [&](const ObservedEvent* event) {
       return base::format_duration_ms(event->first_ms() - window_.ended_ms);
     };
@@ -227,7 +227,7 @@ class FaultLines {
       }
       rows.push_back(fmt::format("{}: {} {}", name.first, name.second, wording::listed(parts)));
     }
-    for (const ObservedEvent* event : firsts("member_up", window_.ended_ms)) {
+    for (const ObservedEvent* event : firsts(kMemberUp, window_.ended_ms)) {
       rows.push_back("proxy " + event->member + " was reachable after " + after_end(event));
     }
     return rows;

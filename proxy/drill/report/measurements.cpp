@@ -57,7 +57,8 @@ PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& po
       .lacks_events = observations.lacks_events,
       .lacks_proxies = observations.reporters.empty() || !observations.silent.empty()};
   for (const ObservedEvent& event : observations.events) {
-    if (event.kind == "writes_lost" && event.pool == pool.name) measured.losses.push_back(&event);
+    if (event.is(control::EventKind::kWritesLost) && event.pool == pool.name)
+      measured.losses.push_back(&event);
     if (event.kind == kNamedEvent && event.pool == pool.name) measured.namings.push_back(&event);
   }
   const auto found = observations.pools.find(pool.name);

@@ -12,7 +12,7 @@ namespace quorate::cli::playground {
 namespace {
 
 Scene healthy_scene(size_t leader) {
-  Scene scene{.headline = "All is well", .state = "well", .is_healthy = true};
+  Scene scene{.headline = "All is well", .state = admin::ServiceState::kWell, .is_healthy = true};
   for (size_t i = 0; i < 5; ++i) {
     scene.instances.push_back({.name = std::to_string(i + 1), .zone = i % kZones});
   }
