@@ -1,10 +1,10 @@
 // Error: an expected failure, with a kind for the code that decides and a text for people.
 //
-// No code searches one of quorate's own messages. Within a process, the caller looks at the kind.
-// Where only the text arrives (from another proxy, the cluster's map, the admin port, or in an
-// error reply), the caller asks tells_of(). One table, in error.cpp, has the words of each kind:
-// text_of() writes them, and tells_of() recognizes them. Release 0.3.0 writes and recognizes the
-// same words, so they must not change.
+// No code searches one of quorate's own messages. A caller that has an Error looks at its kind.
+// Where only the text arrives (from another proxy, the cluster's map, the admin port, in an error
+// reply, or as part of a longer sentence), the caller asks tells_of(). One table, in error.cpp, has
+// the words of each kind: text_of() writes them, and tells_of() recognizes them. Release 0.3.0
+// writes and recognizes the same words, so they must not change.
 #pragma once
 
 #include <cstddef>

@@ -111,8 +111,8 @@ struct MemberStatus {
   bool has_leader = false;  ///< true if the leader, or the observer's voter, responds
   std::string leader;       ///< the leader's name; empty if unknown
   std::string voter;        ///< address of the voter that an observer subscribes to or dials
-  /// "address: reason" of the last failure to subscribe, or why a member has no id yet; or empty.
-  std::string problem;
+  /// "address: reason" of the last failure to subscribe, or why a member has no id yet.
+  std::optional<base::Error> problem;
   /// By address: why an observer has failed to subscribe to a voter since it last had a leader.
   std::map<std::string, std::string> voter_problems;
   std::string stopped;  ///< why the member has stopped, or empty

@@ -140,9 +140,12 @@ MemberStatus Observer::member_status() const {
   member_status.term = status.term;
   if (status.leader) member_status.leader = name_of(*map_, *status.leader);
   member_status.voter = status.voter;
-  member_status.problem = status.is_voter_set_back
-                              ? status.voter + ": " + base::text_of(base::ErrorKind::kSetBack)
-                              : problem_;
+  if (status.is_voter_set_back) {
+    constexpr auto kKind = base::ErrorKind::kSetBack;
+    member_status.problem = {kKind, status.voter + ": " + base::text_of(kKind)};
+  } else if (!problem_.empty()) {
+    member_status.problem = {.text = problem_};
+  }
   member_status.voter_problems = voter_problems_;
   if (!member_status.has_leader)
     member_status.outdated = status.outdated.empty() ? refused_ : status.outdated;

@@ -114,7 +114,7 @@ class Errors(unittest.TestCase):
             public = re.sub(r"(?ms)^ private:.*?^};", "", (ROOT / name).read_text())
             for comment, function in re.findall(r"((?: *///.*\n)+) *(?:\w+ )*std::string(?:_view|&)? (\w+)\(", public):
                 words = " ".join(comment.replace("///", "").split())
-                if re.search(r'(Returns why|an error (text|message)|a problem).*(""|an empty)', words):
+                if re.search(r'(Returns why|an error (text|message)|a problem).*(""|empty)', words):
                     found.append(f"{name}: {function}")
         self.assertEqual(found, [], "return a std::optional, or a Result")
 

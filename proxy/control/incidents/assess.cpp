@@ -248,12 +248,12 @@ Finding lost_quorum(const Situation& situation) {
     ++voters;
     reached += condition.unreached.contains(member.name) ? 0 : 1;
   }
-  if (condition.problem.empty() && voters != 0 && reached <= voters / 2) {
+  if (!condition.problem && voters != 0 && reached <= voters / 2) {
     incident.why =
         fmt::format("this proxy reaches {} of {} voters, and nothing fails over without a majority",
                     reached, voters);
   }
-  if (!condition.problem.empty()) incident.details.push_back(condition.problem);
+  if (condition.problem) incident.details.push_back(condition.problem->text);
   for (const auto& [name, reason] : condition.unreached) {
     if (incident.details.size() == kMaxUnreached) break;
     incident.details.push_back(fmt::format("member {}  {}", name, reason));
@@ -274,7 +274,9 @@ Finding lost_quorum(const Situation& situation) {
   if (std::ranges::any_of(incident.details, is_about_certificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
     incident.command = "quorate reload" + situation.admin_option;
-  } else if (base::tells_of(condition.problem, base::ErrorKind::kSetBack)) {
+  } else if (condition.problem &&
+             base::tells_of(condition.problem->text,
+                            base::ErrorKind::kSetBack)) {  // a voter may have told it
     incident.why = fmt::format("the only voter's {}", base::text_of(base::ErrorKind::kSetBack));
     incident.advice =
         "stop that voter, run `quorate member recover` on its host, and start it again";
@@ -299,22 +301,23 @@ Finding lost_quorum(const Situation& situation) {
 
 /// Returns the finding of a member whose data_dir is empty, unless it is about to get an id.
 std::optional<Finding> no_id(const Situation& situation) {
-  const std::string& problem = situation.cluster.problem;
+  if (!situation.cluster.problem) return std::nullopt;
+  const base::Error& problem = *situation.cluster.problem;
   Incident incident{.kind = IncidentKind::kNoLeader,
                     .severity = Severity::kDown,
                     .what = "has no leader that this proxy knows",
-                    .why = problem};
-  if (base::tells_of(problem, base::ErrorKind::kAwaitsFounders)) {
+                    .why = problem.text};
+  if (problem.kind == base::ErrorKind::kAwaitsFounders) {
     incident.advice =
         "start every member of `bootstrap` with the same list and secret, or repair the network";
-  } else if (base::tells_of(problem, base::ErrorKind::kServersAreMarked)) {
+  } else if (problem.kind == base::ErrorKind::kServersAreMarked) {
     incident.advice =
         "start a member of that cluster, or use other servers; if all its members have lost their "
         "data for good";
     incident.command = "quorate pool adopt" + situation.admin_option;
     if (const auto& pools = situation.pool_problems; pools.size() > 1)
       incident.command += " -p " + pools.begin()->first;
-  } else if (base::tells_of(problem, base::ErrorKind::kCannotJoin)) {
+  } else if (problem.kind == base::ErrorKind::kCannotJoin) {
     incident.advice =
         "start the members that have their data; if a majority has lost it, see the plan of "
         "`quorate member recover` at one of the others. This proxy then joins by itself";

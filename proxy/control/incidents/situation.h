@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/base/problem.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
@@ -32,7 +33,7 @@ struct ClusterCondition {
   std::string leader{};
   std::string stopped{};
   std::string outdated{};
-  std::string problem{};  ///< why an observer is subscribed to no voter
+  std::optional<base::Error> problem{};  ///< see member::MemberStatus
   std::map<std::string, std::string> voter_problems{};
   /// The members to which this proxy has no connection, by name, with the reason.
   std::map<std::string, std::string> unreached{};

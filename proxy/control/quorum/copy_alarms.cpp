@@ -130,21 +130,23 @@ bool CopyAlarms::take_note(std::string_view bytes, const cluster::ClusterMap& ma
   return true;
 }
 
-base::Problem CopyAlarms::failure_at(cluster::BackendSerial backend) const {
+std::optional<base::Problem> CopyAlarms::failure_at(cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
-  return found == servers_.end() ? base::Problem() : found->second.failure;
+  if (found == servers_.end() || found->second.failure.empty()) return std::nullopt;
+  return found->second.failure;
 }
 
-base::Problem CopyAlarms::failure_in(const cluster::ClusterMap& map,
-                                     cluster::PoolSerial pool) const {
+std::optional<base::Problem> CopyAlarms::failure_in(const cluster::ClusterMap& map,
+                                                    cluster::PoolSerial pool) const {
   for (const auto& [serial, server] : servers_) {
     const auto backend = map.backends.find(serial);
     if (server.failure.empty() || backend == map.backends.end() || backend->second.pool != pool)
       continue;
-    return {"copies fail at " + backend->second.spec.address + ": " + server.failure.text,
-            server.failure.client_data};
+    return base::Problem{
+        "copies fail at " + backend->second.spec.address + ": " + server.failure.text,
+        server.failure.client_data};
   }
-  return {};
+  return std::nullopt;
 }
 
 std::map<std::string, base::Problem> CopyAlarms::locked_keys(const cluster::ClusterMap& map) const {

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,10 +46,11 @@ class CopyAlarms {
   /// Returns false if `bytes`, which another member has forwarded, are not a note.
   bool take_note(std::string_view bytes, const cluster::ClusterMap& map);
 
-  /// Returns why a copy fails at this backend; empty if none does.
-  base::Problem failure_at(cluster::BackendSerial backend) const;
+  /// Returns why a copy fails at this backend, or nullopt.
+  std::optional<base::Problem> failure_at(cluster::BackendSerial backend) const;
   /// Returns a failure at any server of the pool, if any. It may be the source of a resync.
-  base::Problem failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const;
+  std::optional<base::Problem> failure_in(const cluster::ClusterMap& map,
+                                          cluster::PoolSerial pool) const;
   /// Returns quorum::Alarms::locked_key of any member, by the name of the pool.
   std::map<std::string, base::Problem> locked_keys(const cluster::ClusterMap& map) const;
   /// Returns the warnings about `pool`, each a line such as "pool p: server versions differ: ...".

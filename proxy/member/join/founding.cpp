@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/base/error.h"
-
 namespace quorate::member {
 
 namespace {
@@ -49,22 +47,21 @@ Founding::Decision Founding::end_round(const FounderState& own) {
       if (listed != disks.end() && listed->second == own.disk) return {.found_with = disks};
       decision.join_through.push_back(address);
     } else if (const std::string doubt = doubt_about(name, answer); !doubt.empty()) {
-      if (decision.problem.empty())
-        decision.problem = base::text_of(base::ErrorKind::kAwaitsFounders);
-      decision.problem.append("; ").append(name.empty() ? "a member" : name);
-      decision.problem.append(" at ").append(address).append(": ").append(doubt);
+      if (!decision.problem) decision.problem = base::error_of(base::ErrorKind::kAwaitsFounders);
+      decision.problem->text.append("; ").append(name.empty() ? "a member" : name);
+      decision.problem->text.append(" at ").append(address).append(": ").append(doubt);
     } else if (!name.empty()) {
       founders.push_back(&answer.value());
     }
   }
   if (!decision.join_through.empty()) return {.join_through = std::move(decision.join_through)};
-  if (!decision.problem.empty() || answers_.size() != asked_.size()) return decision;
+  if (decision.problem || answers_.size() != asked_.size()) return decision;
 
   for (const FounderState* one : founders) last_round_[one->name] = one->disk;
   if (std::ranges::none_of(founders, &FounderState::ignores_marks)) {
     for (const FounderState* one : founders) {
       if (one->mark.empty()) continue;
-      return {.problem = base::text_of(base::ErrorKind::kServersAreMarked, {one->mark})};
+      return {.problem = base::error_of(base::ErrorKind::kServersAreMarked, {one->mark})};
     }
     if (!std::ranges::all_of(founders, &FounderState::has_searched)) return {};
   }

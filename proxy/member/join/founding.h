@@ -11,10 +11,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "consensus/base/error.h"
 #include "consensus/base/result.h"
 
 namespace quorate::member {
@@ -38,7 +40,7 @@ class Founding {
   struct Decision {
     FounderDisks found_with{};                ///< not empty if the member takes its founder's id
     std::vector<std::string> join_through{};  ///< the addresses of members with a log
-    std::string problem{};                    ///< why the member waits; may be empty
+    std::optional<base::Error> problem{};     ///< why the member waits
   };
 
   /// `others` has the name of each other founder, by its address.

@@ -71,8 +71,8 @@ void Joiner::end_round() {
   join_through_ = std::move(decision.join_through);
   if (decision.found_with.empty()) {
     if (!join_through_.empty()) return;  // join() tells the problems
-    if (std::exchange(problem_, decision.problem) != decision.problem && !problem_.empty()) {
-      common::log_info("no cluster is founded yet", {{"why", problem_}});
+    if (std::exchange(problem_, decision.problem) != decision.problem && problem_) {
+      common::log_info("no cluster is founded yet", {{"why", problem_->text}});
     }
     return;
   }
@@ -95,7 +95,7 @@ void Joiner::join() {
                                                        const std::string& problem) {
     const auto registered = problem.empty() ? decode_registered(text) : base::Failure{problem};
     if (registered) return upcalls_.on_registered(registered.value());
-    if (founding_) problem_ = base::text_of(base::ErrorKind::kCannotJoin, {registered.error()});
+    if (founding_) problem_ = base::error_of(base::ErrorKind::kCannotJoin, {registered.error()});
     upcalls_.warn(registered.error());
   });
 }

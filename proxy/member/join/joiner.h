@@ -42,8 +42,8 @@ class Joiner {
 
   /// Returns what this member tells a founder that asks.
   const FounderState& founder() const { return founder_; }
-  /// Returns why a member with `bootstrap` has no id yet; may be empty.
-  const std::string& problem() const { return problem_; }
+  /// Returns why a member with `bootstrap` has no id yet, or nullopt.
+  const std::optional<base::Error>& problem() const { return problem_; }
 
  private:
   void search_marks();
@@ -57,7 +57,7 @@ class Joiner {
   std::optional<raft::MemberId> id_;
   std::optional<Founding> founding_;  ///< set while a member with `bootstrap` has no id
   FounderState founder_;
-  std::string problem_;
+  std::optional<base::Error> problem_;
   base::Instant next_mark_search_{};  ///< kNever during a search
   std::vector<std::string> join_through_;
   size_t next_joined_ = 0;  ///< index of the next address in join_through_

@@ -83,7 +83,7 @@ admin::ClusterReply cluster_reply(const StatusPage& page) {
                             .id = self.id,
                             .leader = self.leader,
                             .voter = self.voter,
-                            .problem = self.problem,
+                            .problem = self.problem ? self.problem->text : "",
                             .has_leader = self.has_leader,
                             .stopped = self.stopped,
                             .outdated = self.outdated,
@@ -126,9 +126,9 @@ void describe_replica(const StatusPage& page, const cluster::Backend& backend,
     reply.damage = control::damage_text(*damage);
     client_data = control::damaged_key_text(damage->key);
   }
-  if (const base::Problem failure = page.copies.failure_at(backend.serial); !failure.empty()) {
-    reply.copy_failure = failure.text;
-    client_data = failure.client_data;
+  if (const auto failure = page.copies.failure_at(backend.serial)) {
+    reply.copy_failure = failure->text;
+    client_data = failure->client_data;
   }
   set_client_data(reply, client_data, page.shows_client_data);
   if (const auto refusal = page.refusals.find(backend.serial); refusal != page.refusals.end())
@@ -403,8 +403,7 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
   std::string at = fmt::format("applied {}", member_status.applied);
   if (member_status.term != 0) at = fmt::format("term {}, ", member_status.term) + at;
   if (member_status.behind) at += fmt::format(", lag {}", *member_status.behind);
-  const std::string problem =
-      member_status.problem.empty() ? "" : " (" + member_status.problem + ")";
+  const std::string problem = member_status.problem ? " (" + member_status.problem->text + ")" : "";
   if (!known && !member_status.stopped.empty()) {
     return "[-]" + who + "this member has stopped (" + member_status.stopped +
            "); no pool is served";

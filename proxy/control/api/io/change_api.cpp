@@ -77,9 +77,10 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     if (!plan.ok()) return answer(409, invalid_json(plan.error()));
     return release_->run(std::move(plan).value(), std::move(answer));
   }
-  if (request.action == "pool adopt" &&
-      base::tells_of(membership_->member_status().problem, base::ErrorKind::kServersAreMarked)) {
-    return found_despite_marks(request, std::move(answer));
+  if (const auto problem = membership_->member_status().problem;
+      request.action == "pool adopt" && problem &&
+      problem->kind == base::ErrorKind::kServersAreMarked) {
+    return found_despite_marks(request, problem->text, std::move(answer));
   }
   if (!settings_.cluster.grouped() && needs_cluster(request)) {
     return answer(409, invalid_json("this proxy is in no cluster: edit its configuration file and "
@@ -138,17 +139,17 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
 }
 
 /// The first half of `pool adopt` after all members have lost their data.
-void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer) {
+void ChangeApi::found_despite_marks(const OperatorRequest& request, const std::string& marks,
+                                    OperatorSteps::Answer answer) {
   if (!request.pool.empty() && settings_.find_pool(request.pool) == nullptr) {
     return answer(409, invalid_json("there is no pool \"" + request.pool + "\""));
   }
   OperatorCommand command{
       .text = "found a new cluster",
-      .consequences = {membership_->member_status().problem,
-                       "no member of that cluster may ever run again",
+      .consequences = {marks, "no member of that cluster may ever run again",
                        "the servers stay unchanged until their pool is adopted, which comes next"},
       .dry_run = request.dry_run,
-      .then = R"({"do":"pool adopt"})"};
+      .then = common::write_json(OperatorRequest{.action = "pool adopt"})};
   if (!request.dry_run) membership_->found_despite_marks();
   steps_->carry_out(std::move(command), std::move(answer));
 }

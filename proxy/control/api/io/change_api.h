@@ -58,7 +58,8 @@ class ChangeApi final : public Component, ChangeApiDependencies {
   /// Returns the check of the keys that would migrate; it is empty if none would.
   ServerCheck::Survey survey_of(const OperatorCommand& command,
                                 const OperatorRequest& request) const;
-  void found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer);
+  void found_despite_marks(const OperatorRequest& request, const std::string& marks,
+                           OperatorSteps::Answer answer);
   std::optional<std::string> refusal_for_removal(const OperatorCommand& command) const;
 
   member::Membership* membership_ = nullptr;

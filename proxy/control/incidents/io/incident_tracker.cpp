@@ -263,11 +263,11 @@ void IncidentTracker::note_refusals() {
     std::string refusal = agreed->second.join_refusal.text;
     if (refusal.empty())
       refusal = from_.quorum_controller.admission().standing_refusal(backend->serial).value_or("");
-    if (refusal.empty())
-      refusal = from_.quorum_controller.copy_alarms().failure_at(backend->serial).text;
-    if (refusal.empty() && agreed->second.state == cluster::BackendState::kJoining) {
-      refusal = from_.quorum_controller.copy_alarms().failure_in(map, agreed->second.pool).text;
-    }
+    const CopyAlarms& alarms = from_.quorum_controller.copy_alarms();
+    auto failure = alarms.failure_at(backend->serial);
+    if (!failure && agreed->second.state == cluster::BackendState::kJoining)
+      failure = alarms.failure_in(map, agreed->second.pool);
+    if (refusal.empty() && failure) refusal = failure->text;
     backends_.set_refusal(backend->id, std::move(refusal));
   }
 }
@@ -359,8 +359,8 @@ const IncidentList& IncidentTracker::fresh_incidents() {
     if (from_.facts.pool_unacked[pool->id] != 0) situation.unacked_pools.insert(pool->id);
   }
   for (const auto& [serial, pool] : situation.map.pools) {
-    base::Problem failure = from_.quorum_controller.copy_alarms().failure_in(situation.map, serial);
-    if (!failure.empty()) situation.copy_failures[pool.spec.name] = std::move(failure);
+    auto failure = from_.quorum_controller.copy_alarms().failure_in(situation.map, serial);
+    if (failure) situation.copy_failures[pool.spec.name] = std::move(*failure);
   }
   for (const config::PoolSettings& pool : from_.settings.pools) {
     if (from_.topology.refused_pools().contains(pool.name))

@@ -65,7 +65,7 @@ void QuorumController::watch_copies(base::Instant now) {
     for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);
     for (const cluster::BackendSerial serial : news.failing) {
       const cluster::Backend& backend = topology_.map().backends.at(serial);
-      const base::Problem failure = copy_alarms_.failure_at(serial);
+      const base::Problem failure = copy_alarms_.failure_at(serial).value_or(base::Problem());
       common::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).spec.name},
                                        {"backend", backend.spec.address},
                                        {"why", failure.text},

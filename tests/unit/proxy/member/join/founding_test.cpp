@@ -126,7 +126,7 @@ TEST_CASE("a mark keeps a founder waiting until an operator gives that cluster u
   CHECK(after_round(founding, own, "").found_with.empty());
   own.has_searched = true;
   own.mark = "h:1 has the data of another cluster";
-  CHECK(base::tells_of(after_round(founding, own, "").problem, base::ErrorKind::kServersAreMarked));
+  CHECK(after_round(founding, own, "").problem.value().kind == base::ErrorKind::kServersAreMarked);
   own.ignores_marks = true;
   CHECK(after_round(founding, own, "").found_with.size() == 1);
 }
@@ -136,7 +136,7 @@ TEST_CASE("a founder joins a caller, and waits for one that does not understand 
   founding.on_caller("h:4");
   const FounderState own{.name = "a", .disk = 1, .has_searched = true};
   const std::string error = encode_error(decode_question(R"({"op":"?"})").error());
-  CHECK(after_round(founding, own, error).problem.ends_with("another version"));
+  CHECK(after_round(founding, own, error).problem.value().text.ends_with("another version"));
   const auto decision = after_round(founding, own, encode_founder({.name = "d", .has_log = true}));
   CHECK(decision.join_through == std::vector<std::string>{"h:4"});
   CHECK(decision.found_with.empty());
