@@ -39,8 +39,8 @@ class MigrationRoutes {
   std::optional<Route> route_of(std::string_view key) const;
   /// Returns true if the key migrates, and clients use it at this node.
   bool is_original_at(std::string_view key, size_t node) const;
-  /// Returns true if the key migrates, and no client uses it at this node. The copier deletes only
-  /// such keys.
+  /// Returns true if the key migrates, and this node has or gets its copy. The copier deletes
+  /// only such keys.
   bool is_copy_at(std::string_view key, size_t node) const;
 
  private:

@@ -1,6 +1,6 @@
 // RolloutRunner: takes each rollout from kAdopting to kComplete, and decides when the servers are
-// fenced on the way (docs/internals/rollout.md). Later it renews the fences, because a server can
-// lose its own. Two runners at once do no harm. Pure; called by io/rollout_driver.h and by the
+// fenced on the way (docs/internals/rollout.md). Later it refreshes the fences, because a server
+// can lose its own. Two runners at once do no harm. Pure; called by io/rollout_driver.h and by the
 // simulation.
 #pragma once
 
