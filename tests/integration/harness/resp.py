@@ -57,20 +57,21 @@ class Resp:
         self.socket.sendall(b"".join(encode(*words) for words in commands))
         return [self.read() for _ in commands]
 
-    def _line(self):
+    @staticmethod
+    def _receive(read, *count):
         try:
-            line = self.file.readline()
-        except ConnectionError as error:
+            return read(*count)
+        except (ConnectionError, ValueError) as error:  # ValueError: another thread has called close()
             raise EOFError(str(error)) from None
+
+    def _line(self):
+        line = self._receive(self.file.readline)
         if not line.endswith(b"\r\n"):
             raise EOFError("the connection was closed")
         return line
 
     def _exactly(self, count):
-        try:
-            data = self.file.read(count)
-        except ConnectionError as error:
-            raise EOFError(str(error)) from None
+        data = self._receive(self.file.read, count)
         if len(data) != count:
             raise EOFError("the connection was closed")
         return data
