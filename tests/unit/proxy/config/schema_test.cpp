@@ -56,7 +56,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.max <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged > 0);
+  CHECK(ranged == 51);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
