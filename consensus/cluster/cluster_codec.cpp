@@ -22,6 +22,7 @@ struct Format {
   static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
   static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kRejoin); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
+  static void fields(auto& io, Is<Persistence> auto& m) { io.choice(m, Persistence::kAlways); }
   static void fields(auto& io, Is<ReleaseStage> auto& m) { io.choice(m, ReleaseStage::kReleased); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
@@ -170,7 +171,7 @@ struct Format {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
-    if (io.version() >= 4) io(m.unmarked_data, m.forgeries);
+    if (io.version() >= 4) io(m.unmarked_data, m.forgeries, m.persistence);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);

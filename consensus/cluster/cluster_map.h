@@ -26,6 +26,7 @@
 #include "consensus/cluster/key_policies.h"
 #include "consensus/cluster/loss.h"
 #include "consensus/cluster/migration.h"
+#include "consensus/cluster/persistence.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
@@ -294,6 +295,9 @@ struct Backend {
   /// foreign mark there. A mark that appears in the same data is forged.
   std::string unmarked_data{};
   uint32_t forgeries = 0;  ///< how often the leader has deleted such a mark
+  /// What the leader saw last in the settings of the Redis server. It outlives a restart, so it
+  /// tells what the server's files can hold.
+  Persistence persistence = Persistence::kUnknown;
 
   bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;

@@ -91,6 +91,9 @@ struct ServerState {
 
   cluster::DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
   bool does_mark_expire = false;
+  /// The sequence number beside the mark, or 0 if the data has none that can be trusted. Of two
+  /// copies with the same view, the one with the higher number has more acknowledged writes.
+  uint64_t sequence = 0;
   /// judge_mark() sets these four. `view` is that of the mark, or 0 unless that is the shard's.
   uint32_t view = 0;
   bool is_foreign = false;

@@ -227,6 +227,8 @@ void restart_rollout(Pool& pool);
 
 // ---- Losses (loss_changes.cpp).
 
+/// Appends `loss` to the pool's records, and gives it its number.
+void add_loss(Pool& pool, Loss loss);
 /// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next);
 void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change);

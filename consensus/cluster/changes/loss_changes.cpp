@@ -59,6 +59,14 @@ void drop_old_losses(Pool& pool) {
 
 }  // namespace
 
+void add_loss(Pool& pool, Loss loss) {
+  add_to_sum(pool.losses.count, 1);
+  add_to_sum(pool.losses.estimated_writes, loss.findings.writes);
+  loss.number = pool.losses.count;
+  pool.losses.records.push_back(std::move(loss));
+  drop_old_losses(pool);
+}
+
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
   const bool goes_on = before.primary == next.primary &&
                        (before.since == next.since || pool.spec.protocol != Protocol::kRedis);
@@ -75,17 +83,7 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   // The lost writes may be those of `pool reencrypt`.
   pool.rollout.state = std::min(pool.rollout.state, RolloutState::kComplete);
   pool.rollout.was_rewritten = false;
-  add_to_sum(pool.losses.count, 1);
-  pool.losses.records.push_back(
-      {.number = pool.losses.count,
-       .shard = next.name,
-       .view = next.view,
-       .cause = cause,
-       .former = former,
-       .successor = next.primary.backend,
-       .former_address = map.backends.at(before.primary.backend).spec.address,
-       .successor_address = map.backends.at(next.primary.backend).spec.address});
-  LossFindings& findings = pool.losses.records.back().findings;
+  LossFindings findings;
   const ManagedServer* successor = before.find_managed(next.primary.backend);
   if (successor != nullptr && successor->has_diverged) {
     // Its offset covers the commands that it has skipped, so no count can find them.
@@ -103,30 +101,32 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   } else if (is_harmless(pool.spec, before, cause)) {
     findings.stage = LossStage::kHarmless;
   }
-  drop_old_losses(pool);
+  add_loss(pool, {.shard = next.name,
+                  .view = next.view,
+                  .cause = cause,
+                  .former = former,
+                  .successor = next.primary.backend,
+                  .former_address = map.backends.at(before.primary.backend).spec.address,
+                  .successor_address = map.backends.at(next.primary.backend).spec.address,
+                  .findings = std::move(findings)});
 }
 
 void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change) {
   const SetShard::OutsideWrites& outside = change.outside;
   if (outside.server.backend == BackendSerial{}) return;
   const BackendSerial primary = change.next.primary.backend;
-  add_to_sum(pool.losses.count, 1);
-  add_to_sum(pool.losses.estimated_writes, outside.count);
-  pool.losses.records.push_back(
-      {.number = pool.losses.count,
-       .shard = change.next.name,
-       .view = change.next.view,
-       .cause = LossCause::kRejoin,
-       .former = outside.server,
-       .successor = primary,
-       .former_address = map.backends.at(outside.server.backend).spec.address,
-       .successor_address = map.backends.at(primary).spec.address,
-       .findings = {.stage = LossStage::kUnread,
-                    .has_size = outside.count != 0,
-                    .writes = outside.count,
-                    .stream = outside.stream,
-                    .offset = outside.offset}});
-  drop_old_losses(pool);
+  add_loss(pool, {.shard = change.next.name,
+                  .view = change.next.view,
+                  .cause = LossCause::kRejoin,
+                  .former = outside.server,
+                  .successor = primary,
+                  .former_address = map.backends.at(outside.server.backend).spec.address,
+                  .successor_address = map.backends.at(primary).spec.address,
+                  .findings = {.stage = LossStage::kUnread,
+                               .has_size = outside.count != 0,
+                               .writes = outside.count,
+                               .stream = outside.stream,
+                               .offset = outside.offset}});
 }
 
 Verdict check(const ClusterMap& map, const NoteLoss& change) {
