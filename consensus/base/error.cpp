@@ -71,6 +71,7 @@ constexpr auto kWordsOfKinds = [] {
       {kLacksMark,
        "has restarted with keys but without the shard's mark, so these may be other keys: the "
        "shard waits until {} answers, or is removed*"},
+      {kIsWaitedFor, "{}; quorate pool recover goes on without it"},
       {kUnrepaired, "has a key of the cluster that*"},
       {kNeedsReplicas,
        "refuses writes because of min-replicas-to-write: remove that line, as this pool gives the "

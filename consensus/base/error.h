@@ -66,6 +66,7 @@ enum class ErrorKind : uint8_t {
   kAwaitsResetstat,  ///< only a leader of release 0.3.0 writes it
   kOtherMayHaveData,
   kLacksMark,
+  kIsWaitedFor,
   kUnrepaired,
   kNeedsReplicas,
 

@@ -114,16 +114,17 @@ struct Format {
     io(m.server, m.address, m.own, m.protected_above, m.fence, m.has_diverged, m.is_persistent,
        m.released, m.removed_shard);
     io.unbounded(m.protected_after, m.apply_errors);
-    if (io.version() >= 4) io(m.own_diskless_load);
+    if (io.version() >= 4) io(m.own_diskless_load, m.in_sync_until);
   }
   static void fields(auto& io, Is<Rollback> auto& m) {
     io(m.from_view, m.to_view);
     io.unbounded(m.keys);
+    if (io.version() >= 4) io.unbounded(m.sequence);
   }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
-    if (io.version() >= 4) io(m.mark_key);
+    if (io.version() >= 4) io(m.mark_key, m.given_up);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,

@@ -32,6 +32,8 @@
 //                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
 //                     NoteUnmarked, Backend::unmarked_data and forgeries,
 //                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load
+//                     Backend::persistence, ManagedServer::in_sync_until, Rollback::sequence,
+//                     Shard::given_up
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

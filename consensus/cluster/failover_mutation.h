@@ -38,6 +38,8 @@ enum class ShardMutation : uint16_t {
   kLiftBeforeReplicaOf,
   kOverwriteOutsideWrites,
   kIgnorePersistence,
+  kFirstFileWins,
+  kIgnoreSequence,
   kOldConnectionsStay,
   kInSyncBeforeFence,
   kNoResyncAfterErrors,

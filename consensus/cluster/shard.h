@@ -55,7 +55,7 @@ constexpr const char* to_string(ReplicaStage stage) {
 struct ShardReplica {
   ShardServer server;
   ReplicaStage stage = ReplicaStage::kJoining;
-  bool is_promotable = true;  ///< false with replica-priority 0
+  bool is_promotable = true;  ///< false with replica-priority 0, a Sentinel, and the like
 
   bool operator==(const ShardReplica&) const = default;
 };
@@ -114,6 +114,8 @@ struct ManagedServer {
   std::string removed_shard{};  ///< the shard of a server that this shard only releases
   /// The operator's repl-diskless-load while a full resync needs another value; else empty.
   std::string own_diskless_load{};
+  /// The view in which the server ceased to be the primary, awaited or in sync; 0 if unknown.
+  uint32_t in_sync_until = 0;
 
   bool operator==(const ManagedServer&) const = default;
 };
@@ -124,6 +126,7 @@ struct Rollback {
   uint32_t from_view = 0;  ///< the shard's view before
   uint32_t to_view = 0;    ///< the view of the primary's data
   uint64_t keys = 0;       ///< of that data
+  uint64_t sequence = 0;   ///< likewise; 0 if it has no sequence number
 
   bool operator==(const Rollback&) const = default;
 };
@@ -164,12 +167,20 @@ struct Shard {
   bool is_provisional = false;
   std::vector<Rollback> rollbacks{};  ///< Redis only; the newest last
   Nonce mark_key{};                   ///< Redis only: the key of the MAC in the marks; secret
+  /// The servers for which the search for a primary does not wait (`quorate pool recover`).
+  std::vector<BackendSerial> given_up{};
 
   bool is_open() const { return view != 0; }
   const ShardReplica* find_replica(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
         replicas, [&](const ShardReplica& replica) { return replica.server.backend == backend; });
     return found == replicas.end() ? nullptr : &*found;
+  }
+  /// Returns true if the server is the primary, or a replica that is awaited or in sync.
+  bool is_in_sync_set(BackendSerial backend) const {
+    const ShardReplica* replica = find_replica(backend);
+    return replica != nullptr ? replica->stage != ReplicaStage::kJoining
+                              : backend == primary.backend;
   }
   const ManagedServer* find_managed(BackendSerial backend) const {
     const auto found = std::ranges::find_if(

@@ -118,8 +118,14 @@ ClusterVersion version_needed(const DefinePool& change) {
 }
 
 ClusterVersion version_needed(const SetShard& change) {
-  const auto has_own_load = [](const ManagedServer& one) { return !one.own_diskless_load.empty(); };
-  return change.next.mark_key || std::ranges::any_of(change.next.managed, has_own_load) ? 4 : 3;
+  const Shard& next = change.next;
+  for (const ManagedServer& one : next.managed) {
+    if (!one.own_diskless_load.empty() || one.in_sync_until != 0) return 4;
+  }
+  for (const Rollback& one : next.rollbacks) {
+    if (one.sequence != 0) return 4;
+  }
+  return next.mark_key || !next.given_up.empty() ? 4 : 3;
 }
 
 ClusterVersion version_needed(const NoteJoinRefusal& change) {

@@ -45,6 +45,18 @@ void fence_former_primary(const Shard& before, Shard& next) {
   if (replica == nullptr || replica->stage != ReplicaStage::kInSync) next.is_fencing = true;
 }
 
+/// Records which servers leave the in-sync set. Their files may be newer than the primary's.
+void note_in_sync_set(const Shard& before, Shard& next) {
+  const bool is_new_term = next.since != before.since;
+  for (ManagedServer& one : next.managed) {
+    const BackendSerial backend = one.server.backend;
+    if (before.is_in_sync_set(backend) && !next.is_in_sync_set(backend))
+      one.in_sync_until = before.view;
+    if (is_new_term && std::ranges::count(before.given_up, backend) != 0) one.in_sync_until = 0;
+  }
+  if (is_new_term) next.given_up.clear();
+}
+
 }  // namespace
 
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
@@ -73,8 +85,8 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
            fits(one.own_diskless_load);
   };
   if (!fits(shard.replid) || shard.managed.size() > kMaxManaged ||
-      shard.unverified.size() > kMaxShardServers || shard.rollbacks.size() > kRollbacksKept ||
-      !std::ranges::all_of(shard.managed, is_short)) {
+      std::max(shard.unverified.size(), shard.given_up.size()) > kMaxShardServers ||
+      shard.rollbacks.size() > kRollbacksKept || !std::ranges::all_of(shard.managed, is_short)) {
     return "the notes about the servers of the shard are too long";
   }
   return std::nullopt;
@@ -200,6 +212,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
     const Shard before = std::exchange(shard, change.next);
     if (map.pools.at(change.pool).spec.protocol == Protocol::kRedis) {
       fence_former_primary(before, shard);
+      if (map.cluster_version >= 4) note_in_sync_set(before, shard);
     }
     if (shard.is_open()) shard.is_new = false;
     ++shard.index;
