@@ -355,7 +355,7 @@ struct EndMigration {
 };
 struct NoteOrphans {  ///< a count of 0 says that no server has orphaned keys
   PoolSerial pool{};
-  uint64_t since = 0;  ///< refused unless this is Orphans::since
+  uint64_t since = 0;  ///< refused unless this is Orphans::since; 0 asks for a count
   uint64_t count = 0;
 };
 

@@ -79,6 +79,7 @@ struct Format {
   static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
+    if (io.version() >= 4) io(m.is_becoming_none);
     if (io.version() >= 3) io(m.bounded_loss, m.prefixes, m.policies, m.mac_key_id);
   }
   static void fields(auto& io, Is<base::Version> auto& m) {
@@ -157,6 +158,7 @@ struct Format {
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.spec, m.epoch, m.slots, m.replica_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
+    if (io.version() >= 4) io(m.removed_view);
     if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release, m.rollout);
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
     if (io.version() >= 3) io(m.gc_watermarks);

@@ -152,6 +152,9 @@ struct PoolSpec {
   DetectionSpec detection;
   /// With kAsync: a primary refuses writes while the replica that is in sync is silent.
   bool bounded_loss = false;
+  /// True while the replicas of a Redis pool leave. `consistency` holds until the last one has been
+  /// released, and then becomes kNone.
+  bool is_becoming_none = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
   KeyPolicies policies{};
   KeyId mac_key_id{};  ///< with kByzantine: the key that every serving proxy must have
@@ -227,6 +230,7 @@ struct Pool {
   /// The nodes of the ring, in the order of their creation. Empty if each backend is a node.
   /// A pool keeps its shards when it goes back to kNone, so that no view is ever used again.
   std::vector<Shard> shards;
+  uint32_t removed_view = 0;  ///< no server of a removed shard has a higher view or fence
   Losses losses{};
   /// The last files that had the pool gave none of its servers TLS. False while that is unknown.
   bool is_plain_text = false;
@@ -383,6 +387,8 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
 /// Returns true if a replica is in sync, promotable and not ejected, so that the shard can fail
 /// over.
 bool has_failover_target(const ClusterMap& map, const Shard& shard);
+/// Returns what a pool that is becoming kNone still waits for, or nullopt.
+std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool);
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
 /// Such a server must not join, because a join deletes these writes.
 bool has_unread_writes(const Pool& pool, const ShardServer& server);

@@ -34,6 +34,7 @@
 //                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load
 //                     Backend::persistence, ManagedServer::in_sync_until, Rollback::sequence,
 //                     Shard::given_up
+//                     PoolSpec::is_becoming_none, Pool::removed_view, NoteOrphans with since 0
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

@@ -27,6 +27,9 @@ struct MarkCheck {
   /// True if the map has chosen the server as the primary, but does not name its process yet. A
   /// restart would then go unnoticed.
   bool is_pending = false;
+  /// True for the first server of a shard that is not open. If that server is somebody's replica,
+  /// its next resync would delete the clients' writes.
+  bool refuses_replica = false;
   std::vector<PoolSerial> pools{};  ///< ascending; only without `has_copies`
   uint32_t next_pool = 0;           ///< likewise: pools from this serial on are newer than the map
   uint32_t forgeries = 0;           ///< likewise: Backend::forgeries

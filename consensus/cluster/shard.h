@@ -171,6 +171,10 @@ struct Shard {
   std::vector<BackendSerial> given_up{};
 
   bool is_open() const { return view != 0; }
+  /// Returns true if no primary term has begun since the last rollback.
+  bool has_pending_rollback() const {
+    return !rollbacks.empty() && rollbacks.back().from_view >= since;
+  }
   const ShardReplica* find_replica(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
         replicas, [&](const ShardReplica& replica) { return replica.server.backend == backend; });

@@ -41,10 +41,11 @@ struct Awaits {
   /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
   /// to be fenced at the servers of this pool.
   std::string fenced_pool{};
+  bool none = false;  ///< the pool is to release its replicas, and to become `none`
 
-  bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty(); }
+  bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty() || none; }
 
-  JSON_FIELDS(in_sync, defaulted(demoted), defaulted(fenced_pool))
+  JSON_FIELDS(in_sync, defaulted(demoted), defaulted(fenced_pool), omit_empty(none))
 };
 
 /// The reply to POST /api/v1/change. control::OperatorCommand explains the fields of the plan.

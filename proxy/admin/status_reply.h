@@ -276,6 +276,7 @@ struct PoolReply {
   std::vector<BackendReply> backends{};
   std::vector<std::string> listen{};
   std::vector<ShardReply> shards{};
+  std::string none_waits_for{};  ///< empty unless the pool is becoming `none`
   std::optional<FailoversReply> failovers{};
   std::optional<ReplicationReply> replication{};
   std::vector<std::string> warnings{};  ///< about the shards
@@ -296,9 +297,9 @@ struct PoolReply {
   JSON_FIELDS(name, protocol, epoch, healthy, omit_empty(listen), omit_empty(listen_tls), clients,
               timeouts, omit_empty(reads), omit_empty(discovery), stats, flatten(counts),
               omit_empty(prefixes), omit_empty(policies), only_if(settings.are_agreed(), settings),
-              omit_empty(replication), omit_empty(shards), omit_empty(failovers),
-              only_if(!shards.empty(), warnings), omit_empty(migration), omit_empty(last_migration),
-              backends)
+              omit_empty(replication), omit_empty(shards), omit_empty(none_waits_for),
+              omit_empty(failovers), only_if(!shards.empty(), warnings), omit_empty(migration),
+              omit_empty(last_migration), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

@@ -108,6 +108,7 @@ ClusterVersion version_needed(const DefinePool& change) {
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
                 version_needed(pool.placement.distribution)});
+  if (pool.is_becoming_none) needed = std::max<ClusterVersion>(needed, 4);
   if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{} ||
       pool.mac_key_id != KeyId{})
     needed = std::max<ClusterVersion>(needed, 3);

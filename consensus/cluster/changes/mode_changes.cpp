@@ -1,0 +1,32 @@
+// Changes of the consistency of a Redis pool with shards. They begin only while every shard is
+// healthy, and failover never sees the step to `none`:
+//
+//   async, all ── DefinePool ──► is_becoming_none ── the last replica is released ──► none
+//
+// In the middle state the old consistency holds, and the leader drains and fences every replica.
+#include <algorithm>
+
+#include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/shard_name.h"
+
+namespace quorate::cluster {
+
+std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool) {
+  for (const Shard& shard : pool.shards) {
+    if (!shard.is_open()) continue;
+    const std::string name = "shard " + shown_shard_name(shard.name);
+    if (shard.primary.run_id.empty() || shard.has_pending_rollback() ||
+        map.backends.at(shard.primary.backend).state == BackendState::kEjected) {
+      return name + " has no primary";
+    }
+    for (const Backend* server : servers_of(map, pool, shard)) {
+      const bool stays = shard.find_managed(server->serial) != nullptr ||
+                         shard.find_replica(server->serial) != nullptr;
+      if (stays && server->serial != shard.primary.backend)
+        return name + " has not released " + server->spec.address;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::cluster
