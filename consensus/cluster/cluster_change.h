@@ -335,12 +335,15 @@ struct SetMigrationState {
   bool has_copies = false;
   /// For the cutover: the sources and targets. It is refused if one of their shards has changed.
   std::vector<MigrationServer> servers{};
+  /// After the cutover: the targets that may lack migrated keys. Each gets one Loss.
+  std::vector<std::string> lost_nodes{};
 };
-struct UpdateMigration {  ///< sets the limit of the pause, or else the progress
+struct UpdateMigration {  ///< sets `skips_saves`, or the limit of the pause, or else the progress
   PoolSerial pool{};
   uint64_t id = 0;
   uint32_t max_pause_ms = 0;
   MigrationProgress progress{};
+  bool skips_saves = false;
 };
 struct CancelMigration {
   PoolSerial pool{};

@@ -20,7 +20,7 @@ struct Format {
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
   static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
-  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kRejoin); }
+  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kMigration); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<Persistence> auto& m) { io.choice(m, Persistence::kAlways); }
   static void fields(auto& io, Is<ReleaseStage> auto& m) { io.choice(m, ReleaseStage::kReleased); }
@@ -148,10 +148,12 @@ struct Format {
   static void fields(auto& io, Is<MigrationProgress> auto& m) {
     io(m.keys_to_scan, m.keys_scanned, m.keys_copied, m.keys_deleted, m.round_ms, m.pause_ms,
        m.attempts, m.pauses, m.problem);
+    if (io.version() >= 4) io(m.saving);
   }
   static void fields(auto& io, Is<Migration> auto& m) {
     io(m.id, m.epoch, m.state, m.runner, m.max_pause_ms, m.orphans, m.has_copies, m.other,
        m.off_ring, m.servers, m.cancel_reason, m.progress);
+    if (io.version() >= 4) io(m.cutover_epoch, m.skips_saves, m.lost_nodes);
   }
   static void fields(auto& io, Is<EndedMigration> auto& m) { io(m.id, m.is_done, m.progress); }
   static void fields(auto& io, Is<Orphans> auto& m) { io(m.since, m.count); }
@@ -280,9 +282,11 @@ struct Format {
   }
   static void fields(auto& io, Is<SetMigrationState> auto& m) {
     io(m.pool, m.epoch, m.state, m.runner, m.has_copies, m.servers);
+    if (io.version() >= 4) io(m.lost_nodes);
   }
   static void fields(auto& io, Is<UpdateMigration> auto& m) {
     io(m.pool, m.id, m.max_pause_ms, m.progress);
+    if (io.version() >= 4) io(m.skips_saves);
   }
   static void fields(auto& io, Is<CancelMigration> auto& m) { io(m.pool, m.id, m.force, m.reason); }
   static void fields(auto& io, Is<EndMigration> auto& m) { io(m.pool, m.epoch, m.progress); }

@@ -35,6 +35,8 @@
 //                     Backend::persistence, ManagedServer::in_sync_until, Rollback::sequence,
 //                     Shard::given_up
 //                     PoolSpec::is_becoming_none, Pool::removed_view, NoteOrphans with since 0
+//                     Migration::cutover_epoch, skips_saves and lost_nodes, LossCause::kMigration,
+//                     MigrationProgress::saving
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

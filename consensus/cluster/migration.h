@@ -62,6 +62,7 @@ struct MigrationProgress {
   uint32_t attempts = 0;
   uint32_t pauses = 0;
   std::string problem{};  ///< why the migration does not advance; empty if it does
+  std::string saving{};   ///< the address of the target whose save the runner waits for, or empty
 
   bool operator==(const MigrationProgress&) const = default;
 };
@@ -91,6 +92,12 @@ struct Migration {
   std::vector<MigrationServer> servers{};
   std::string cancel_reason{};  ///< empty if an operator has cancelled
   MigrationProgress progress{};
+  /// The epoch of the pause that has ended with the cutover; 0 until then, and in version 3. The
+  /// runner has written it into the targets' data, behind the last copy.
+  uint64_t cutover_epoch = 0;
+  bool skips_saves = false;  ///< by an operator's command, the runner waits for no disk
+  /// The targets for which a Loss is recorded.
+  std::vector<std::string> lost_nodes{};
 
   bool is_before_cutover() const {
     return state == MigrationState::kCopying || state == MigrationState::kPaused;

@@ -240,10 +240,11 @@ struct MigrationReply {
   uint64_t attempts = 0;
   uint64_t pauses = 0;
   std::string problem{};
+  std::string saving{};  ///< the address of the target whose save the runner waits for
 
   JSON_FIELDS(id, state, omit_empty(runner), omit_empty(max_pause_ms), omit_empty(added),
               omit_empty(leaving), omit_empty(weights), keys_to_scan, keys_scanned, keys_copied,
-              keys_deleted, round_ms, pause_ms, attempts, pauses, problem)
+              keys_deleted, round_ms, pause_ms, attempts, pauses, problem, omit_empty(saving))
 };
 
 struct ListedPrefixReply {

@@ -174,6 +174,7 @@ class Describer {
                                           : ", run by " + runner->second.name);
   }
   std::string operator()(const UpdateMigration& c) const {
+    if (c.skips_saves) return "the migration of " + name_of(c.pool) + " waits for no save";
     return c.max_pause_ms == 0 ? "note the progress of the migration of " + name_of(c.pool)
                                : "the migration of " + name_of(c.pool) + " may pause for " +
                                      plain(c.max_pause_ms) + " ms";

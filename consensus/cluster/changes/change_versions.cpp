@@ -22,11 +22,11 @@ ClusterVersion version_needed(const Kind&) {
 }
 
 /// The same for release 0.3.0.
-template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, NoteLoss, AdoptServers,
-                AllowScript, BeginDrill, BeginFault, EndDrill, BeginMigration, SetMigrationState,
-                UpdateMigration, CancelMigration, EndMigration, NoteOrphans, SetPolicies,
-                AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
-              Kind>
+template <
+    OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, NoteLoss, AdoptServers, AllowScript,
+          BeginDrill, BeginFault, EndDrill, BeginMigration, CancelMigration, NoteOrphans,
+          SetPolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
+        Kind>
 ClusterVersion version_needed(const Kind&) {
   return 3;
 }
@@ -127,6 +127,16 @@ ClusterVersion version_needed(const SetShard& change) {
     if (one.sequence != 0) return 4;
   }
   return next.mark_key || !next.given_up.empty() ? 4 : 3;
+}
+
+ClusterVersion version_needed(const SetMigrationState& change) {
+  return change.lost_nodes.empty() ? 3 : 4;
+}
+ClusterVersion version_needed(const UpdateMigration& change) {
+  return change.progress.saving.empty() && !change.skips_saves ? 3 : 4;
+}
+ClusterVersion version_needed(const EndMigration& change) {
+  return change.progress.saving.empty() ? 3 : 4;
 }
 
 ClusterVersion version_needed(const NoteJoinRefusal& change) {

@@ -85,7 +85,7 @@ void end_migration(ClusterMap& map, Pool& pool, bool leaves_keys) {
 }
 
 bool is_valid(const MigrationProgress& progress) {
-  return progress.problem.size() <= kMaxTextBytes &&
+  return std::max(progress.problem.size(), progress.saving.size()) <= kMaxTextBytes &&
          std::max({progress.keys_to_scan, progress.keys_scanned, progress.keys_copied,
                    progress.keys_deleted}) <= base::kMaxFieldNumber;
 }
@@ -128,6 +128,26 @@ Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigratio
     }
   }
   return std::nullopt;
+}
+
+/// Records, once for each of these targets, that it may lack keys which have migrated there.
+void record_lost_nodes(const ClusterMap& map, Pool& pool, const std::vector<std::string>& nodes) {
+  Migration& migration = *pool.migration;
+  for (const std::string& node : nodes) {
+    if (std::ranges::count(migration.lost_nodes, node) != 0) continue;
+    migration.lost_nodes.push_back(node);
+    const Backend& server = *server_of_node(map, pool, node);
+    const Shard* shard = shard_of(map, server);
+    add_loss(pool, {.shard = node,
+                    .view = shard == nullptr ? 0 : shard->view,
+                    .cause = LossCause::kMigration,
+                    .former = {.backend = server.serial},
+                    .successor = server.serial,
+                    .former_address = server.spec.address,
+                    .successor_address = server.spec.address,
+                    .findings = {.stage = LossStage::kEstimated,
+                                 .remark = "its data is older than the cutover of a migration"}});
+  }
 }
 
 /// Returns true if the definition leaves each key at its server, with its consistency.
@@ -314,6 +334,10 @@ Verdict check(const ClusterMap& map, const SetMigrationState& change) {
     return no_such("session");
   }
   if (Verdict refusal = check_servers(map, pool, change)) return refusal;
+  for (const std::string& node : change.lost_nodes) {
+    if (migration.state != kCleaning || server_of_node(map, pool, node) == nullptr)
+      return no_such("target");
+  }
   if (migration.state == kPaused && change.state == kCleaning) return check_none_joins(map, pool);
   const bool is_allowed = migration.is_before_cutover()
                               ? change.state == kCopying || change.state == kPaused
@@ -336,8 +360,10 @@ Applied carry_out(ClusterMap& map, const SetMigrationState& change) {
           migration.servers.push_back({replica.server, seen.view});
       }
     }
+    if (map.cluster_version >= 4) migration.cutover_epoch = migration.epoch;
     cut_over(map, pool);
   }
+  record_lost_nodes(map, pool, change.lost_nodes);
   migration.state = change.state;
   migration.runner = change.runner;
   migration.has_copies = migration.has_copies || change.has_copies;
@@ -353,7 +379,9 @@ Verdict check(const ClusterMap& map, const UpdateMigration& change) {
 
 Applied carry_out(ClusterMap& map, const UpdateMigration& change) {
   Pool& pool = map.pools.at(change.pool);
-  if (change.max_pause_ms != 0) {
+  if (change.skips_saves) {
+    pool.migration->skips_saves = true;
+  } else if (change.max_pause_ms != 0) {
     pool.migration->max_pause_ms = change.max_pause_ms;
   } else {
     pool.migration->progress = change.progress;

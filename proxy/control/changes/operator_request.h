@@ -50,6 +50,7 @@ struct OperatorRequest {
   bool deletes_orphans = false;  ///< the command line does that before the change
   bool skips_check = false;      ///< new servers are not inspected first
   bool skips_rewrite = false;    ///< "pool release" sends no CONFIG REWRITE
+  bool skips_saves = false;      ///< the step waits for no server's disk
   bool force = false;
   bool dry_run = false;
 
@@ -69,6 +70,7 @@ struct OperatorRequest {
               omit_empty(spare), omit_empty(force), omit_empty(named("no_rewrite", skips_rewrite)),
               omit_empty(dry_run), omit_empty(whole_shard),
               omit_empty(named("skip_check", skips_check)), omit_empty(no_migrate),
+              omit_empty(named("no_save", skips_saves)),
               omit_empty(named("keep_orphans", keeps_orphans)),
               omit_empty(named("delete_orphans", deletes_orphans)), omit_empty(bounded_loss))
   bool operator==(const OperatorRequest&) const = default;

@@ -28,7 +28,8 @@ admin::MigrationReply reply_with_progress(uint64_t id,
           .pause_ms = progress.pause_ms,
           .attempts = progress.attempts,
           .pauses = progress.pauses,
-          .problem = base::Problem::of_any_release(progress.problem).text};
+          .problem = base::Problem::of_any_release(progress.problem).text,
+          .saving = progress.saving};
 }
 
 /// Returns the address of each node that `ring` has, and `without` lacks.
