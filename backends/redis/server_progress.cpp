@@ -51,9 +51,14 @@ ServerProgress read_progress(std::string_view info) {
   progress.data_bytes = fields.number("used_memory_dataset");
   progress.keys = fields.keys();
   progress.writes = writes_in(fields);
+  progress.appends = fields["aof_enabled"] == "1";
   const std::string_view loaded = fields["rdb_last_load_keys_loaded"];
-  progress.loaded_keys =
-      loaded.empty() || fields["aof_enabled"] == "1" ? progress.keys : info_number(loaded);
+  progress.loaded_keys = loaded.empty() || progress.appends ? progress.keys : info_number(loaded);
+  progress.is_writing_files =
+      fields["rdb_bgsave_in_progress"] == "1" || fields["aof_rewrite_in_progress"] == "1" ||
+      fields["aof_rewrite_scheduled"] == "1" || fields["aof_last_write_status"] == "err" ||
+      fields.number("aof_pending_bio_fsync") != 0;
+  progress.last_save = fields.number("rdb_last_save_time");
   return progress;
 }
 

@@ -28,6 +28,11 @@ struct ServerProgress {
   uint64_t data_bytes = 0;
   /// The keys that the server has loaded from its disk; `keys` if the server does not tell.
   uint64_t loaded_keys = 0;
+  bool appends = false;  ///< aof_enabled:1
+  /// True while the files may lag by more than the settings say: a snapshot or a new append-only
+  /// file is being written, or a write or a sync of that file has not succeeded yet.
+  bool is_writing_files = false;
+  uint64_t last_save = 0;  ///< changes with each snapshot that succeeds; by the server's clock
 };
 
 /// The two requests whose replies read_progress() needs. Redis 6.2 takes one section at a time.

@@ -262,6 +262,11 @@ struct NoteLoss {
   uint64_t number = 0;
   LossFindings findings;
 };
+/// Ends the incident of the pool's losses up to this number. A later loss stays an incident.
+struct AcknowledgeLosses {
+  PoolSerial pool{};
+  uint64_t number = 0;
+};
 struct NoteJoinRefusal {  ///< sets Backend::refusal
   BackendSerial backend{};
   JoinRefusal join_refusal;
@@ -406,15 +411,17 @@ struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using ChangeVariant = std::variant<
-    FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
-    RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
-    AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
-    BeginMove, EndMove, DismissBackend, ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard,
-    NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-    NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
-    CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
-    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked>;
+using ChangeVariant =
+    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
+                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
+                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
+                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
+                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
+                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
+                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
+                 SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
+                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

@@ -127,16 +127,22 @@ struct Format {
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
     if (io.version() >= 4) io(m.mark_key, m.given_up);
   }
+  static void fields(auto& io, Is<LossBounds> auto& m) {
+    io(m.keys_before, m.keys_after, m.counted_at, m.since, m.until);
+  }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,
        m.member, m.file);
+    if (io.version() >= 4) io(m.bounds);
   }
   static void fields(auto& io, Is<Loss> auto& m) {
     io(m.number, m.shard, m.view, m.cause, m.former, m.successor, m.former_address,
        m.successor_address, m.findings);
+    if (io.version() >= 4) io(m.is_expected);
   }
   static void fields(auto& io, Is<Losses> auto& m) {
     io(m.records, m.count, m.counted_writes, m.counted_bytes, m.estimated_writes);
+    if (io.version() >= 4) io(m.acknowledged, m.dropped);
   }
   static void fields(auto& io, Is<JoinRefusal> auto& m) {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
@@ -164,6 +170,7 @@ struct Format {
     if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release, m.rollout);
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
     if (io.version() >= 3) io(m.gc_watermarks);
+    if (io.version() >= 4) io(m.ring_changes);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -264,6 +271,7 @@ struct Format {
   static void fields(auto& io, Is<AdoptServers> auto& m) { io(m.pool, m.backends); }
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
+  static void fields(auto& io, Is<AcknowledgeLosses> auto& m) { io(m.pool, m.number); }
   static void fields(auto& io, Is<NoteJoinRefusal> auto& m) { io(m.backend, m.join_refusal); }
   static void fields(auto& io, Is<NoteUnmarked::Server> auto& m) {
     io(m.backend, m.data, m.was_forged);

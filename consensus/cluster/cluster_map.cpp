@@ -272,6 +272,16 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
   return servers;
 }
 
+uint64_t newest_unacknowledged_loss(const ClusterMap& map, const Pool& pool) {
+  if (map.cluster_version < 4) return 0;
+  const Losses& losses = pool.losses;
+  uint64_t newest = losses.dropped > losses.acknowledged ? losses.dropped : 0;
+  for (const Loss& loss : losses.records) {
+    if (losses.is_unacknowledged(loss)) newest = std::max(newest, loss.number);
+  }
+  return newest;
+}
+
 bool has_unread_writes(const Pool& pool, const ShardServer& server) {
   return std::ranges::any_of(pool.losses.records, [&](const Loss& loss) {
     return loss.former == server && !loss.findings.is_final();

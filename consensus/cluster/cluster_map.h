@@ -247,6 +247,8 @@ struct Pool {
   /// With kByzantine, by slot: no value is left at or below this version. Empty until the first
   /// raise.
   std::vector<base::Version> gc_watermarks{};
+  /// How often keys have got other owners for good, from cluster version 4 on. 0 in a quorum pool.
+  uint64_t ring_changes = 0;
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;
@@ -392,6 +394,9 @@ std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& p
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
 /// Such a server must not join, because a join deletes these writes.
 bool has_unread_writes(const Pool& pool, const ShardServer& server);
+/// Returns the number of the pool's newest loss that is an incident, or 0 if there is none. Its
+/// record may have been dropped.
+uint64_t newest_unacknowledged_loss(const ClusterMap& map, const Pool& pool);
 
 /// Returns the first violated invariant, or nullopt. Used to validate decoded maps.
 std::optional<std::string> problem_with(const ClusterMap& map);

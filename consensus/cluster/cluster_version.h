@@ -37,6 +37,8 @@
 //                     PoolSpec::is_becoming_none, Pool::removed_view, NoteOrphans with since 0
 //                     Migration::cutover_epoch, skips_saves and lost_nodes, LossCause::kMigration,
 //                     MigrationProgress::saving
+//                     AcknowledgeLosses, Losses::acknowledged and dropped, Loss::is_expected,
+//                     LossFindings::bounds, Pool::ring_changes
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

@@ -7,10 +7,14 @@
 //     └─────────┴──────► kEstimated   it cannot do so
 //   kHarmless                         from the start: the pool's mode loses nothing here
 //
+// From cluster version 4 on, a record is an incident until an operator acknowledges it
+// (AcknowledgeLosses), unless the pool's mode expects the loss, or nothing was lost.
+//
 // Invariants: the numbers of a pool's records ascend; a stage never goes back.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,6 +36,17 @@ enum class LossCause : uint8_t {
 
 enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless };
 
+/// The limits of a loss, as far as they are known. Times are seconds since the Unix epoch.
+struct LossBounds {
+  std::optional<uint64_t> keys_before{};  ///< of the shard, or of a pool without shards
+  std::optional<uint64_t> keys_after{};
+  uint64_t counted_at = 0;  ///< the time of `keys_before`
+  uint64_t since = 0;       ///< no earlier write is missing; 0 if any write may be
+  uint64_t until = 0;       ///< no later write is missing; 0 if that is not known
+
+  bool operator==(const LossBounds&) const = default;
+};
+
 struct LossFindings {
   LossStage stage = LossStage::kNew;
   uint64_t unix_seconds = 0;  ///< when the leader noted the change; 0 until then
@@ -46,8 +61,12 @@ struct LossFindings {
   std::string remark{};  ///< why the numbers are not exact, or why the file is incomplete
   std::string member{};  ///< the member that has the file
   std::string file{};    ///< the file's name in that member's folder of lost writes, or empty
+  LossBounds bounds{};
 
   bool is_final() const { return stage != LossStage::kNew && stage != LossStage::kUnread; }
+  bool is_nothing_lost() const {
+    return stage == LossStage::kHarmless || (stage == LossStage::kCounted && writes == 0);
+  }
   bool operator==(const LossFindings&) const = default;
 };
 
@@ -62,6 +81,7 @@ struct Loss {
   std::string former_address;
   std::string successor_address;
   LossFindings findings{};
+  bool is_expected = false;  ///< the mode that the pool had then does not promise these writes
 
   bool operator==(const Loss&) const = default;
 };
@@ -73,7 +93,15 @@ struct Losses {
   uint64_t counted_writes = 0;
   uint64_t counted_bytes = 0;
   uint64_t estimated_writes = 0;  ///< falls when a count replaces an estimate
+  /// The records up to this number are acknowledged, or older than cluster version 4.
+  uint64_t acknowledged = 0;
+  /// The number of the newest record that was an incident when it was dropped from `records`.
+  uint64_t dropped = 0;
 
+  /// REQUIRES: cluster version 4.
+  bool is_unacknowledged(const Loss& loss) const {
+    return loss.number > acknowledged && !loss.is_expected && !loss.findings.is_nothing_lost();
+  }
   bool operator==(const Losses&) const = default;
 };
 

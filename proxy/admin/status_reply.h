@@ -122,9 +122,16 @@ struct FailoverReply {
   uint64_t keys = 0;
   std::string member{};
   std::string file{};
+  bool unacknowledged = false;
+  std::optional<uint64_t> keys_before{};
+  std::optional<uint64_t> keys_after{};
+  std::optional<uint64_t> since{};  ///< see cluster::LossBounds
+  std::optional<uint64_t> until{};
 
   JSON_FIELDS(number, time, shard, cause, from, to, stage, lost, omit_empty(writes),
-              omit_empty(bytes), omit_empty(keys), omit_empty(member), omit_empty(file))
+              omit_empty(bytes), omit_empty(keys), omit_empty(member), omit_empty(file),
+              omit_empty(unacknowledged), omit_empty(keys_before), omit_empty(keys_after),
+              omit_empty(since), omit_empty(until))
 };
 
 struct FailoversReply {
@@ -132,8 +139,9 @@ struct FailoversReply {
   uint64_t counted_writes = 0;
   uint64_t estimated_writes = 0;
   std::vector<FailoverReply> newest{};
+  uint64_t unacknowledged = 0;  ///< the number of the newest loss that is an incident
 
-  JSON_FIELDS(count, counted_writes, estimated_writes, newest)
+  JSON_FIELDS(count, counted_writes, estimated_writes, newest, omit_empty(unacknowledged))
 };
 
 struct SlotCountsReply {
@@ -294,13 +302,14 @@ struct PoolReply {
   uint64_t clients = 0;
   StatsReply stats{};
   PolicyCountsReply counts{};
+  uint64_t ring_changes = 0;  ///< see cluster::Pool
 
-  JSON_FIELDS(name, protocol, epoch, healthy, omit_empty(listen), omit_empty(listen_tls), clients,
-              timeouts, omit_empty(reads), omit_empty(discovery), stats, flatten(counts),
-              omit_empty(prefixes), omit_empty(policies), only_if(settings.are_agreed(), settings),
-              omit_empty(replication), omit_empty(shards), omit_empty(none_waits_for),
-              omit_empty(failovers), only_if(!shards.empty(), warnings), omit_empty(migration),
-              omit_empty(last_migration), backends)
+  JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
+              omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
+              stats, flatten(counts), omit_empty(prefixes), omit_empty(policies),
+              only_if(settings.are_agreed(), settings), omit_empty(replication), omit_empty(shards),
+              omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
+              omit_empty(migration), omit_empty(last_migration), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

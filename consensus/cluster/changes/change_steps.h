@@ -70,6 +70,7 @@ DECLARE_STEPS(NotePools);
 DECLARE_STEPS(SetShard);
 DECLARE_STEPS(RemoveShard);
 DECLARE_STEPS(NoteLoss);
+DECLARE_STEPS(AcknowledgeLosses);
 DECLARE_STEPS(NoteJoinRefusal);
 DECLARE_STEPS(NoteUnmarked);
 DECLARE_STEPS(AdoptServers);

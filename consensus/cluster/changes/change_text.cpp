@@ -144,6 +144,9 @@ class Describer {
   std::string operator()(const NoteLoss& c) const {
     return "note what failover " + plain(c.number) + " of " + name_of(c.pool) + " lost";
   }
+  std::string operator()(const AcknowledgeLosses& c) const {
+    return "acknowledge the losses of " + name_of(c.pool) + " up to number " + plain(c.number);
+  }
   std::string operator()(const NoteBusyScripts& c) const {
     const BusyScripts& record = c.record;
     if (record.patterns.empty()) return "no script waits for " + record.backend + " any more";

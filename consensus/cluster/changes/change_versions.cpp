@@ -22,11 +22,10 @@ ClusterVersion version_needed(const Kind&) {
 }
 
 /// The same for release 0.3.0.
-template <
-    OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, NoteLoss, AdoptServers, AllowScript,
-          BeginDrill, BeginFault, EndDrill, BeginMigration, CancelMigration, NoteOrphans,
-          SetPolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
-        Kind>
+template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, AdoptServers, AllowScript,
+                BeginDrill, BeginFault, EndDrill, BeginMigration, CancelMigration, NoteOrphans,
+                SetPolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
+              Kind>
 ClusterVersion version_needed(const Kind&) {
   return 3;
 }
@@ -138,6 +137,12 @@ ClusterVersion version_needed(const UpdateMigration& change) {
 ClusterVersion version_needed(const EndMigration& change) {
   return change.progress.saving.empty() ? 3 : 4;
 }
+
+ClusterVersion version_needed(const NoteLoss& change) {
+  return change.findings.bounds != LossBounds{} ? 4 : 3;
+}
+
+ClusterVersion version_needed(const AcknowledgeLosses&) { return 4; }
 
 ClusterVersion version_needed(const NoteJoinRefusal& change) {
   return change.join_refusal.is_mark_changed || change.join_refusal.ignored ? 4 : 3;

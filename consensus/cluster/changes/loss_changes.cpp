@@ -11,10 +11,12 @@ namespace quorate::cluster::steps {
 namespace {
 
 bool is_valid(const LossFindings& findings) {
+  const LossBounds& bounds = findings.bounds;
   return fits(findings.stream) && fits(findings.remark) && fits(findings.member) &&
          fits(findings.file) &&
          std::max({findings.unix_seconds, findings.writes, findings.bytes, findings.keys,
-                   findings.offset}) <= base::kMaxFieldNumber;
+                   findings.offset, bounds.keys_before.value_or(0), bounds.keys_after.value_or(0),
+                   bounds.counted_at, bounds.since, bounds.until}) <= base::kMaxFieldNumber;
 }
 
 void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base::kMaxFieldNumber); }
@@ -46,15 +48,42 @@ bool is_harmless(const PoolSpec& spec, const Shard& shard, LossCause cause) {
   return spec.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
 }
 
-/// Drops the oldest records, but those that are not final last.
+bool has_keys_that_wait(const PoolSpec& spec) {
+  return spec.consistency == Consistency::kAll ||
+         std::ranges::count(spec.prefixes, Consistency::kAll, &PrefixRule::consistency) != 0;
+}
+
+/// `async` may lose the writes that the replica in sync has not got. No mode with replicas expects
+/// that a shard goes on with other data than that.
+bool is_expected_by(const PoolSpec& spec, const Shard& shard, LossCause cause) {
+  if (spec.protocol == Protocol::kMemcached || !has_shard_replicas(spec.consistency)) return true;
+  if (!has_keys_that_wait(spec))
+    return cause == LossCause::kTakeover || cause == LossCause::kRejoin;
+  return cause == LossCause::kTakeover && !shard.is_fencing;
+}
+
+/// Drops the oldest records. Those that need no acknowledgement go first, and those that are not
+/// final last.
 void drop_old_losses(Pool& pool) {
-  std::vector<Loss>& records = pool.losses.records;
-  while (records.size() > std::max(kLossesKept, 2 * pool.shards.size())) {
-    const auto newest = records.end() - 1;
-    const auto done = std::find_if(records.begin(), newest,
-                                   [](const Loss& loss) { return loss.findings.is_final(); });
-    records.erase(done != newest ? done : records.begin());
+  Losses& losses = pool.losses;
+  const auto rank = [&losses](const Loss& loss) {
+    if (!loss.findings.is_final()) return 2;
+    return loss.is_expected || loss.number <= losses.acknowledged ? 0 : 1;
+  };
+  while (losses.records.size() > std::max(kLossesKept, 2 * pool.shards.size())) {
+    const auto oldest =
+        std::ranges::min_element(losses.records.begin(), losses.records.end() - 1, {}, rank);
+    if (losses.is_unacknowledged(*oldest))
+      losses.dropped = std::max(losses.dropped, oldest->number);
+    losses.records.erase(oldest);
   }
+}
+
+/// A map before cluster version 4 stores nothing about incidents, so it must not hold any of it.
+void add_loss_of_shard(const ClusterMap& map, Pool& pool, Loss loss) {
+  if (map.cluster_version < 4) loss.is_expected = false;
+  add_loss(pool, std::move(loss));
+  if (map.cluster_version < 4) pool.losses.dropped = 0;
 }
 
 }  // namespace
@@ -101,32 +130,39 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   } else if (is_harmless(pool.spec, before, cause)) {
     findings.stage = LossStage::kHarmless;
   }
-  add_loss(pool, {.shard = next.name,
-                  .view = next.view,
-                  .cause = cause,
-                  .former = former,
-                  .successor = next.primary.backend,
-                  .former_address = map.backends.at(before.primary.backend).spec.address,
-                  .successor_address = map.backends.at(next.primary.backend).spec.address,
-                  .findings = std::move(findings)});
+  const bool is_expected =
+      is_expected_by(pool.spec, before,
+                     successor != nullptr && successor->has_diverged ? LossCause::kGivenUp : cause);
+  add_loss_of_shard(map, pool,
+                    {.shard = next.name,
+                     .view = next.view,
+                     .cause = cause,
+                     .former = former,
+                     .successor = next.primary.backend,
+                     .former_address = map.backends.at(before.primary.backend).spec.address,
+                     .successor_address = map.backends.at(next.primary.backend).spec.address,
+                     .findings = std::move(findings),
+                     .is_expected = is_expected});
 }
 
 void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change) {
   const SetShard::OutsideWrites& outside = change.outside;
   if (outside.server.backend == BackendSerial{}) return;
   const BackendSerial primary = change.next.primary.backend;
-  add_loss(pool, {.shard = change.next.name,
-                  .view = change.next.view,
-                  .cause = LossCause::kRejoin,
-                  .former = outside.server,
-                  .successor = primary,
-                  .former_address = map.backends.at(outside.server.backend).spec.address,
-                  .successor_address = map.backends.at(primary).spec.address,
-                  .findings = {.stage = LossStage::kUnread,
-                               .has_size = outside.count != 0,
-                               .writes = outside.count,
-                               .stream = outside.stream,
-                               .offset = outside.offset}});
+  add_loss_of_shard(map, pool,
+                    {.shard = change.next.name,
+                     .view = change.next.view,
+                     .cause = LossCause::kRejoin,
+                     .former = outside.server,
+                     .successor = primary,
+                     .former_address = map.backends.at(outside.server.backend).spec.address,
+                     .successor_address = map.backends.at(primary).spec.address,
+                     .findings = {.stage = LossStage::kUnread,
+                                  .has_size = outside.count != 0,
+                                  .writes = outside.count,
+                                  .stream = outside.stream,
+                                  .offset = outside.offset},
+                     .is_expected = is_expected_by(pool.spec, change.next, LossCause::kRejoin)});
 }
 
 Verdict check(const ClusterMap& map, const NoteLoss& change) {
@@ -155,6 +191,18 @@ Applied carry_out(ClusterMap& map, const NoteLoss& change) {
   } else {
     add_to_sum(losses.estimated_writes, loss.findings.writes);
   }
+  return {number(change.pool), 0};
+}
+
+Verdict check(const ClusterMap& map, const AcknowledgeLosses& change) {
+  if (change.number == 0 || change.number > map.pools.at(change.pool).losses.count)
+    return no_such("loss");
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const AcknowledgeLosses& change) {
+  Losses& losses = map.pools.at(change.pool).losses;
+  losses.acknowledged = std::max(losses.acknowledged, change.number);
   return {number(change.pool), 0};
 }
 

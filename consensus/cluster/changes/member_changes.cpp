@@ -139,6 +139,10 @@ Verdict check(const ClusterMap& map, const RaiseVersion& change) {
 Applied carry_out(ClusterMap& map, const RaiseVersion& change) {
   for (auto& [serial, pool] : map.pools) {
     if (needs_new_configurations(map, pool, change)) raise_configurations(pool, 0, kSlots, 1);
+    // An older record does not tell whether the pool's mode has expected its loss.
+    if (map.cluster_version < 4 && change.cluster_version >= 4) {
+      pool.losses.acknowledged = pool.losses.count;
+    }
   }
   map.cluster_version = change.cluster_version;
   return {};

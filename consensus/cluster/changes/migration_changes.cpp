@@ -62,6 +62,7 @@ void cut_over(ClusterMap& map, Pool& pool) {
   MigrationRing used = std::exchange(migration.other, std::move(old));
   for (MigrationNode& node : used.nodes) node.holder = node.name;
   pool.spec.placement = used.placement;
+  if (map.cluster_version >= 4) ++pool.ring_changes;
   migration.off_ring = holders_only_in(migration.other, used);
   migration.state = MigrationState::kCleaning;
 }

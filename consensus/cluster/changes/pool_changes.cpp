@@ -140,8 +140,10 @@ uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before)
   map.epoch = std::max(map.epoch, pool.epoch);
   // In other pools, an ejected node that is off the ring belongs to a migration, and owns no key.
   const bool rehashes = pool.spec.on_eject == OnEject::kRehash;
-  if (map.cluster_version >= 3 && !pool.spec.is_quorum() && moves_keys(before, after, rehashes))
+  if (map.cluster_version >= 3 && !pool.spec.is_quorum() && moves_keys(before, after, rehashes)) {
     pool.orphans = {.since = pool.epoch};
+    if (map.cluster_version >= 4) ++pool.ring_changes;
+  }
   return pool.epoch;
 }
 
