@@ -389,6 +389,22 @@ struct AdvanceRollout {
   std::string problem{};  ///< Rollout::problem
 };
 
+// ---- Saves (changes/saves.h).
+
+/// Asks servers to put what they have now into their files. Applied::id is the request's number.
+struct RequestSave {
+  PoolSerial pool{};
+  std::vector<BackendSerial> servers{};
+  BackendSerial replaced{};                   ///< sets Saves::awaited of this backend, unless 0
+  Persistence least = Persistence::kUnknown;  ///< a server that persists less cannot finish
+  bool skips = false;  ///< an operator does without all pending saves of these servers
+};
+struct NoteSave {  ///< the server has finished the request, unless there is a problem
+  BackendSerial backend{};
+  uint64_t request = 0;
+  std::string problem{};
+};
+
 // ---- Byzantine pools.
 
 /// Sets Pool::gc_watermarks of slots that their owner has rewritten, and raises their
@@ -421,7 +437,7 @@ using ChangeVariant =
                  NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
                  UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
                  SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
-                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses>;
+                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses, RequestSave, NoteSave>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

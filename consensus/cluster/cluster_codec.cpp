@@ -179,11 +179,14 @@ struct Format {
   static void fields(auto& io, Is<FaultEvidence> auto& m) {
     io(m.what, m.key, m.seen_by, m.unix_seconds);
   }
+  static void fields(auto& io, Is<Saves> auto& m) {
+    io(m.requested, m.finished, m.least, m.problem, m.awaited, m.skipped_in);
+  }
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
-    if (io.version() >= 4) io(m.unmarked_data, m.forgeries, m.persistence);
+    if (io.version() >= 4) io(m.unmarked_data, m.forgeries, m.persistence, m.saves);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -304,6 +307,10 @@ struct Format {
   static void fields(auto& io, Is<AdvanceRollout> auto& m) {
     io(m.pool, m.epoch, m.state, m.force, m.problem);
   }
+  static void fields(auto& io, Is<RequestSave> auto& m) {
+    io(m.pool, m.servers, m.replaced, m.least, m.skips);
+  }
+  static void fields(auto& io, Is<NoteSave> auto& m) { io(m.backend, m.request, m.problem); }
   static void fields(auto& io, Is<RaiseGcWatermarks::Slot> auto& m) { io(m.slot, m.watermark); }
   static void fields(auto& io, Is<RaiseGcWatermarks> auto& m) { io(m.pool, m.slots); }
   static void fields(auto& io, Is<NoteEvidence> auto& m) {

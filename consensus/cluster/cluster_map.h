@@ -283,6 +283,19 @@ struct FaultEvidence {
   bool operator==(const FaultEvidence&) const = default;
 };
 
+/// The saves of one server that steps wait for. Requests have numbers: see changes/saves.h.
+struct Saves {
+  uint64_t requested = 0;
+  uint64_t finished = 0;
+  Persistence least = Persistence::kUnknown;  ///< what the pending requests need of the server
+  std::string problem{};                      ///< why it cannot finish them; follows its address
+  uint64_t awaited = 0;     ///< the request that others finish before its own files are given up
+  uint64_t skipped_in = 0;  ///< the pool's epoch in which an operator has done without its save
+
+  bool is_pending() const { return finished < requested; }
+  bool operator==(const Saves&) const = default;
+};
+
 struct Backend {
   BackendSerial serial{};
   PoolSerial pool{};
@@ -304,6 +317,7 @@ struct Backend {
   /// What the leader saw last in the settings of the Redis server. It outlives a restart, so it
   /// tells what the server's files can hold.
   Persistence persistence = Persistence::kUnknown;
+  Saves saves{};
 
   bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;

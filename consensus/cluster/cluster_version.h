@@ -39,6 +39,7 @@
 //                     MigrationProgress::saving
 //                     AcknowledgeLosses, Losses::acknowledged and dropped, Loss::is_expected,
 //                     LossFindings::bounds, Pool::ring_changes
+//                     RequestSave, NoteSave, Backend::saves (changes/saves.h)
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

@@ -41,11 +41,15 @@ struct Awaits {
   /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
   /// to be fenced at the servers of this pool.
   std::string fenced_pool{};
-  bool none = false;  ///< the pool is to release its replicas, and to become `none`
+  bool saves = false;  ///< the servers are to finish the saves that were requested so far
+  bool none = false;   ///< the pool is to release its replicas, and to become `none`
 
-  bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty() || none; }
+  bool any() const {
+    return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty() || none || saves;
+  }
 
-  JSON_FIELDS(in_sync, defaulted(demoted), defaulted(fenced_pool), omit_empty(none))
+  JSON_FIELDS(in_sync, defaulted(demoted), defaulted(fenced_pool), omit_empty(none),
+              omit_empty(saves))
 };
 
 /// The reply to POST /api/v1/change. control::OperatorCommand explains the fields of the plan.

@@ -21,6 +21,7 @@ bool is_new(const ClusterMap& map, const Backend& backend) {
 /// Records that the backend has lost data. The backend does not count until it is admitted again.
 void forget_memory(ClusterMap& map, Backend& backend) {
   backend.incarnation = {};
+  backend.saves.awaited = 0;
   empty_places_of(map.pools.at(backend.pool), backend.serial);
   backend.by_operator = false;
   const bool goes =

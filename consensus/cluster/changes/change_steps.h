@@ -88,6 +88,8 @@ DECLARE_STEPS(NoteOrphans);
 DECLARE_STEPS(SetPolicies);
 DECLARE_STEPS(NotePolicies);
 DECLARE_STEPS(AdvanceRollout);
+DECLARE_STEPS(RequestSave);
+DECLARE_STEPS(NoteSave);
 DECLARE_STEPS(RaiseGcWatermarks);
 DECLARE_STEPS(NoteEvidence);
 DECLARE_STEPS(DrainFaultyBackend);

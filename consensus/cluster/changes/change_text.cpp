@@ -201,6 +201,14 @@ class Describer {
   std::string operator()(const AdvanceRollout& c) const {
     return "advance the rollout of " + name_of(c.pool);
   }
+  std::string operator()(const RequestSave& c) const {
+    std::string text = c.skips ? "go on without the save of" : "ask for a save of";
+    for (const BackendSerial server : c.servers) text += " " + name_of(server);
+    return text;
+  }
+  std::string operator()(const NoteSave& c) const {
+    return name_of(c.backend) + (c.problem.empty() ? " has saved" : " " + c.problem);
+  }
   std::string operator()(const RaiseGcWatermarks& c) const {
     return "raise the GC watermarks of " + plain(c.slots.size()) + " slots of " + name_of(c.pool);
   }

@@ -154,6 +154,8 @@ ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion
 
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
+ClusterVersion version_needed(const RequestSave&) { return 4; }
+ClusterVersion version_needed(const NoteSave&) { return 4; }
 ClusterVersion version_needed(const NoteBusyScripts& change) {
   return change.record == without_users(change.record) ? 3 : 4;
 }

@@ -32,6 +32,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"commands_fail", "commands fail", "commands succeed again"},
     {"slow", "pool is slow", "pool is no longer slow"},
     {"migration", "migration is stuck", "migration is no longer stuck"},
+    {"save", "server cannot save", "no step waits for a failed save"},
     {"deletes_kept", "deletes are kept for a server", "no more deletes are kept"},
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
     {"encryption_key_missing", "encryption key is missing", "encryption key is no longer missing"},

@@ -36,6 +36,7 @@ enum class IncidentKind : uint8_t {
   kCommandsFail,          ///< commands keep failing, and no other incident says so
   kSlow,                  ///< the p99 of the pool or of a backend is a second or more
   kMigration,             ///< a migration does not advance
+  kSave,                  ///< a step waits for a server that cannot save
   kDeletesKept,           ///< servers have missed deletes, which this proxy keeps for them
   kOrphans,               ///< a change of the ring has left keys on servers that do not own them
   kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool

@@ -134,7 +134,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       NoteEvidence{BackendSerial{1}, 2, {"w", "k", "a", 3}},
       DrainFaultyBackend{BackendSerial{1}},
       NoteUnmarked{{{BackendSerial{1}, "d", true}}},
-      AcknowledgeLosses{PoolSerial{1}, 2}};
+      AcknowledgeLosses{PoolSerial{1}, 2},
+      RequestSave{PoolSerial{1}, {BackendSerial{2}}, BackendSerial{3}, Persistence::kAlways, true},
+      NoteSave{BackendSerial{1}, 2, "p"}};
   CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
