@@ -125,6 +125,7 @@ struct Format {
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
+    if (io.version() >= 4) io(m.was_none);
     if (io.version() >= 4) io(m.mark_key, m.given_up);
   }
   static void fields(auto& io, Is<LossBounds> auto& m) {

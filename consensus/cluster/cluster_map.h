@@ -403,6 +403,8 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
 /// Returns true if a replica is in sync, promotable and not ejected, so that the shard can fail
 /// over.
 bool has_failover_target(const ClusterMap& map, const Shard& shard);
+/// Returns which shard of a Redis pool is not healthy enough for another consistency, or nullopt.
+std::optional<std::string> obstacle_to_new_consistency(const ClusterMap& map, const Pool& pool);
 /// Returns what a pool that is becoming kNone still waits for, or nullopt.
 std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool);
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.

@@ -34,7 +34,8 @@
 //                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load
 //                     Backend::persistence, ManagedServer::in_sync_until, Rollback::sequence,
 //                     Shard::given_up
-//                     PoolSpec::is_becoming_none, Pool::removed_view, NoteOrphans with since 0
+//                     PoolSpec::is_becoming_none, Pool::removed_view, Shard::was_none,
+//                     NoteOrphans with since 0
 //                     Migration::cutover_epoch, skips_saves and lost_nodes, LossCause::kMigration,
 //                     MigrationProgress::saving
 //                     AcknowledgeLosses, Losses::acknowledged and dropped, Loss::is_expected,

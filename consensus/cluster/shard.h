@@ -160,6 +160,9 @@ struct Shard {
   bool is_fencing = false;
   /// True if the shard has served no client yet. Its commands wait until it is open.
   bool is_new = false;
+  /// True if a cut-off proxy may know the shard without replicas. Such a proxy accepts a server
+  /// that has lost its mark, so each new primary term and each lost mark begin the fencing again.
+  bool was_none = false;
   /// The servers whose keys may be newer than the primary's. Each joins only once it is seen empty.
   std::vector<BackendSerial> unverified{};
   /// True from a first start with an empty primary until that is seen with keys, or until all

@@ -119,6 +119,7 @@ ClusterVersion version_needed(const DefinePool& change) {
 
 ClusterVersion version_needed(const SetShard& change) {
   const Shard& next = change.next;
+  if (next.was_none) return 4;
   for (const ManagedServer& one : next.managed) {
     if (!one.own_diskless_load.empty() || one.in_sync_until != 0) return 4;
   }

@@ -11,6 +11,32 @@
 
 namespace quorate::cluster {
 
+std::optional<std::string> obstacle_to_new_consistency(const ClusterMap& map, const Pool& pool) {
+  if (pool.spec.protocol != Protocol::kRedis) return std::nullopt;
+  for (const Shard& shard : pool.shards) {
+    // Such a shard has no replica yet. If it cannot be opened, the pool must be able to go back.
+    if (!shard.is_open()) continue;
+    const std::string name = "shard " + shown_shard_name(shard.name);
+    if (map.backends.at(shard.primary.backend).state == BackendState::kEjected)
+      return "the primary of " + name + " is down";
+    if (!has_shard_replicas(pool.spec.consistency)) continue;
+    if (map.backends.at(shard.primary.backend).state == BackendState::kDraining ||
+        shard.failover_target != BackendSerial{} || shard.has_pending_rollback()) {
+      return name + " is changing its primary";
+    }
+    for (const Backend* server : servers_of(map, pool, shard)) {
+      if (server->serial == shard.primary.backend || server->state == BackendState::kDraining)
+        continue;
+      const ShardReplica* replica = shard.find_replica(server->serial);
+      if (replica == nullptr || replica->stage != ReplicaStage::kInSync ||
+          server->state != BackendState::kUp) {
+        return server->spec.address + " is not in sync; wait for it, or remove it";
+      }
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool) {
   for (const Shard& shard : pool.shards) {
     if (!shard.is_open()) continue;
@@ -20,7 +46,8 @@ std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& p
       return name + " has no primary";
     }
     for (const Backend* server : servers_of(map, pool, shard)) {
-      const bool stays = shard.find_managed(server->serial) != nullptr ||
+      const ManagedServer* known = shard.find_managed(server->serial);
+      const bool stays = (known != nullptr && !known->released.is_set) ||
                          shard.find_replica(server->serial) != nullptr;
       if (stays && server->serial != shard.primary.backend)
         return name + " has not released " + server->spec.address;
