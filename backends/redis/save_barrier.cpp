@@ -47,11 +47,14 @@ SaveBarrier::Action SaveBarrier::on_info(const Info& info, base::Instant now) {
 
 bool SaveBarrier::has_snapshot(const Info& info) {
   // The status does not show a save that was killed. This time has whole seconds, so a save in the
-  // second of the last one does not show either, and is repeated.
+  // second of the last one shows only if the number of changes falls. Otherwise it is repeated.
   const uint64_t saved_at = info.number("rdb_last_save_time");
   if (std::exchange(baseline_, saved_at).value_or(saved_at) != saved_at) return true;
-  if (std::exchange(has_begun_, false) && info["rdb_last_bgsave_status"] != "ok")
-    problem_ = "has failed to save; its log says why";
+  const uint64_t changes = info.number("rdb_changes_since_last_save");
+  const bool has_fallen = changes < std::exchange(changes_, changes);
+  if (!std::exchange(has_begun_, false)) return false;
+  if (info["rdb_last_bgsave_status"] == "ok") return has_fallen;
+  problem_ = "has failed to save; its log says why";
   return false;
 }
 

@@ -63,6 +63,7 @@ class SaveBarrier {
   /// The time of the last snapshot, or the number of rewrites, at an INFO that showed no running
   /// save. So any later save has begun after the barrier.
   std::optional<uint64_t> baseline_;
+  uint64_t changes_ = 0;    // that no snapshot had, at the baseline
   bool has_begun_ = false;  // a save, since the baseline
   base::Instant next_command_{};
   base::Duration backoff_ = std::chrono::seconds(1);

@@ -329,6 +329,8 @@ struct BeginMigration {
   std::vector<BackendSpec> added{};
   uint32_t max_pause_ms = kDefaultMaxPauseMs;
   OrphanPolicy orphans = OrphanPolicy::kRefuse;
+  bool skips_saves = false;
+  bool is_forced = false;
 };
 /// A runner takes a migration over, begins an attempt, pauses, resumes, cuts over, or gives the
 /// migration up for another runner. Applied::epoch is the migration's new epoch.

@@ -96,6 +96,7 @@ struct Migration {
   /// runner has written it into the targets' data, behind the last copy.
   uint64_t cutover_epoch = 0;
   bool skips_saves = false;  ///< by an operator's command, the runner waits for no disk
+  bool is_forced = false;    ///< a target may persist less than a source
   /// The targets for which a Loss is recorded.
   std::vector<std::string> lost_nodes{};
 

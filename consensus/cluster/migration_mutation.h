@@ -23,6 +23,12 @@ enum class MigrationMutation : uint16_t {
   kCleanAfterRestart,
   kEndWithoutView,
   kDeleteStayingKeys,
+  kNoSaveBeforePause,
+  kNoSaveBeforeCleanup,
+  kSaveOnlyPrimaries,
+  kSaveBeforeReplicas,
+  kAnyCutoverEpoch,
+  kHideLoss,
   kEnd,
 };
 

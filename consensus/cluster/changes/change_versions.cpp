@@ -23,8 +23,8 @@ ClusterVersion version_needed(const Kind&) {
 
 /// The same for release 0.3.0.
 template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, AdoptServers, AllowScript,
-                BeginDrill, BeginFault, EndDrill, BeginMigration, CancelMigration, NoteOrphans,
-                SetPolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
+                BeginDrill, BeginFault, EndDrill, CancelMigration, NoteOrphans, SetPolicies,
+                AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return 3;
@@ -129,6 +129,9 @@ ClusterVersion version_needed(const SetShard& change) {
   return next.mark_key || !next.given_up.empty() ? 4 : 3;
 }
 
+ClusterVersion version_needed(const BeginMigration& change) {
+  return change.skips_saves || change.is_forced ? 4 : 3;
+}
 ClusterVersion version_needed(const SetMigrationState& change) {
   return change.lost_nodes.empty() ? 3 : 4;
 }

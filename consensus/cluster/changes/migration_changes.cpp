@@ -193,7 +193,9 @@ void begin_migration(ClusterMap& map, Pool& pool, const BeginMigration& change) 
     pool.migration = Migration{.max_pause_ms = change.max_pause_ms,
                                .orphans = change.orphans,
                                .other = change.ring,
-                               .off_ring = holders_only_in(change.ring, ring_of(map, pool))};
+                               .off_ring = holders_only_in(change.ring, ring_of(map, pool)),
+                               .skips_saves = change.skips_saves,
+                               .is_forced = change.is_forced};
     for (const BackendSpec& spec : change.added)
       add_backend(map, pool.serial, spec, BackendState::kJoining);
   });
