@@ -222,6 +222,13 @@ struct Recover {
   uint64_t raise_epochs_by = 0;
   uint32_t raise_configurations_by = 0;  ///< also raises the indexes and views of shards
 };
+/// Sets ClusterMap::superseded_at, which only Recover clears. Refused unless the server shows a
+/// higher generation than the map has, or a higher configuration than any slot of its pool.
+struct NoteSuperseded {
+  BackendSerial backend{};
+  uint32_t generation = 0;
+  uint32_t configuration = 0;
+};
 
 // ---- Releases.
 
@@ -429,17 +436,16 @@ struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using ChangeVariant =
-    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
-                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
-                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
-                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
-                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
-                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
-                 SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
-                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses, RequestSave, NoteSave>;
+using ChangeVariant = std::variant<
+    FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
+    RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
+    AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
+    BeginMove, EndMove, DismissBackend, ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard,
+    NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+    NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
+    CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
+    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked,
+    AcknowledgeLosses, RequestSave, NoteSave, NoteSuperseded>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

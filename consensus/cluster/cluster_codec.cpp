@@ -20,7 +20,7 @@ struct Format {
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
   static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
-  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kMigration); }
+  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kMemberRecovery); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<Persistence> auto& m) { io.choice(m, Persistence::kAlways); }
   static void fields(auto& io, Is<ReleaseStage> auto& m) { io.choice(m, ReleaseStage::kReleased); }
@@ -122,11 +122,20 @@ struct Format {
     io.unbounded(m.keys);
     if (io.version() >= 4) io.unbounded(m.sequence);
   }
+  static void fields(auto& io, Is<StreamEnd> auto& m) {
+    io(m.replid);
+    io.unbounded(m.offset);
+  }
+  static void fields(auto& io, Is<ForcedRecovery> auto& m) {
+    io(m.generation, m.known_view, m.last_view, m.chosen, m.mark, m.stream, m.former_stream,
+       m.is_complete);
+    io.unbounded(m.sequence);
+  }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
     if (io.version() >= 4) io(m.was_none);
-    if (io.version() >= 4) io(m.mark_key, m.given_up);
+    if (io.version() >= 4) io(m.mark_key, m.given_up, m.recovery);
   }
   static void fields(auto& io, Is<LossBounds> auto& m) {
     io(m.keys_before, m.keys_after, m.counted_at, m.since, m.until);
@@ -211,6 +220,7 @@ struct Format {
     io.table(m.leases, &Lease::id);
     io(m.next_member, m.next_session, m.next_pool, m.next_backend, m.next_lease);
     if (io.version() >= 3) io(m.last_drill, m.drill_ending, m.busy_scripts);
+    if (io.version() >= 4) io(m.superseded_at, m.newer_generation);
   }
 
   // ---- Changes.
@@ -257,6 +267,9 @@ struct Format {
   static void fields(auto& io, Is<EndLease> auto& m) { io(m.lease, m.expired); }
   static void fields(auto& io, Is<Recover> auto& m) {
     io(m.generation, m.least_session, m.raise_epochs_by, m.raise_configurations_by);
+  }
+  static void fields(auto& io, Is<NoteSuperseded> auto& m) {
+    io(m.backend, m.generation, m.configuration);
   }
   static void fields(auto& io, Is<BeginMove::Slot> auto& m) {
     io(m.slot, m.configuration, m.replica_set);

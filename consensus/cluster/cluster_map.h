@@ -364,7 +364,12 @@ struct ClusterMap {
   uint64_t next_lease = 1;
   uint64_t last_drill = 0;   ///< the number of the running drill, or else of the last one
   std::string drill_ending;  ///< how the last drill has ended; empty while it runs
+  /// The address of a server that has shown that a newer map than this one is or was in use
+  /// (NoteSuperseded), or empty. The leader then leaves all servers alone, and no proxy is ready.
+  std::string superseded_at{};
+  uint32_t newer_generation = 0;  ///< of that map; 0 if the server does not tell
 
+  bool is_superseded() const { return !superseded_at.empty(); }
   const Pool* find_pool(std::string_view name) const;
   /// Returns the backend of that name, or nullptr. Ignores removed backends.
   const Backend* find_backend(PoolSerial pool, std::string_view name) const;

@@ -41,6 +41,8 @@
 //                     AcknowledgeLosses, Losses::acknowledged and dropped, Loss::is_expected,
 //                     LossFindings::bounds, Pool::ring_changes
 //                     RequestSave, NoteSave, Backend::saves (changes/saves.h)
+//                     Shard::recovery, LossCause::kMemberRecovery, NoteSuperseded,
+//                     ClusterMap::superseded_at and newer_generation
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

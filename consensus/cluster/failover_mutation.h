@@ -53,6 +53,10 @@ enum class ShardMutation : uint16_t {
   kIgnoreMarkOfReplica,
   kRankByMarkAlone,
   kClaimNeedsMark,
+  kTrustRecoveredMap,
+  kOverwriteOlderGeneration,
+  kLeaveOlderMark,
+  kIgnoreNewerGeneration,
   kEnd,
 };
 

@@ -26,12 +26,13 @@ namespace quorate::cluster {
 inline constexpr size_t kLossesKept = 16;
 
 enum class LossCause : uint8_t {
-  kTakeover,   ///< a replica that was in sync was promoted
-  kRestart,    ///< the primary restarted, and no replica could be promoted
-  kGivenUp,    ///< a server that was not in sync was promoted
-  kDemotion,   ///< somebody else made the primary a replica, and no replica could be promoted
-  kRejoin,     ///< a server took writes while it was out of the shard, and joins again
-  kMigration,  ///< a target restarted after the cutover, and its files were older than that
+  kTakeover,        ///< a replica that was in sync was promoted
+  kRestart,         ///< the primary restarted, and no replica could be promoted
+  kGivenUp,         ///< a server that was not in sync was promoted
+  kDemotion,        ///< somebody else made the primary a replica, and no replica could be promoted
+  kRejoin,          ///< a server took writes while it was out of the shard, and joins again
+  kMigration,       ///< a target restarted after the cutover, and its files were older than that
+  kMemberRecovery,  ///< `member recover` has gone on with a map that may be old
 };
 
 enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless };

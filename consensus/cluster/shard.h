@@ -133,6 +133,31 @@ struct Rollback {
 
 inline constexpr size_t kRollbacksKept = 8;
 
+/// The end of a server's data in one replication stream.
+struct StreamEnd {
+  std::string replid{};  ///< empty if the stream is unknown
+  uint64_t offset = 0;
+
+  bool operator==(const StreamEnd&) const = default;
+};
+
+/// What a shard keeps of the last `member recover`. The lost members may have gone on with any
+/// server, so data of an earlier generation is overwritten only if the chosen data contains it.
+struct ForcedRecovery {
+  uint32_t generation = 0;  ///< that the recovery has begun; 0 if there was none
+  uint32_t known_view = 0;  ///< the last view that the recovered member knew
+  uint32_t last_view = 0;   ///< the primary terms since the recovery have higher views
+  /// The process whose data the shard goes on with. The fields below describe that data.
+  ShardServer chosen{};
+  DataMark mark{};
+  uint64_t sequence = 0;
+  StreamEnd stream{};
+  StreamEnd former_stream{};
+  bool is_complete = false;  ///< all servers have shown that the data lacks no write
+
+  bool operator==(const ForcedRecovery&) const = default;
+};
+
 /// The most entries of Shard::managed: the servers of the shard, and as many that have left.
 inline constexpr size_t kMaxManaged = 2 * kMaxShardServers;
 
@@ -172,8 +197,11 @@ struct Shard {
   Nonce mark_key{};                   ///< Redis only: the key of the MAC in the marks; secret
   /// The servers for which the search for a primary does not wait (`quorate pool recover`).
   std::vector<BackendSerial> given_up{};
+  ForcedRecovery recovery{};  ///< Redis only
 
   bool is_open() const { return view != 0; }
+  /// Returns true from a forced recovery until the next primary term. Commands wait meanwhile.
+  bool is_recovering() const { return recovery.generation != 0 && since <= recovery.last_view; }
   /// Returns true if no primary term has begun since the last rollback.
   bool has_pending_rollback() const {
     return !rollbacks.empty() && rollbacks.back().from_view >= since;

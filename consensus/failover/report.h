@@ -24,8 +24,9 @@ struct ServerReport {
   cluster::DataMark foreign{};                ///< see JoinRefusal
   std::string warning{};
   bool is_mark_changed = false;
-  cluster::Origin ignored{};  ///< see JoinRefusal
-  std::optional<Lag> lag{};   ///< only for a replica whose link is up
+  cluster::Origin ignored{};      ///< see JoinRefusal
+  std::optional<Lag> lag{};       ///< only for a replica whose link is up
+  uint32_t newer_generation = 0;  ///< not 0 if the server proves that one has taken the shard
 };
 
 }  // namespace quorate::failover

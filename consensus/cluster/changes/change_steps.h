@@ -61,6 +61,7 @@ DECLARE_STEPS(TakeLease);
 DECLARE_STEPS(RenewLease);
 DECLARE_STEPS(EndLease);
 DECLARE_STEPS(Recover);
+DECLARE_STEPS(NoteSuperseded);
 DECLARE_STEPS(BeginMove);
 DECLARE_STEPS(EndMove);
 DECLARE_STEPS(ThawSlots);

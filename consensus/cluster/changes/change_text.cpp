@@ -103,6 +103,9 @@ class Describer {
   std::string operator()(const Recover& c) const {
     return "recover: generation " + plain(c.generation) + " begins";
   }
+  std::string operator()(const NoteSuperseded& c) const {
+    return name_of(c.backend) + " shows that a newer map has superseded this one";
+  }
   std::string operator()(const BeginMove& c) const {
     return plain(c.slots.size()) + " slots of " + name_of(c.pool) + " begin to move";
   }

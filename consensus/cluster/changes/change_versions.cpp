@@ -119,6 +119,7 @@ ClusterVersion version_needed(const DefinePool& change) {
 
 ClusterVersion version_needed(const SetShard& change) {
   const Shard& next = change.next;
+  if (next.recovery != ForcedRecovery()) return 4;
   if (next.was_none) return 4;
   for (const ManagedServer& one : next.managed) {
     if (!one.own_diskless_load.empty() || one.in_sync_until != 0) return 4;
@@ -158,6 +159,7 @@ ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion
 
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
+ClusterVersion version_needed(const NoteSuperseded&) { return 4; }
 ClusterVersion version_needed(const RequestSave&) { return 4; }
 ClusterVersion version_needed(const NoteSave&) { return 4; }
 ClusterVersion version_needed(const NoteBusyScripts& change) {

@@ -122,6 +122,23 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   return {change.generation, map.epoch};
 }
 
+Verdict check(const ClusterMap& map, const NoteSuperseded& change) {
+  const std::vector<SlotRun>& slots = map.pools.at(map.backends.at(change.backend).pool).slots;
+  const auto is_passed = [&](const SlotRun& run) {
+    return run.configuration < change.configuration;
+  };
+  const bool is_newer = change.generation > map.generation ||
+                        (!slots.empty() && std::ranges::all_of(slots, is_passed));
+  if (is_newer && !map.is_superseded()) return std::nullopt;
+  return refuse(RefusalKind::kConflict, "the server shows nothing that the map does not know");
+}
+
+Applied carry_out(ClusterMap& map, const NoteSuperseded& change) {
+  map.superseded_at = map.backends.at(change.backend).spec.address;
+  map.newer_generation = change.generation;
+  return {number(change.backend), 0};
+}
+
 Verdict check(const ClusterMap& map, const RaiseVersion& change) {
   if (change.cluster_version <= map.cluster_version) {
     return refuse(RefusalKind::kConflict,

@@ -105,6 +105,7 @@ const char* cause_text(cluster::LossCause cause) {
     case cluster::LossCause::kDemotion: return "demotion";
     case cluster::LossCause::kRejoin: return "rejoin";
     case cluster::LossCause::kMigration: return "migration";
+    case cluster::LossCause::kMemberRecovery: return "member recover";
   }
   return "?";
 }
