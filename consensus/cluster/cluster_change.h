@@ -274,6 +274,19 @@ struct AcknowledgeLosses {
   PoolSerial pool{};
   uint64_t number = 0;
 };
+/// A proxy has compared its acknowledged writes with each RestartProof up to `index`.
+struct NoteOwnWrites {
+  static constexpr size_t kMaxMissing = kMaxBackends;
+  /// A record whose data may lack a write of this proxy.
+  struct Missing {
+    PoolSerial pool{};
+    uint64_t number = 0;
+    bool is_certain = false;
+  };
+  SessionId session{};
+  Index index = 0;
+  std::vector<Missing> missing{};
+};
 struct NoteJoinRefusal {  ///< sets Backend::refusal
   BackendSerial backend{};
   JoinRefusal join_refusal;
@@ -445,7 +458,7 @@ using ChangeVariant = std::variant<
     NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
     CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
     AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked,
-    AcknowledgeLosses, RequestSave, NoteSave, NoteSuperseded>;
+    AcknowledgeLosses, RequestSave, NoteSave, NoteSuperseded, NoteOwnWrites>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

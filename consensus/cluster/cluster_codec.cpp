@@ -59,6 +59,7 @@ struct Format {
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
     if (io.version() >= 3) io(m.zone, m.policies_epoch, m.has_named_keys, m.keys);
+    if (io.version() >= 4) io(m.checked_index);
   }
   static void fields(auto& io, Is<ring::PlacementSpec> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
@@ -136,6 +137,7 @@ struct Format {
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
     if (io.version() >= 4) io(m.was_none);
     if (io.version() >= 4) io(m.mark_key, m.given_up, m.recovery);
+    if (io.version() >= 4) io(m.sequence_since, m.writers_known_since);
   }
   static void fields(auto& io, Is<LossBounds> auto& m) {
     io(m.keys_before, m.keys_after, m.counted_at, m.since, m.until);
@@ -145,9 +147,14 @@ struct Format {
        m.member, m.file);
     if (io.version() >= 4) io(m.bounds);
   }
+  static void fields(auto& io, Is<RestartProof> auto& m) {
+    io(m.index, m.kept.view, m.is_synced, m.knows_writers);
+    io.unbounded(m.kept.sequence);
+  }
   static void fields(auto& io, Is<Loss> auto& m) {
     io(m.number, m.shard, m.view, m.cause, m.former, m.successor, m.former_address,
        m.successor_address, m.findings);
+    if (io.version() >= 4) io(m.proof);
     if (io.version() >= 4) io(m.is_expected);
   }
   static void fields(auto& io, Is<Losses> auto& m) {
@@ -285,6 +292,10 @@ struct Format {
     io(m.server, m.count, m.stream, m.offset);
   }
   static void fields(auto& io, Is<SetShard> auto& m) { io(m.pool, m.next, m.outside); }
+  static void fields(auto& io, Is<NoteOwnWrites::Missing> auto& m) {
+    io(m.pool, m.number, m.is_certain);
+  }
+  static void fields(auto& io, Is<NoteOwnWrites> auto& m) { io(m.session, m.index, m.missing); }
   static void fields(auto& io, Is<AdoptServers> auto& m) { io(m.pool, m.backends); }
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }

@@ -116,6 +116,8 @@ struct Session {
   uint64_t policies_epoch = 0;
   bool has_named_keys = false;
   std::vector<PoolKeys> keys{};  ///< ascending by pool
+  /// The process has compared its writes with the records of losses up to this index of the map.
+  Index checked_index = 0;
 
   bool operator==(const Session&) const = default;
 };

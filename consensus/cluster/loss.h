@@ -71,6 +71,18 @@ struct LossFindings {
   bool operator==(const LossFindings&) const = default;
 };
 
+/// What may show that a shard has lost nothing by going on from a file. See restart_proof.h.
+struct RestartProof {
+  uint64_t index = 0;    ///< of the map that had the record first
+  WritePosition kept{};  ///< of the new primary's data
+  /// True if the primary has synced each write, until a proxy misses a write for certain.
+  bool is_synced = false;
+  /// True while each proxy that may have written can be asked, and none may miss a write.
+  bool knows_writers = false;
+
+  bool operator==(const RestartProof&) const = default;
+};
+
 struct Loss {
   uint64_t number = 0;  ///< counts the pool's unplanned changes, from 1
   std::string shard;
@@ -83,6 +95,7 @@ struct Loss {
   std::string successor_address;
   LossFindings findings{};
   bool is_expected = false;  ///< the mode that the pool had then does not promise these writes
+  RestartProof proof{};
 
   bool operator==(const Loss&) const = default;
 };

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "consensus/cluster/data_mark.h"
+#include "consensus/cluster/sequence.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::cluster {
@@ -198,6 +199,11 @@ struct Shard {
   /// The servers for which the search for a primary does not wait (`quorate pool recover`).
   std::vector<BackendSerial> given_up{};
   ForcedRecovery recovery{};  ///< Redis only
+  /// From this view on, the sequence number counts each write of `all` (sequence.h). 0 while the
+  /// shard has no such number.
+  uint32_t sequence_since = 0;
+  /// From this view on, only members and the present sessions can have written. SetShard keeps it.
+  uint32_t writers_known_since = 0;
 
   bool is_open() const { return view != 0; }
   /// Returns true from a forced recovery until the next primary term. Commands wait meanwhile.

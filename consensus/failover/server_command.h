@@ -27,7 +27,13 @@ namespace quorate::failover {
 
 /// SET ~q:view MARK, or DEL ~q:view for a mark without an origin
 struct WriteView {
+  enum class Sequence : uint8_t {
+    kKeep,
+    kBegin,   ///< also SET ~q:seq to cluster::kFirstSequence
+    kDelete,  ///< also DEL ~q:seq
+  };
   cluster::DataMark mark;
+  Sequence sequence = Sequence::kKeep;  ///< ShardServers::command() chooses it
 };
 
 /// CONFIG SET for each field.

@@ -94,6 +94,7 @@ struct ServerState {
   /// The sequence number beside the mark, or 0 if the data has none that can be trusted. Of two
   /// copies with the same view, the one with the higher number has more acknowledged writes.
   uint64_t sequence = 0;
+  bool has_sequence_key = false;  ///< with any value; `keys` does not count it
   /// judge_mark() sets these four. `view` is that of the mark, or 0 unless that is the shard's.
   uint32_t view = 0;
   bool is_foreign = false;

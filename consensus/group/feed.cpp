@@ -55,7 +55,14 @@ void Feed::on_connected(ConnectionId connection, const cluster::Program& program
 void Feed::close(ConnectionId connection, Goodbye::Reason reason) {
   sent_.push_back({connection, shared(Goodbye{reason})});
   closed_.push_back(connection);
-  observers_.erase(connection);
+  on_lost(connection);
+}
+
+void Feed::on_lost(ConnectionId connection) {
+  const auto found = observers_.find(connection);
+  if (found == observers_.end()) return;
+  if (found->second.subscribed && found->second.session == SessionId{}) ++left_without_session_;
+  observers_.erase(found);
 }
 
 void Feed::part(Goodbye::Reason reason) {

@@ -43,7 +43,7 @@ class Feed {
   void append(raft::EntryRef entry);
 
   void on_connected(ConnectionId connection, const cluster::Program& program, Instant now);
-  void on_lost(ConnectionId connection) { observers_.erase(connection); }
+  void on_lost(ConnectionId connection);
   /// Both return false on a protocol violation: an observer must subscribe first, and only once.
   bool subscribe(ConnectionId connection, const Subscribe& message, const cluster::ClusterMap& map,
                  Instant now);
@@ -82,6 +82,8 @@ class Feed {
   std::vector<SessionContact> sessions(Instant now) const;
   std::vector<ObserverGroup> observer_groups() const;
   std::vector<ObserverStatus> status() const;
+  /// Returns the number of subscriptions that have ended while their observer had no session.
+  uint64_t left_without_session() const { return left_without_session_; }
 
  private:
   struct Snapshot {
@@ -129,6 +131,7 @@ class Feed {
   Instant next_keepalive_ = base::kNever;
   Leadership told_;  ///< the value last sent to all observers
   bool news_ = false;
+  uint64_t left_without_session_ = 0;
   std::vector<ObserverEnvelope> sent_;
   std::vector<ConnectionId> closed_;
 };

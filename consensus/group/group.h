@@ -50,7 +50,8 @@ struct GroupStatus {
   std::vector<ObserverStatus> observers;  ///< the observers connected to this voter
   std::vector<SessionStatus> sessions;    ///< empty unless this member leads
   bool leads = false;
-  bool removed = false;  ///< this member is not in the group any more
+  bool removed = false;                         ///< this member is not in the group any more
+  uint64_t observers_left_without_session = 0;  ///< see Feed::left_without_session()
 };
 
 /// The programs in a group, as its leader knows them.

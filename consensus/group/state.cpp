@@ -352,7 +352,8 @@ GroupStatus Group::status() const {
           .observers = feed_.status(),
           .sessions = leads_ ? ejection_vote_.sessions() : std::vector<SessionStatus>{},
           .leads = leads_,
-          .removed = removed_};
+          .removed = removed_,
+          .observers_left_without_session = feed_.left_without_session()};
 }
 
 std::vector<std::string> Group::version_waits_for() const {

@@ -121,6 +121,9 @@ struct MemberStatus {
   std::string outdated;  ///< why this proxy is too old for its cluster, or empty
   /// The proxies that keep the cluster version from rising. Only the leader knows them.
   std::vector<std::string> version_waits_for;
+  /// The map does not name an observer without a session, so only its voter knows of it.
+  bool has_observer_without_session = false;
+  uint64_t observers_left_without_session = 0;  ///< since this process began
 };
 
 /// A line of `quorate member list`.

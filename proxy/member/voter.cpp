@@ -536,6 +536,10 @@ MemberStatus Voter::member_status() const {
   member_status.applied = group_->map().index;
   member_status.behind = status.raft.commit - std::min(status.raft.commit, member_status.applied);
   member_status.leads = status.leads;
+  member_status.has_observer_without_session =
+      std::ranges::count(status.observers, cluster::SessionId{}, &group::ObserverStatus::session) !=
+      0;
+  member_status.observers_left_without_session = status.observers_left_without_session;
   member_status.has_leader = stopped_.empty() && status.raft.leader && !group_->outdated();
   member_status.outdated = member_status.has_leader ? "" : group_->outdated().value_or(refused_);
   member_status.version_waits_for = group_->version_waits_for();

@@ -44,6 +44,7 @@ class Relay {
   /// Returns true while a rollout must wait for this worker: for its commands under former key
   /// policies, or for the names of its links.
   bool has_old_policies() const;
+  std::vector<WorkerReport::Writes> writes() const { return acks_.writes(); }
 
   // --- clients ---
 

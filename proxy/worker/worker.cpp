@@ -281,6 +281,7 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
     relay::WorkerReport report;
     report.worker = number_;
     report.has_old_policies = relay_.has_old_policies();
+    report.writes = relay_.writes();
     report.buffered_bytes = core_.chunks.bytes_in_use();
     const relay::ServingPlan& plan = core_.pools.plan();
     for (cluster::PoolId id = 0; id < plan.pools.size(); ++id) {

@@ -71,6 +71,7 @@ DECLARE_STEPS(NotePools);
 DECLARE_STEPS(SetShard);
 DECLARE_STEPS(RemoveShard);
 DECLARE_STEPS(NoteLoss);
+DECLARE_STEPS(NoteOwnWrites);
 DECLARE_STEPS(AcknowledgeLosses);
 DECLARE_STEPS(NoteJoinRefusal);
 DECLARE_STEPS(NoteUnmarked);
@@ -236,6 +237,13 @@ void add_loss(Pool& pool, Loss loss);
 /// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next);
 void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change);
+
+// ---- Proofs that a restart has lost nothing (restart_proof.cpp).
+
+/// Gives the record that record_loss() has just added its RestartProof, if it can have one.
+void begin_proof(const ClusterMap& map, Pool& pool, const Shard& before);
+/// Notes that some proxy can no longer be asked what it has written.
+void forget_writer(ClusterMap& map);
 
 // ---- Text.
 

@@ -197,6 +197,9 @@ class Describer {
   std::string operator()(const SetPolicies& c) const {
     return "change the key policies of " + name_of(c.pool);
   }
+  std::string operator()(const NoteOwnWrites& c) const {
+    return "session " + plain(number(c.session)) + " has compared its writes with the restarts";
+  }
   std::string operator()(const NotePolicies& c) const {
     return "session " + plain(number(c.session)) + " has the key policies of epoch " +
            plain(c.epoch);

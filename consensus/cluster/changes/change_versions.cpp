@@ -118,6 +118,7 @@ ClusterVersion version_needed(const DefinePool& change) {
 }
 
 ClusterVersion version_needed(const SetShard& change) {
+  if (change.next.sequence_since != 0) return 4;
   const Shard& next = change.next;
   if (next.recovery != ForcedRecovery()) return 4;
   if (next.was_none) return 4;
@@ -157,6 +158,7 @@ ClusterVersion version_needed(const NoteJoinRefusal& change) {
 /// (group/version_tracker.h).
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
 
+ClusterVersion version_needed(const NoteOwnWrites&) { return 4; }
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
 ClusterVersion version_needed(const NoteSuperseded&) { return 4; }

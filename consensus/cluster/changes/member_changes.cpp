@@ -39,6 +39,9 @@ Verdict too_many(const char* what, size_t max) {
 
 /// Erases a session and its leases. The caller reassigns its slots with assign_missing_owners().
 void erase_session(ClusterMap& map, SessionId id) {
+  // A member's next process answers for this one.
+  const auto session = map.sessions.find(id);
+  if (session != map.sessions.end() && session->second.member == MemberId{}) forget_writer(map);
   map.sessions.erase(id);
   release_migrations(map, id);
   std::erase_if(map.leases, [id](const auto& lease) { return lease.second.holder == id; });
@@ -119,6 +122,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
     restart_rollout(pool);
     abandon_migration(map, pool);
   }
+  forget_writer(map);
   return {change.generation, map.epoch};
 }
 
@@ -217,6 +221,7 @@ Verdict check(const ClusterMap& map, const RemoveMember& change) {
 Applied carry_out(ClusterMap& map, const RemoveMember& change) {
   erase_sessions_of(map, change.member);
   map.members.erase(change.member);
+  forget_writer(map);
   assign_missing_owners(map);
   return {number(change.member), 0};
 }

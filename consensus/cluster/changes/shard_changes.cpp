@@ -42,7 +42,10 @@ void fence_former_primary(const Shard& before, Shard& next) {
   // The server is the primary again before it was fenced, so proxies with an older consistency may
   // still be connected. A replica is in sync with an open fence only if it cannot be fenced at all.
   const ShardReplica* replica = before.find_replica(next.primary.backend);
-  if (replica == nullptr || replica->stage != ReplicaStage::kInSync) next.is_fencing = true;
+  if (replica == nullptr || replica->stage != ReplicaStage::kInSync) {
+    next.is_fencing = true;
+    next.sequence_since = 0;
+  }
 }
 
 /// Records which servers leave the in-sync set. Their files may be newer than the primary's.
@@ -147,6 +150,7 @@ void raise_fences(Pool& pool) {
     if (shard.is_new || std::max(shard.index, shard.view) >= kMaxShardNumber) continue;
     ++shard.index;
     shard.is_fencing = true;
+    shard.sequence_since = 0;  // it has not counted all writes until the fence is complete
     if (shard.is_open()) shard.fence = ++shard.view;
   }
 }
@@ -208,8 +212,10 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
     Shard& shard =
         *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
     record_loss(map, map.pools.at(change.pool), shard, change.next);
+    begin_proof(map, map.pools.at(change.pool), shard);
     record_outside_writes(map, map.pools.at(change.pool), change);
     const Shard before = std::exchange(shard, change.next);
+    shard.writers_known_since = before.writers_known_since;
     if (map.pools.at(change.pool).spec.protocol == Protocol::kRedis) {
       fence_former_primary(before, shard);
       if (map.cluster_version >= 4) note_in_sync_set(before, shard);

@@ -94,6 +94,7 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   shard.primary = ids.at(agreed.primary.backend);
   shard.view = agreed.view;
   shard.since = agreed.since;
+  shard.has_sequence = agreed.sequence_since != 0;
   shard.is_promoted = !agreed.primary.run_id.empty();
   shard.has_failover_target = cluster::has_failover_target(map, agreed);
   shard.is_switching_over = agreed.failover_target != cluster::BackendSerial{};

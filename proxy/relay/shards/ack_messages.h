@@ -17,6 +17,7 @@ namespace quorate::relay {
 inline constexpr uint16_t kRoundOpcode = 0;
 inline constexpr uint16_t kViewOpcode = 1;
 inline constexpr uint16_t kMarkerOpcode = 2;
+inline constexpr uint16_t kSequenceOpcode = 3;
 
 struct AckMessage {
   uint64_t round = 0;

@@ -135,6 +135,16 @@ void ReplicaAcks::on_time() {
   }
 }
 
+std::vector<WorkerReport::Writes> ReplicaAcks::writes() const {
+  std::vector<WorkerReport::Writes> all;
+  for (const auto& [name, shard] : shards_) {
+    const SequenceTracker& sequence = shard.sequence();
+    if (sequence.written().view != 0)
+      all.push_back({name.first, name.second, sequence.written(), sequence.written_before()});
+  }
+  return all;
+}
+
 // --- the end of a turn ---
 
 void ReplicaAcks::list(ShardAcks& shard) {

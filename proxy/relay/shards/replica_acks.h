@@ -22,6 +22,7 @@
 #include "proxy/relay/core.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/shards/shard_acks.h"
+#include "proxy/relay/shared/worker_report.h"
 
 namespace quorate::relay {
 
@@ -43,6 +44,8 @@ class ReplicaAcks final : public Receiver {
   void send_rounds();
   /// Returns true if both steps must run again.
   bool has_work() const { return !listed_.empty(); }
+  /// Returns an entry for each shard with a sequence number in which this worker has written.
+  std::vector<WorkerReport::Writes> writes() const;
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;

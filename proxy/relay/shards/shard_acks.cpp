@@ -36,6 +36,24 @@ std::optional<uint32_t> view_in_reply(std::string_view reply) {
   return base::parse_integer<uint32_t>(base::cut_at(value.text, ' '));
 }
 
+std::optional<uint64_t> number_in_reply(std::string_view reply) {
+  if (!reply.starts_with(':')) return std::nullopt;
+  return base::parse_integer<uint64_t>(reply.substr(1, reply.find('\r') - 1));
+}
+
+/// Returns true if the reply may tell of a change. A script may write before it fails.
+bool may_have_written(const Pending& pending, const link::ReplyPiece& piece) {
+  return pending.is_write &&
+         (pending.runs_script || !piece.first || !piece.view().starts_with('-'));
+}
+
+bool has_pending_write(const Link& link) {
+  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+    if (link.pendings()[i].is_write) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std::string channel)
@@ -52,6 +70,7 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   release();
   const bool is_new_primary_term = tracker_.adopt(
       {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
+  sequence_.adopt(plan.has_sequence, plan.view, plan.since);
   if (is_new_primary_term || awaited_ != plan.awaited) set_unacked(false);
   if (is_new_primary_term) {
     if (former_primary() != nullptr) settlement_.finish();
@@ -167,17 +186,30 @@ void ShardAcks::check_silent_feeds() {
 void ShardAcks::hold(Link& link, Session& session, const link::ReplyPiece& piece) {
   const Round round = &link == ack_link_ ? ack_link_round_ : tracker_.next();
   tracker_.await(round);
+  if (may_have_written(link.pendings().front(), piece)) sequence_.on_write(round);
   waiting_.hold(link, session, piece, round);
+  // The replies behind a gate leave with this one.
+  if (link.is_gated && has_pending_write(link)) sequence_.on_write(round);
 }
 
 void ShardAcks::on_answer(const Link* link, const Pending& pending, std::string_view reply) {
-  if (pending.opcode != kViewOpcode) return;
+  if (pending.opcode != kViewOpcode && pending.opcode != kSequenceOpcode) return;
   // The request has only the lower half of the round's number.
   const Round round = tracker_.next() - (static_cast<uint32_t>(tracker_.next()) - pending.slot);
+  if (pending.opcode == kSequenceOpcode) {
+    if (link != nullptr) sequence_.on_number(round, number_in_reply(reply));
+    return;
+  }
   if (link != nullptr && link == ack_link_) ack_link_round_ = std::max(ack_link_round_, round + 1);
   // The answer will be dropped unseen, so the ack link's later replies cannot be assigned.
   if (link == nullptr && round >= ack_link_round_) ack_link_ = nullptr;
-  tracker_.on_view(round, view_in_reply(reply));
+  const std::optional<uint32_t> view = view_in_reply(reply);
+  tracker_.on_view(round, view);
+  const SequenceTracker::Next next = sequence_.on_view(round, view);
+  if (next == SequenceTracker::Next::kNothing) [[likely]]
+    return;
+  if (next == SequenceTracker::Next::kDeleteKey) deletes_sequence_ = true;
+  needs_round_ = true;
 }
 
 void ShardAcks::take_requests(Link& link, LinkLoss loss) {
@@ -200,7 +232,7 @@ void ShardAcks::on_link_closing(const Link& link, LinkLoss loss) {
     ack_link_ = nullptr;
     return;
   }
-  waiting_.release(tracker_.released());
+  waiting_.release(released());
   lose();
 }
 
@@ -262,7 +294,8 @@ void ShardAcks::end_turn() {
     move_ack_link(*other);
     has_commands = true;
   }
-  const bool needs_round = (unacked_ != nullptr && needs_idle_round()) || has_commands;
+  const bool needs_round = std::exchange(needs_round_, false) ||
+                           (unacked_ != nullptr && needs_idle_round()) || has_commands;
   if (needs_round) tracker_.await(tracker_.next());
   const bool waits = !waiting_.empty() || settlement_.needs_round();
   if ((needs_round || waits) && tracker_.due_at() <= core_.turn.now()) {
@@ -318,16 +351,28 @@ void ShardAcks::send_round() {
   const Round round = tracker_.begin_round(core_.turn.now());
   ++primary_->counters.rounds;
   settlement_.markers().on_round_sent(round);
+  const bool increments = sequence_.needs_increment(link.redis.needs_end_marker);
+  const bool deletes = std::exchange(deletes_sequence_, false);
+  // A replica that acks the round must have its number, so the number goes first.
+  if (deletes || increments) {
+    select_first_database(link);
+    if (deletes) send(link, {"DEL", cluster::kSequenceKey}, kRoundOpcode, round);
+    if (increments) send(link, {"INCR", cluster::kSequenceKey}, kSequenceOpcode, round);
+  }
   if (!awaited_.empty()) publish(link, round, std::exchange(link.redis.needs_end_marker, false));
-  // The view is in the server's database 0. A client cannot leave a pool's own database.
-  const uint16_t of_pool = core_.backends.plan_of(link.backend()).database;
-  if (of_pool != 0) {
+  if (!deletes && !increments) select_first_database(link);
+  send(link, {"GET", cluster::kViewKey}, kViewOpcode, round);
+  // A client cannot leave a pool's own database.
+  if (const uint16_t of_pool = core_.backends.plan_of(link.backend()).database)
+    core_.requests.send_select(link, of_pool);
+}
+
+void ShardAcks::select_first_database(Link& link) {
+  if (core_.backends.plan_of(link.backend()).database != 0) {
     core_.requests.send_select(link, 0);
   } else {
     core_.requests.select_database(link, link::with_database(link.redis.database, 0));
   }
-  send(link, {"GET", cluster::kViewKey}, kViewOpcode, round);
-  if (of_pool != 0) core_.requests.send_select(link, of_pool);
 }
 
 }  // namespace quorate::relay

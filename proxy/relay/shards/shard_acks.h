@@ -25,6 +25,7 @@
 
 #include "proxy/relay/core.h"
 #include "proxy/relay/shards/ack_tracker.h"
+#include "proxy/relay/shards/sequence_tracker.h"
 #include "proxy/relay/shards/settlement.h"
 #include "proxy/relay/shards/waiting_replies.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -46,6 +47,7 @@ class ShardAcks {
   link::Backend& primary() const { return *primary_; }
   /// Returns the former primary whose commands are being settled, or nullptr.
   link::Backend* former_primary() const { return settlement_.former_primary(); }
+  const SequenceTracker& sequence() const { return sequence_; }
 
   /// Returns true if a new primary term has begun; the waiting replies are then in doubt. Closes
   /// the feeds that `plan` does not need. `max_bytes` bounds the waiting replies.
@@ -75,9 +77,9 @@ class ShardAcks {
   void release() {
     if (unacked_ != nullptr && tracker_.released() > released_before_) [[unlikely]]
       set_unacked(false);
-    waiting_.release(tracker_.released());
+    waiting_.release(released());
     if (!settlement_.is_idle()) [[unlikely]]
-      settlement_.advance(tracker_.released());
+      settlement_.advance(released());
   }
   /// Sends a round if one is needed, and requests the next timer event.
   void end_turn();
@@ -89,6 +91,7 @@ class ShardAcks {
  private:
   using Round = AckTracker::Round;
 
+  Round released() const { return sequence_.limit(tracker_.released()); }
   void give_up_rounds();
   void lose();
   /// Counts this shard in ProcessFacts::pool_unacked, or no longer.
@@ -104,6 +107,8 @@ class ShardAcks {
   /// Returns false if no link to the primary can be opened.
   bool find_ack_link();
   void send_round();
+  /// The view and the sequence number are in the server's database 0.
+  void select_first_database(link::Link& link);
   /// `round` is 0 for a message that is only a marker.
   void publish(link::Link& link, Round round, bool is_marker);
   void send(link::Link& link, std::initializer_list<std::string_view> words, uint16_t opcode,
@@ -119,6 +124,7 @@ class ShardAcks {
   const uint32_t serial_;
   const std::string channel_;
   AckTracker tracker_;
+  SequenceTracker sequence_;
   WaitingReplies waiting_;
   Settlement settlement_;
   link::Backend* primary_ = nullptr;
@@ -132,6 +138,9 @@ class ShardAcks {
   Round ack_link_round_ = 0;  // the round that the next reply on the ack link belongs to
   bool ack_link_has_commands_ = false;
   link::Link* other_with_commands_ = nullptr;
+  // These two carry out a SequenceTracker::Next.
+  bool needs_round_ = false;
+  bool deletes_sequence_ = false;
   std::string scratch_;
   std::string message_;
 };

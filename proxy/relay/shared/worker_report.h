@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "backends/link/counters.h"
+#include "consensus/cluster/sequence.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/quorum/output.h"
 #include "proxy/session/client_memory.h"
@@ -39,12 +40,20 @@ struct WorkerReport {
     std::string user;
     session::ClientMemory client_memory;
   };
+  /// The writes that the worker has acknowledged in one shard. See SequenceTracker.
+  struct Writes {
+    cluster::PoolId pool;
+    std::string shard;
+    cluster::WritePosition last;
+    cluster::WritePosition before_term;
+  };
   static constexpr size_t kLargestClients = 5;
 
   uint32_t worker = 0;
   bool has_old_policies = false;  ///< see Relay::has_old_policies()
   std::vector<Pool> pools;
   std::vector<Backend> backends;
+  std::vector<Writes> writes;
   size_t buffered_bytes = 0;  ///< replies not yet sent, requests not yet answered
   /// The clients that hold most, the largest first. Only clients with more than one read count.
   std::vector<Client> largest_clients;

@@ -137,7 +137,8 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       AcknowledgeLosses{PoolSerial{1}, 2},
       RequestSave{PoolSerial{1}, {BackendSerial{2}}, BackendSerial{3}, Persistence::kAlways, true},
       NoteSave{BackendSerial{1}, 2, "p"},
-      NoteSuperseded{BackendSerial{1}, 2, 3}};
+      NoteSuperseded{BackendSerial{1}, 2, 3},
+      NoteOwnWrites{SessionId{1}, 2, {{PoolSerial{3}, 4, true}}}};
   CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
