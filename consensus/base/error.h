@@ -46,6 +46,7 @@ enum class ErrorKind : uint8_t {
   kDiskIsStalled,
   kDataDirIsEmpty,
   kSetBack,  ///< it has forgotten entries, and perhaps votes; it never votes under its id again
+  kLeftOut,  ///< the cluster has gone on without it; likewise
   kStopped,  ///< any other reason; only the member's own status tells it
 
   // Why a member with an empty data_dir has no id yet.
