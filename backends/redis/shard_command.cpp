@@ -34,6 +34,12 @@ struct ActionWriter {
   }
 
   void operator()(const failover::WriteView& action) const {
+    if (action.sequence == failover::WriteView::Sequence::kBegin) {
+      commands.add({wire::own_spelling("SET"), cluster::kSequenceKey,
+                    std::to_string(cluster::kFirstSequence)});
+    } else if (action.sequence == failover::WriteView::Sequence::kDelete) {
+      commands.add({wire::own_spelling("DEL"), cluster::kSequenceKey});
+    }
     if (!action.mark.origin) return commands.add({wire::own_spelling("DEL"), cluster::kViewKey});
     commands.add({wire::own_spelling("SET"), cluster::kViewKey, to_text(action.mark)});
   }

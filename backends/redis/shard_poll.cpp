@@ -13,6 +13,7 @@
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_tree.h"
+#include "consensus/base/fields.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -136,6 +137,12 @@ std::vector<std::string_view> mark_question() {
   return {wire::own_spelling("GETRANGE"), cluster::kViewKey, "0", "511"};
 }
 
+/// Returns 0 unless `text` is a number that the leader has begun, and that the map can store.
+uint64_t sequence_in(std::string_view text) {
+  const auto number = number_or_zero<uint64_t>(text);
+  return number >= cluster::kFirstSequence && number <= base::kMaxFieldNumber ? number : 0;
+}
+
 /// Reads the replies of a poll in their order, and keeps the first error.
 class PollReader {
  public:
@@ -193,10 +200,14 @@ bool is_transient_error(std::string_view reply) {
 }
 
 void ask_for_migration_fence(Pipeline& commands) {
-  commands.add({wire::own_spelling("EXISTS"), kMigrationFenceKey});
+  // EXISTS counts a key as often as it is named, so each key has one bit of the reply.
+  commands.add({wire::own_spelling("EXISTS"), kMigrationFenceKey, cluster::kSequenceKey,
+                cluster::kSequenceKey});
 }
 
-bool has_migration_fence(std::string_view reply) { return wire::tree_of(reply).integer == 1; }
+bool has_migration_fence(std::string_view reply) { return (wire::tree_of(reply).integer & 1) != 0; }
+
+bool has_sequence_key(std::string_view reply) { return (wire::tree_of(reply).integer & 2) != 0; }
 
 Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
@@ -208,6 +219,7 @@ Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   ask_for_mark(commands);
   commands.add({wire::own_spelling("PTTL"), cluster::kViewKey});
   ask_for_migration_fence(commands);
+  commands.add({wire::own_spelling("GETRANGE"), cluster::kSequenceKey, "0", "20"});
   if (poll.publishes) commands.add({wire::own_spelling("PUBLISH"), failover::kLeaderChannel, "0"});
   for (const std::string_view section : kSections)
     commands.add({wire::own_spelling("INFO"), section});
@@ -235,7 +247,10 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   }
   const wire::RespTree lifetime = reader.next();
   server_state.does_mark_expire = lifetime.kind == ReplyKind::kInteger && lifetime.integer >= 0;
-  seen.has_migration_fence = has_migration_fence(reader.next_bytes());
+  const std::string_view own_keys = reader.next_bytes();
+  seen.has_migration_fence = has_migration_fence(own_keys);
+  server_state.has_sequence_key = has_sequence_key(own_keys);
+  server_state.sequence = sequence_in(reader.next().text);
   if (poll.publishes) reader.next_accepted();
 
   std::array<wire::RespTree, kSections.size()> sections;
@@ -249,6 +264,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   const bool is_complete = info.fields().contains("role") && info.fields().contains("# Keyspace");
   take_info(server_state, info);
   if (seen.has_migration_fence && server_state.keys != 0) --server_state.keys;
+  if (server_state.has_sequence_key && server_state.keys != 0) --server_state.keys;
   if (!is_complete || server_state.run_id.empty()) {
     return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
   }

@@ -36,9 +36,10 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply);
 /// fence is missing, and the server may run commands a moment later.
 bool is_transient_error(std::string_view reply);
 
-/// Adds the command whose reply has_migration_fence() reads. It must run in database 0.
+/// Adds the command whose reply the two functions below read. It must run in database 0.
 void ask_for_migration_fence(Pipeline& commands);
 bool has_migration_fence(std::string_view reply);
+bool has_sequence_key(std::string_view reply);
 
 /// Returns the commands that make a replica tell its offset to its primary. Only a refusal and the
 /// last command get a reply, so the commands need a connection of their own.

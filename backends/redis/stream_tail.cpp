@@ -106,7 +106,8 @@ void StreamTail::decide(std::string& output) {
   const std::string name = base::lower(first_words_[0]);
   const bool is_left_out =
       lead_in_ > 0 || changes_no_data(name) || first_words_[1] == cluster::kViewKey ||
-      first_words_[1] == kMigrationFenceKey || first_words_[1].starts_with(kLeaseRecordPrefix);
+      first_words_[1] == cluster::kSequenceKey || first_words_[1] == kMigrationFenceKey ||
+      first_words_[1].starts_with(kLeaseRecordPrefix);
   kind_ = name == "select"  ? Kind::kSelect
           : name == "multi" ? Kind::kMulti
           : name == "exec"  ? Kind::kExec

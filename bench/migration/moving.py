@@ -71,7 +71,7 @@ class Load:
 
 def keys_of_load(server):
     with Resp(server.address) as client:
-        return client.ask("DBSIZE") - len([key for key in (b"~q:view", b"~q:fence") if client.ask("EXISTS", key) == 1])
+        return client.ask("DBSIZE") - client.ask("EXISTS", "~q:view", "~q:seq", "~q:fence")
 
 
 def in_pool(program, keys, consistency, freezes=False):

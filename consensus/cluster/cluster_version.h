@@ -43,7 +43,7 @@
 //                     RequestSave, NoteSave, Backend::saves (changes/saves.h)
 //                     Shard::recovery, LossCause::kMemberRecovery, NoteSuperseded,
 //                     ClusterMap::superseded_at and newer_generation
-//                     the sequence number (sequence.h), Shard::sequence_since and
+//                     the sequence number (data_mark.h), Shard::sequence_since and
 //                     writers_known_since, NoteOwnWrites, Session::checked_index, Loss::proof
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)

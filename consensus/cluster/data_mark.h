@@ -10,8 +10,13 @@
 // A client's script can write any key, so it can forge a mark. From cluster version 4 on, two
 // things show which marks are true: the MAC in a shard's mark, and the Claim in the server's
 // settings, which no script can change.
+//
+// A shard of `all` whose servers keep files has the *sequence number* ~q:seq beside the mark. The
+// leader sets it only together with a higher view, and a worker raises it behind each write that it
+// acknowledges (docs/internals/shards.md). It tells which of two copies is newer.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -29,6 +34,22 @@ struct ClusterMap;
 inline constexpr std::string_view kViewKey = "~q:view";
 /// No mark is longer. A client's script can store any value, so readers ask for no more than this.
 inline constexpr size_t kMaxMarkBytes = 512;
+
+/// The key of the sequence number, in database 0 of a Redis server.
+inline constexpr std::string_view kSequenceKey = "~q:seq";
+/// INCR begins at 1 if the key was evicted or deleted. So a lower number than this tells nothing.
+inline constexpr uint64_t kFirstSequence = 1'000'000'000'000'000;
+
+/// A place in the history of one primary term. Data has every write up to its own position.
+struct WritePosition {
+  /// The value of `sequence` for a write that may be anywhere in its view.
+  static constexpr uint64_t kAnywhere = UINT64_MAX;
+
+  uint32_t view = 0;
+  uint64_t sequence = 0;
+
+  auto operator<=>(const WritePosition&) const = default;  // NOLINT(modernize-use-nullptr)
+};
 
 /// The place in a cluster that some data belongs to.
 struct Origin {

@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "consensus/cluster/data_mark.h"
-#include "consensus/cluster/sequence.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::cluster {
@@ -199,7 +198,7 @@ struct Shard {
   /// The servers for which the search for a primary does not wait (`quorate pool recover`).
   std::vector<BackendSerial> given_up{};
   ForcedRecovery recovery{};  ///< Redis only
-  /// From this view on, the sequence number counts each write of `all` (sequence.h). 0 while the
+  /// From this view on, the sequence number counts each write of `all` (data_mark.h). 0 while the
   /// shard has no such number.
   uint32_t sequence_since = 0;
   /// From this view on, only members and the present sessions can have written. SetShard keeps it.

@@ -2,7 +2,7 @@
 //
 // The leader keeps one connection to each server, in database 0. A poll is one pipeline:
 //
-//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511 · PTTL ~q:view
+//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511 · PTTL ~q:view · GETRANGE ~q:seq 0 20
 //   PUBLISH ~q:e:leader 0            only if `publishes`
 //   REPLCONF GETACK *                only if `prompts`; this command has no reply
 //   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of ServerConfig)
@@ -87,7 +87,7 @@ struct ServerState {
   bool is_cluster = false;  ///< cluster_enabled:1
   bool is_loading = false;  ///< loading:1 or async_loading:1
   bool appends = false;     ///< aof_enabled:1
-  uint64_t keys = 0;        ///< in all databases, without the mark
+  uint64_t keys = 0;        ///< in all databases, without the cluster's own
 
   cluster::DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
   bool does_mark_expire = false;

@@ -12,7 +12,7 @@ if fence[1] then
   if not cursor and fence[3] ~= ARGV[3] then return {'FOREIGN', 'its incarnation is ' .. fence[3]} end
 elseif ARGV[3] ~= '' then
   return {'FOREIGN', 'it has no fence'}
-elseif redis.call('DBSIZE') > redis.call('EXISTS', '~q:view', '~q:fence') then
+elseif redis.call('DBSIZE') > redis.call('EXISTS', '~q:view', '~q:seq', '~q:fence') then
   return {'FOREIGN', 'its database is not empty'}
 end
 if ARGV[5] ~= '1' and (cursor or redis.pcall('FLUSHDB', 'ASYNC').err) then

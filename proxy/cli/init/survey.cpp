@@ -23,8 +23,10 @@ std::string note_mark(client::BlockingClient& connection, config::Protocol proto
   if (mark && mark->origin) server.marked = to_string(mark->origin, {});
   if (mark && protocol == config::Protocol::kRedis) {
     const int64_t own =
-        connection.ask({"EXISTS", cluster::kViewKey, redis::kMigrationFenceKey}).integer;
-    server.keys -= std::min(server.keys, static_cast<uint64_t>(std::clamp<int64_t>(own, 0, 2)));
+        connection
+            .ask({"EXISTS", cluster::kViewKey, cluster::kSequenceKey, redis::kMigrationFenceKey})
+            .integer;
+    server.keys -= std::min(server.keys, static_cast<uint64_t>(std::clamp<int64_t>(own, 0, 3)));
   }
   return connection.ok() ? "" : connection.problem();
 }

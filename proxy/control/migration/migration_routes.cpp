@@ -82,7 +82,8 @@ std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view
   // Only in a pool with shards are clients kept from all other keys with the prefix.
   const bool is_own = has_shards_ ? key.starts_with(cluster::kReservedKeyPrefix) &&
                                         !key.starts_with(cluster::kCanaryPrefix)
-                                  : key == cluster::kViewKey || key == redis::kMigrationFenceKey;
+                                  : key == cluster::kViewKey || key == cluster::kSequenceKey ||
+                                        key == redis::kMigrationFenceKey;
   if (is_own) return std::nullopt;
   const auto owner = used_.placement.explain(key).node;
   const auto copy = other_.placement.explain(key).node;

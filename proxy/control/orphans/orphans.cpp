@@ -214,7 +214,8 @@ bool OrphanFinder::covers(uint32_t database) const {
 
 bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
-  const bool is_fence = key == cluster::kViewKey || key.starts_with(redis::kMigrationFenceKey);
+  const bool is_fence = key == cluster::kViewKey || key == cluster::kSequenceKey ||
+                        key.starts_with(redis::kMigrationFenceKey);
   const bool is_reserved = now_.pool->shards.empty() ? is_fence : key.starts_with("~q:");
   // The record of a lease is on the server of its key, and expires by itself.
   const bool is_lease = key.starts_with(redis::kLeaseRecordPrefix);

@@ -212,7 +212,7 @@ bool ReplicaAdmission::is_foreign(const Input& input, const cluster::Backend& ba
   if (mutated(ControlMutation::kEmptyForeignServer)) return false;
   const cluster::ClusterMap& map = input.map;
   const cluster::Origin& found = result.mark.origin;
-  const uint64_t marks = result.has_migration_fence ? 2 : 1;
+  const uint64_t marks = (result.has_migration_fence ? 2 : 1) + (result.has_sequence_key ? 1 : 0);
   if (!cluster::is_foreign(map, backend, found, result.who.all_keys > marks ? 1 : 0)) return false;
   if (found.cluster != map.cluster || found.serial != backend.pool) return true;
   // The server of a backend that an operator replaces may come back at the new backend's address.

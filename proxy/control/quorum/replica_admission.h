@@ -64,7 +64,8 @@ struct AdmitResult {
   std::string marker;  ///< the marker in the server's fence, in hexadecimal, or empty
   bool is_being_emptied = false;
   bool has_migration_fence = false;
-  cluster::DataMark mark;  ///< as it was before the action
+  bool has_sequence_key = false;  ///< left from a shard
+  cluster::DataMark mark;         ///< as it was before the action
   bool admitted = false;
 };
 

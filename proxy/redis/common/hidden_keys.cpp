@@ -37,12 +37,15 @@ std::string for_single_keys(bool has_fence, std::string_view before, std::string
 struct HidingScripts {
   bool has_fence;  ///< the pool has had a migration
   std::string flush =
-      std::string("redis.call('SELECT',0) local view=redis.call('GET','~q:view') ") +
+      std::string(
+          "redis.call('SELECT',0) local view=redis.call('GET','~q:view') "
+          "local seq=redis.pcall('GET','~q:seq') ") +
       (has_fence ? "local fence=redis.pcall('ZRANGE','~q:fence',0,-1,'WITHSCORES') "
                    "redis.pcall('DEL','~q:fence') local reply=redis.pcall(unpack(ARGV)) "
                    "for i=1,#fence,2 do redis.pcall('ZADD','~q:fence',fence[i+1],fence[i]) end "
                  : "local reply=redis.pcall(unpack(ARGV)) ") +
-      "if view and not reply.err then redis.call('SET','~q:view',view) end return reply";
+      "if view and not reply.err then redis.call('SET','~q:view',view) "
+      "if type(seq)=='string' then redis.call('SET','~q:seq',seq) end end return reply";
   std::string count =
       "return redis.call('DBSIZE')-redis.call('EXISTS'" + for_single_keys(has_fence, ",") + ")";
   std::string draw =

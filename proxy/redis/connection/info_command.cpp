@@ -159,8 +159,11 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
           keys_of_clients(*line, texts.size(), plan.holders.size(), plan.replica_table->replicas());
     }
   }
-  if (const size_t each = relay::count_single_keys(plan))
-    hide_keys(info, "db0", each * texts.size(), 0);
+  if (const size_t each = relay::count_single_keys(plan)) {
+    const auto numbers =
+        static_cast<size_t>(std::ranges::count(plan.shards, true, &relay::ShardPlan::has_sequence));
+    hide_keys(info, "db0", each * texts.size() + std::min(numbers, texts.size()), 0);
+  }
   info.put("Server", "quorate_version", facts.version);
   if (has_one_database(relay_, plan))
     info.put("Server", "quorate_database", std::to_string(plan.limits.database));

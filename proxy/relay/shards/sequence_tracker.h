@@ -1,5 +1,5 @@
 // SequenceTracker: decides which ack rounds of one worker raise the shard's sequence number
-// (consensus/cluster/sequence.h), and remembers the position of the last acknowledged write.
+// (consensus/cluster/data_mark.h), and remembers the position of the last acknowledged write.
 //
 //   commands | INCR ~q:seq | PUBLISH channel n | GET ~q:view  -->  primary
 //
@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "consensus/cluster/sequence.h"
+#include "consensus/cluster/data_mark.h"
 
 namespace quorate::relay {
 

@@ -60,6 +60,10 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .is_used_in = [](const PoolPlan& pool) { return !pool.shards.empty(); },
      .refused_prefix = cluster::kReservedKeyPrefix,
      .error = kReservedKey},
+    {.name = cluster::kSequenceKey,
+     .is_used_in = [](const PoolPlan& pool) { return !pool.shards.empty(); },
+     .refused_prefix = cluster::kReservedKeyPrefix,
+     .error = kReservedKey},
     {.name = redis::kMigrationFenceKey,
      .is_used_in =
          [](const PoolPlan& pool) { return pool.migration.has_fence_key() && !pool.is_quorum(); },
@@ -116,10 +120,11 @@ inline bool is_hidden_key(const PoolPlan& pool, std::string_view key) {
   });
 }
 
-/// Returns the number of rows that are no prefix, and that the pool uses.
+/// Returns the number of rows that are no prefix, and that the pool uses. The sequence number does
+/// not count, because only some shards have it (ShardPlan::has_sequence).
 inline size_t count_single_keys(const PoolPlan& pool) {
   return static_cast<size_t>(std::ranges::count_if(kReservedKeys, [&](const ReservedKey& row) {
-    return !row.is_prefix() && row.is_used_in(pool);
+    return !row.is_prefix() && row.name != cluster::kSequenceKey && row.is_used_in(pool);
   }));
 }
 

@@ -70,7 +70,7 @@ struct ShardPlan {
   bool is_switching_over = false;            ///< a switchover is running; commands wait
   bool is_promoted =
       true;  ///< false while an operator's choice for the primary may still replicate
-  bool has_sequence = false;  ///< writes of `all` raise the number of cluster/sequence.h
+  bool has_sequence = false;  ///< writes of `all` raise the number of cluster/data_mark.h
 
   bool operator==(const ShardPlan&) const = default;
 };

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "backends/link/counters.h"
-#include "consensus/cluster/sequence.h"
+#include "consensus/cluster/data_mark.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/quorum/output.h"
 #include "proxy/session/client_memory.h"

@@ -12,7 +12,7 @@ from harness.resp import Error, Resp
 from harness.shards import ShardsTest
 from harness.threads import Threads
 
-OWN_KEYS = (b"~q:view", b"~q:fence")
+OWN_KEYS = (b"~q:view", b"~q:seq", b"~q:fence")
 
 
 def keys_on(server, database=0):

@@ -196,7 +196,7 @@ class ShardRelease {
     for (const auto& [database, size] : redis::Info(keyspace).databases()) {
       if (server.plan.only_database.value_or(database) != database) continue;
       server.run({"SELECT", std::to_string(database)});
-      server.run({"DEL", cluster::kViewKey, redis::kMigrationFenceKey});
+      server.run({"DEL", cluster::kViewKey, cluster::kSequenceKey, redis::kMigrationFenceKey});
       if (!delete_canaries(server, end_of_scans)) {
         note(server, fmt::format("is too large to search database {} for the keys of a drill ({}); "
                                  "these expire by themselves",

@@ -25,8 +25,9 @@ enum PollReply : uint8_t {
   kOfView = 3,
   kOfLifetime,
   kOfMigrationFence,
+  kOfSequence,
   kOfServer,
-  kOfKeyspace = 12,
+  kOfKeyspace = 13,
   kOfSentinels,
   kOfMemory
 };
@@ -39,6 +40,7 @@ std::vector<std::string> replies_of_a_replica() {
       as_bulk(to_text(kMark)),
       ":-1\r\n",
       ":0\r\n",
+      as_bulk(""),
       as_bulk("# Server\r\nredis_version:7.4.7\r\nrun_id:abc1\r\n"),
       as_bulk("# Cluster\r\ncluster_enabled:0\r\n"),
       as_bulk("# Persistence\r\nloading:0\r\naof_enabled:1\r\n"),
@@ -80,6 +82,21 @@ TEST_CASE("the fence of a migration does not count as a key") {
   const auto refused = poll_with(kOfMigrationFence, "-NOPERM no\r\n");
   CHECK(refused.value().server_state.keys == 3);
   CHECK(refused.value().server_state.first_error.empty());
+}
+
+TEST_CASE("the sequence number is no key, and counts only if the leader has begun it") {
+  const auto sequence_of = [](const std::string& reply) {
+    return poll_with(kOfSequence, reply).value().server_state.sequence;
+  };
+  CHECK(sequence_of(as_bulk("1000000000000007")) == cluster::kFirstSequence + 7);
+  for (const std::string& reply : {as_bulk("7"), as_bulk("-1"), as_bulk("9223372036854775807"),
+                                   as_bulk("x"), std::string("-WRONGTYPE\r\n")}) {
+    CHECK(sequence_of(reply) == 0);
+  }
+  const Seen seen = poll_with(kOfMigrationFence, ":2\r\n").value();
+  CHECK(seen.server_state.has_sequence_key);
+  CHECK_FALSE(seen.has_migration_fence);
+  CHECK(seen.server_state.keys == 2);
 }
 
 TEST_CASE("a poll shows the process, its view, its link and its settings") {
