@@ -33,6 +33,7 @@ Identity read_identity(std::string_view info) {
   identity.keys = info_number(info_attribute(fields["db0"], "keys"));
   identity.all_keys = fields.keys();
   identity.loading = fields["loading"] == "1";
+  identity.has_log = fields["aof_enabled"] == "1";
   return identity;
 }
 

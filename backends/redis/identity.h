@@ -33,6 +33,7 @@ struct Identity {
   uint64_t keys = 0;      ///< the number of keys in database 0
   uint64_t all_keys = 0;  ///< in all databases
   bool loading = false;
+  bool has_log = false;  ///< `appendonly yes`
 };
 
 /// Parses the reply to INFO, in RESP2 or RESP3.

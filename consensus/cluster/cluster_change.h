@@ -129,6 +129,14 @@ struct AdmitBackend {
   Nonce expected;
   Nonce incarnation;
 };
+/// Admits a restarted backend that has synced every write, with its data and its former
+/// incarnation. Its file may be older than it should be, so its places stay empty: a move or
+/// ThawSlots fills them.
+struct ReadmitBackend {
+  BackendSerial backend{};
+  std::string run_id;  ///< must equal the backend's current run_id
+  Nonce incarnation;   ///< must equal Backend::former_incarnation
+};
 /// Stops counting a backend's data: an admitted backend has evicted keys, or a restarted backend is
 /// given up. The backend must be admitted again, and then starts empty.
 struct DismissBackend {
@@ -184,15 +192,20 @@ struct EndMove {
 /// Recovers frozen slots, in which a majority of the replicas has lost its data. The slots get a
 /// new configuration and continue with the data of the remaining and the returned replicas, or
 /// empty if there are none. Writes that these replicas lack are lost for good. The change is
-/// refused while a backend that may have more data has neither returned nor been given up.
+/// refused while a backend that may have more data has neither returned nor been given up. From
+/// cluster version 4 on it leaves a Loss, unless all replicas are intact or were readmitted.
 struct ThawSlots {
   struct Returned {
     BackendSerial backend{};
     std::string run_id;  ///< must equal the backend's current run_id
+    /// The marker in its fence, with which it is admitted. Zero before cluster version 4.
+    Nonce incarnation{};
   };
   PoolSerial pool{};
-  /// Restarted backends, ascending. They must not have been admitted again, which empties them.
+  /// Restarted backends, ascending. They must not have been emptied since.
   std::vector<Returned> returned;
+  /// Recovers only the slots that lose nothing, and all of whose replicas are in `returned`.
+  bool is_automatic = false;
 };
 
 // ---- Leases.
@@ -300,6 +313,17 @@ struct NoteUnmarked {  ///< sets Backend::unmarked_data; skips the backends that
   };
   std::vector<Server> servers;
 };
+
+struct NotePersistence {  ///< sets Backend::persistence; skips a server that may not be recorded
+  struct Server {
+    BackendSerial backend{};
+    std::string run_id;  ///< the process whose settings these are
+    Persistence persistence{};
+  };
+  std::vector<Server> servers;
+};
+/// Returns true if NotePersistence would change the record of the server.
+bool changes_record(const ClusterMap& map, const NotePersistence::Server& server);
 
 /// Makes a pool agree with the marks of its foreign servers (JoinRefusal::foreign): see adoption.h.
 struct AdoptServers {
@@ -449,16 +473,18 @@ struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using ChangeVariant = std::variant<
-    FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
-    RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
-    AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
-    BeginMove, EndMove, DismissBackend, ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard,
-    NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-    NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
-    CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
-    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked,
-    AcknowledgeLosses, RequestSave, NoteSave, NoteSuperseded, NoteOwnWrites>;
+using ChangeVariant =
+    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
+                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
+                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
+                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
+                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
+                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
+                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
+                 SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
+                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses, RequestSave, NoteSave,
+                 NoteSuperseded, NoteOwnWrites, NotePersistence, ReadmitBackend>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

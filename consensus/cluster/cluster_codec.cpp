@@ -20,7 +20,7 @@ struct Format {
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
   static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
-  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kMemberRecovery); }
+  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kLostQuorum); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<Persistence> auto& m) { io.choice(m, Persistence::kAlways); }
   static void fields(auto& io, Is<ReleaseStage> auto& m) { io.choice(m, ReleaseStage::kReleased); }
@@ -203,7 +203,8 @@ struct Format {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
-    if (io.version() >= 4) io(m.unmarked_data, m.forgeries, m.persistence, m.saves);
+    if (io.version() >= 4)
+      io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -284,8 +285,21 @@ struct Format {
   static void fields(auto& io, Is<BeginMove> auto& m) { io(m.pool, m.slots); }
   static void fields(auto& io, Is<EndMove::Slot> auto& m) { io(m.slot, m.configuration); }
   static void fields(auto& io, Is<EndMove> auto& m) { io(m.pool, m.slots, m.back); }
-  static void fields(auto& io, Is<ThawSlots::Returned> auto& m) { io(m.backend, m.run_id); }
-  static void fields(auto& io, Is<ThawSlots> auto& m) { io(m.pool, m.returned); }
+  static void fields(auto& io, Is<ThawSlots::Returned> auto& m) {
+    io(m.backend, m.run_id);
+    if (io.version() >= 4) io(m.incarnation);
+  }
+  static void fields(auto& io, Is<ThawSlots> auto& m) {
+    io(m.pool, m.returned);
+    if (io.version() >= 4) io(m.is_automatic);
+  }
+  static void fields(auto& io, Is<ReadmitBackend> auto& m) {
+    io(m.backend, m.run_id, m.incarnation);
+  }
+  static void fields(auto& io, Is<NotePersistence::Server> auto& m) {
+    io(m.backend, m.run_id, m.persistence);
+  }
+  static void fields(auto& io, Is<NotePersistence> auto& m) { io(m.servers); }
   static void fields(auto& io, Is<RaiseVersion> auto& m) { io(m.cluster_version); }
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
   static void fields(auto& io, Is<SetShard::OutsideWrites> auto& m) {

@@ -178,7 +178,8 @@ struct SlotReplicas {
     BackendSerial backend{};
     /// The slot's configuration when the backend joined. The backend's older data does not count.
     uint32_t joined = 0;
-    /// The backend that lost this place and may return with its persisted data (ThawSlots).
+    /// The backend that lost this place and may return with its persisted data (ThawSlots). If it
+    /// is admitted, it has returned with a synced log (ReadmitBackend).
     BackendSerial former{};
     /// The value of `joined` for a former replica that has evicted keys. If that replica returns,
     /// its missing keys do not count as deleted.
@@ -315,9 +316,10 @@ struct Backend {
   /// In a Redis pool that writes no marks: the process and its data when the leader last saw no
   /// foreign mark there. A mark that appears in the same data is forged.
   std::string unmarked_data{};
-  uint32_t forgeries = 0;  ///< how often the leader has deleted such a mark
+  uint32_t forgeries = 0;      ///< how often the leader has deleted such a mark
+  Nonce former_incarnation{};  ///< the one that the backend has lost; zero while it is admitted
   /// What the leader saw last in the settings of the Redis server. It outlives a restart, so it
-  /// tells what the server's files can hold.
+  /// tells what the server's files can hold (changes/persistence_changes.cpp).
   Persistence persistence = Persistence::kUnknown;
   Saves saves{};
 

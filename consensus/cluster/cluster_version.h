@@ -45,6 +45,8 @@
 //                     ClusterMap::superseded_at and newer_generation
 //                     the sequence number (data_mark.h), Shard::sequence_since and
 //                     writers_known_since, NoteOwnWrites, Session::checked_index, Loss::proof
+//                     NotePersistence, Backend::persistence, ReadmitBackend,
+//                     Backend::former_incarnation; ThawSlots admits, leaves a Loss, or is automatic
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //

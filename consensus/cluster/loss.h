@@ -33,6 +33,7 @@ enum class LossCause : uint8_t {
   kRejoin,          ///< a server took writes while it was out of the shard, and joins again
   kMigration,       ///< a target restarted after the cutover, and its files were older than that
   kMemberRecovery,  ///< `member recover` has gone on with a map that may be old
+  kLostQuorum,      ///< `pool recover` went on with the copies that a quorum pool had left
 };
 
 enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless };

@@ -16,16 +16,18 @@ namespace {
 /// Returns the replicas in an order that rotates from slot to slot, to spread the reads.
 ReplicaList turned(const SlotReplicas& from, uint16_t slot,
                    const std::vector<ReplicaBackend>& backends) {
+  const auto index_of = [&backends](BackendSerial serial) {
+    const auto found = std::ranges::lower_bound(backends, serial, {}, &ReplicaBackend::serial);
+    if (found == backends.end() || found->serial != serial) return kNobody;
+    return static_cast<BackendIndex>(found - backends.begin());
+  };
   ReplicaList replica_set;
   replica_set.count = from.count;
   for (uint8_t i = 0; i < from.count; ++i) {
     const SlotReplicas::Place& place = from.places[(i + slot) % from.count];
-    const auto found =
-        std::ranges::lower_bound(backends, place.backend, {}, &ReplicaBackend::serial);
-    replica_set.places[i].may_return = place.former != BackendSerial{};
-    if (found == backends.end() || found->serial != place.backend) continue;
-    replica_set.places[i].backend = static_cast<BackendIndex>(found - backends.begin());
-    replica_set.places[i].joined = place.joined;
+    const BackendIndex backend = index_of(place.backend);
+    replica_set.places[i] = {backend, index_of(place.former),
+                             backend != kNobody ? place.joined : 0};
   }
   return replica_set;
 }

@@ -29,9 +29,10 @@ inline constexpr BackendIndex kNobody = UINT16_MAX;
 struct ReplicaList {
   struct Place {
     BackendIndex backend = kNobody;
-    bool may_return = false;  ///< for kNobody: the former replica may return with its data
-    uint32_t joined = 0;      ///< the slot's configuration when the replica joined; sent in Install
+    BackendIndex former = kNobody;  ///< for kNobody: the replica that may return with its data
+    uint32_t joined = 0;  ///< the slot's configuration when the replica joined; sent in Install
 
+    bool may_return() const { return former != kNobody; }
     bool operator==(const Place&) const = default;
   };
   std::array<Place, kMaxReplicas> places{};

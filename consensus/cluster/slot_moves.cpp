@@ -66,6 +66,8 @@ SlotReplicas members_of(const std::vector<BackendSerial>& backends, uint32_t rep
     if (before != nullptr) {
       for (const SlotReplicas::Place& old : before->all()) {
         if (old.backend == backend) replica_set.places[place] = old;
+        // A readmitted backend keeps its GC watermark, which stands for the deletes that it has.
+        if (old.former == backend) replica_set.places[place].joined = old.joined;
       }
     }
     ++place;
@@ -97,15 +99,60 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
   return std::nullopt;
 }
 
+bool is_listed(const ThawSlots& change, BackendSerial backend) {
+  return std::ranges::binary_search(change.returned, backend, {}, &ThawSlots::Returned::backend);
+}
+
+bool is_readmitted(const ClusterMap& map, const SlotReplicas::Place& place) {
+  return place.former != BackendSerial{} && map.backends.at(place.former).incarnation;
+}
+
+/// Returns true if every replica of the set is intact or was readmitted. Each write is then on two
+/// of them at least. Further places without a backend are those that left_of() has added.
+bool is_whole(const ClusterMap& map, const Pool& pool, const SlotReplicas& replica_set) {
+  uint32_t holders = 0;
+  for (const SlotReplicas::Place& place : replica_set.all()) {
+    if (place.former != BackendSerial{} && !is_readmitted(map, place)) return false;
+    if (place.backend != BackendSerial{} || place.former != BackendSerial{}) ++holders;
+  }
+  return holders == replica_set.count ||
+         (holders >= pool.spec.replicas && holders > replica_set.count / 2U);
+}
+
+/// Returns the indexes of the sets that a frozen slot needs for all its writes. The old replicas
+/// have the writes of an ordinary move, too.
+std::array<uint16_t, 2> needed_sets(const SlotRun& run) {
+  return {run.replica_set, run.only_onward ? run.next : run.replica_set};
+}
+
+bool loses_nothing(const ClusterMap& map, const Pool& pool, const SlotRun& run) {
+  return std::ranges::all_of(
+      needed_sets(run), [&](uint16_t set) { return is_whole(map, pool, pool.replica_sets[set]); });
+}
+
+/// Returns true if the change recovers these slots.
+bool is_thawed_by(const ClusterMap& map, const Pool& pool, const SlotRun& run,
+                  const ThawSlots& change) {
+  if (!is_frozen(pool, run)) return false;
+  if (!change.is_automatic) return true;
+  for (const uint16_t set : needed_sets(run)) {
+    for (const SlotReplicas::Place& place : pool.replica_sets[set].all()) {
+      const BackendSerial holder = std::max(place.backend, place.former);
+      if (holder != BackendSerial{} && !is_listed(change, holder)) return false;
+    }
+  }
+  return loses_nothing(map, pool, run);
+}
+
 /// Returns the replicas that still have their data or have returned with it. The last write may be
 /// on only one of them, so the set gets enough empty places that a majority needs them all. (A set
 /// has at most seven places, so it needs only four of five survivors.) `configuration` is the
 /// slot's new configuration.
-SlotReplicas left_of(SlotReplicas replica_set, const std::vector<ThawSlots::Returned>& returned,
+SlotReplicas left_of(const ClusterMap& map, SlotReplicas replica_set, const ThawSlots& change,
                      uint32_t configuration) {
   bool is_anybody_back = false;
   for (SlotReplicas::Place& place : replica_set.places) {
-    if (std::ranges::binary_search(returned, place.former, {}, &ThawSlots::Returned::backend)) {
+    if (is_listed(change, place.former) || is_readmitted(map, place)) {
       const bool has_gaps = place.joined == SlotReplicas::Place::kWithGaps;
       place = {.backend = place.former, .joined = has_gaps ? configuration : place.joined};
       is_anybody_back = true;
@@ -129,6 +176,77 @@ std::vector<BackendSerial> beginners(const ClusterMap& map, std::vector<BackendS
     return !backend.incarnation || backend.state == BackendState::kEjected;
   });
   return places;
+}
+
+Verdict check_returned(const ClusterMap& map, const ThawSlots& change) {
+  if (std::ranges::adjacent_find(change.returned, std::greater_equal<>(),
+                                 &ThawSlots::Returned::backend) != change.returned.end()) {
+    return refuse(RefusalKind::kInvalid, "the backends are not sorted");
+  }
+  for (const ThawSlots::Returned& one : change.returned) {
+    const auto found = map.backends.find(one.backend);
+    if (found == map.backends.end() || found->second.pool != change.pool) return no_such("backend");
+    const Backend& backend = found->second;
+    const bool is_as_seen =
+        backend.incarnation ? backend.incarnation == one.incarnation : !change.is_automatic;
+    if (!is_as_seen || backend.run_id != one.run_id) {
+      return refuse(RefusalKind::kConflict,
+                    backend.spec.name + " was emptied or restarted in the meantime");
+    }
+  }
+  return std::nullopt;
+}
+
+/// Refuses to recover slots with a loss while a backend may have more, or none can start them.
+Verdict check_lossy_thaw(const ClusterMap& map, const SlotRun& run, const ThawSlots& change,
+                         const std::vector<std::vector<BackendSerial>>& places) {
+  const Pool& pool = map.pools.at(change.pool);
+  bool is_left = false;
+  for (const uint16_t set : {run.replica_set, run.next}) {
+    if (set == SlotRun::kNowhere) continue;
+    const SlotReplicas replica_set =
+        left_of(map, pool.replica_sets[set], change, run.configuration + 1);
+    is_left = is_left || replica_set.count > 0;
+    for (const SlotReplicas::Place& place : pool.replica_sets[set].all()) {
+      if (place.former == BackendSerial{} || replica_set.contains(place.former)) continue;
+      return refuse(
+          RefusalKind::kConflict,
+          map.backends.at(place.former).spec.name +
+              " has restarted and may have the missing keys on disk, but is not available yet");
+    }
+  }
+  for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
+    if (is_left || !beginners(map, places[slot]).empty()) continue;
+    return refuse(RefusalKind::kConflict,
+                  "no copy is left of slot " + std::to_string(slot) +
+                      ", and none of its backends is available to start it empty");
+  }
+  return std::nullopt;
+}
+
+Loss loss_of_thaw(uint32_t slots, uint32_t emptied) {
+  Loss loss;
+  loss.cause = LossCause::kLostQuorum;
+  loss.findings.stage = LossStage::kEstimated;
+  loss.findings.remark =
+      std::to_string(slots) + " of " + std::to_string(kSlots) + " slots were recovered " +
+      (emptied == 0 ? "from copies that may lack writes"
+                    : "from what was left, and " + std::to_string(emptied) + " of them are empty");
+  return loss;
+}
+
+/// Admits the returned backends that have got their places back, in the same change. So no later
+/// step can count a server that was emptied or flushed after it was seen with its data.
+void admit_returned(ClusterMap& map, const ThawSlots& change) {
+  Pool& pool = map.pools.at(change.pool);
+  for (const ThawSlots::Returned& one : change.returned) {
+    Backend& backend = map.backends.at(one.backend);
+    if (!one.incarnation || backend.incarnation || !holds_slots(pool, one.backend)) continue;
+    backend.incarnation = one.incarnation;
+    backend.former_incarnation = {};
+    if (backend.state == BackendState::kJoining) backend.state = BackendState::kUp;
+    forget_former(pool, one.backend);
+  }
 }
 
 }  // namespace
@@ -305,49 +423,19 @@ Applied carry_out(ClusterMap& map, const RaiseGcWatermarks& change) {
 }
 
 Verdict check(const ClusterMap& map, const ThawSlots& change) {
+  if (Verdict refusal = check_returned(map, change)) return refusal;
   const Pool& pool = map.pools.at(change.pool);
-  if (std::ranges::adjacent_find(change.returned, std::greater_equal<>(),
-                                 &ThawSlots::Returned::backend) != change.returned.end()) {
-    return refuse(RefusalKind::kInvalid, "the backends are not sorted");
-  }
-  for (const auto& [serial, run_id] : change.returned) {
-    const auto backend = map.backends.find(serial);
-    if (backend == map.backends.end() || backend->second.pool != change.pool) {
-      return no_such("backend");
-    }
-    if (backend->second.incarnation || backend->second.run_id != run_id) {
-      return refuse(RefusalKind::kConflict,
-                    backend->second.spec.name + " was emptied or restarted in the meantime");
-    }
-  }
-  const auto places = places_of_slots(map, pool);
-  uint32_t frozen = 0;
+  std::vector<std::vector<BackendSerial>> places;
+  bool is_needed = false;
   for (const SlotRun& run : pool.slots) {
-    if (!is_frozen(pool, run)) continue;
-    frozen += run.count;
+    if (!is_thawed_by(map, pool, run, change)) continue;
+    is_needed = true;
     if (run.configuration == UINT32_MAX) return out_of_configurations();
-    bool is_left = false;
-    for (const uint16_t set : {run.replica_set, run.next}) {
-      if (set == SlotRun::kNowhere) continue;
-      const SlotReplicas replica_set =
-          left_of(pool.replica_sets[set], change.returned, run.configuration + 1);
-      is_left = is_left || replica_set.count > 0;
-      for (const SlotReplicas::Place& place : pool.replica_sets[set].all()) {
-        if (place.former == BackendSerial{} || replica_set.contains(place.former)) continue;
-        return refuse(
-            RefusalKind::kConflict,
-            map.backends.at(place.former).spec.name +
-                " has restarted and may have the missing keys on disk, but is not available yet");
-      }
-    }
-    for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
-      if (is_left || !beginners(map, places[slot]).empty()) continue;
-      return refuse(RefusalKind::kConflict,
-                    "no copy is left of slot " + std::to_string(slot) +
-                        ", and none of its backends is available to start it empty");
-    }
+    if (loses_nothing(map, pool, run)) continue;
+    if (places.empty()) places = places_of_slots(map, pool);
+    if (Verdict refusal = check_lossy_thaw(map, run, change, places)) return refusal;
   }
-  if (frozen > 0) return std::nullopt;
+  if (is_needed) return std::nullopt;
   return refuse(RefusalKind::kConflict,
                 "no slot of " + pool.spec.name +
                     " needs recovery: every slot has a majority of intact copies");
@@ -355,21 +443,26 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
 
 Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   Pool& pool = map.pools.at(change.pool);
-  const auto places = places_of_slots(map, pool);
+  std::vector<std::vector<BackendSerial>> places;
+  uint32_t lossy = 0;
+  uint32_t emptied = 0;
   pool.slots = apart(pool.slots);
   for (SlotRun& slot : pool.slots) {
-    if (!is_frozen(pool, slot)) continue;
+    if (!is_thawed_by(map, pool, slot, change)) continue;
+    const bool is_lossy = !loses_nothing(map, pool, slot);
     ++slot.configuration;
+    if (is_lossy) ++lossy;
     // The replicas that are left may have missed a rewrite. Their values must not count as deleted.
-    if (!pool.gc_watermarks.empty()) pool.gc_watermarks[slot.first] = {};
+    if (is_lossy && !pool.gc_watermarks.empty()) pool.gc_watermarks[slot.first] = {};
     SlotReplicas replica_set =
-        left_of(pool.replica_sets[slot.replica_set], change.returned, slot.configuration);
+        left_of(map, pool.replica_sets[slot.replica_set], change, slot.configuration);
     SlotReplicas next;
-    if (slot.phase == SlotPhase::kJoint) {
-      next = left_of(pool.replica_sets[slot.next], change.returned, slot.configuration);
+    if (slot.phase == SlotPhase::kJoint && (is_lossy || slot.only_onward)) {
+      next = left_of(map, pool.replica_sets[slot.next], change, slot.configuration);
     }
     if (replica_set.count == 0) replica_set = std::exchange(next, {});
     if (replica_set.count == 0) {
+      if (emptied++ == 0) places = places_of_slots(map, pool);
       const auto backends = beginners(map, places[slot.first]);
       replica_set =
           members_of(backends, static_cast<uint32_t>(backends.size()), nullptr, slot.configuration);
@@ -380,7 +473,10 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
     slot.next = slot.only_onward ? add_set(pool, next) : SlotRun::kNowhere;
   }
   tidy(pool);
-  return {number(change.pool), pool.epoch};
+  if (map.cluster_version < 4) return {number(change.pool), pool.epoch};
+  if (lossy != 0) add_loss(pool, loss_of_thaw(lossy, emptied));
+  const uint64_t epoch = change_ring(map, change.pool, [&] { admit_returned(map, change); });
+  return {number(change.pool), epoch};
 }
 
 }  // namespace quorate::cluster::steps

@@ -20,6 +20,8 @@ bool is_new(const ClusterMap& map, const Backend& backend) {
 
 /// Records that the backend has lost data. The backend does not count until it is admitted again.
 void forget_memory(ClusterMap& map, Backend& backend) {
+  if (map.cluster_version >= 4 && backend.incarnation)
+    backend.former_incarnation = backend.incarnation;
   backend.incarnation = {};
   backend.saves.awaited = 0;
   empty_places_of(map.pools.at(backend.pool), backend.serial);
@@ -73,10 +75,40 @@ Applied carry_out(ClusterMap& map, const AdmitBackend& change) {
     if (backend.incarnation) empty_places_of(pool, change.backend);
     forget_former(pool, change.backend);
     backend.incarnation = change.incarnation;
+    backend.former_incarnation = {};
     // A backend that has held its places since the pool's creation has lost no write. Every other
     // backend must resync first.
     const bool first = backend.state == BackendState::kJoining;
     if (first && slots_with(pool, change.backend) > 0) backend.state = BackendState::kUp;
+  });
+  return {number(change.backend), epoch};
+}
+
+Verdict check(const ClusterMap& map, const ReadmitBackend& change) {
+  const Backend& backend = map.backends.at(change.backend);
+  if (!change.incarnation || backend.former_incarnation != change.incarnation ||
+      backend.run_id != change.run_id) {
+    return conflict(map, backend, "was admitted or has restarted in the meantime");
+  }
+  if (backend.persistence != Persistence::kAlways)
+    return conflict(map, backend, "is not known to sync every write");
+  bool has_place = false;
+  for (const SlotReplicas& replica_set : map.pools.at(backend.pool).replica_sets) {
+    for (const SlotReplicas::Place& place : replica_set.all()) {
+      if (place.former != change.backend) continue;
+      if (place.joined == SlotReplicas::Place::kWithGaps)
+        return conflict(map, backend, "has lost keys");
+      has_place = true;
+    }
+  }
+  return has_place ? std::nullopt : conflict(map, backend, "has no place to return to");
+}
+
+Applied carry_out(ClusterMap& map, const ReadmitBackend& change) {
+  Backend& backend = map.backends.at(change.backend);
+  const uint64_t epoch = change_ring(map, backend.pool, [&] {
+    backend.incarnation = change.incarnation;
+    backend.former_incarnation = {};
   });
   return {number(change.backend), epoch};
 }

@@ -53,6 +53,8 @@ DECLARE_STEPS(DrainBackend);
 DECLARE_STEPS(RemoveBackend);
 DECLARE_STEPS(NoteIdentity);
 DECLARE_STEPS(AdmitBackend);
+DECLARE_STEPS(ReadmitBackend);
+DECLARE_STEPS(NotePersistence);
 DECLARE_STEPS(DismissBackend);
 DECLARE_STEPS(SetSlotOwner);
 DECLARE_STEPS(ExcludeOwners);

@@ -53,9 +53,15 @@ class Describer {
     return name_of(c.backend) + " has run_id " + c.run_id;
   }
   std::string operator()(const AdmitBackend& c) const { return "admit " + name_of(c.backend); }
+  std::string operator()(const ReadmitBackend& c) const {
+    return "admit " + name_of(c.backend) + " with the data of its synced log";
+  }
+  std::string operator()(const NotePersistence& c) const {
+    return "note the persistence of servers: " + plain(c.servers.size());
+  }
   std::string operator()(const DismissBackend& c) const {
     return "dismiss " + name_of(c.backend) +
-           (c.for_good ? ", which is lost permanently"
+           (c.for_good ? ", whose data is given up"
                        : ", which evicted keys or replicates another server");
   }
   std::string operator()(const SetSlotOwner& c) const {
@@ -114,7 +120,9 @@ class Describer {
            (c.back ? " stay where they were" : " have moved");
   }
   std::string operator()(const ThawSlots& c) const {
-    return "recover the frozen slots of " + name_of(c.pool) + " from the copies that are left";
+    return "recover the frozen slots of " + name_of(c.pool) +
+           (c.is_automatic ? " without a loss: their servers are back with synced logs"
+                           : " from the copies that are left");
   }
   std::string operator()(const RaiseVersion& c) const {
     return "raise the cluster version from " + plain(map_.cluster_version) + " to " +

@@ -15,7 +15,7 @@ using steps::OneOf;
 template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSession, RemovePool,
                 EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
                 SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
-                BeginMove, EndMove, DismissBackend, ThawSlots>
+                BeginMove, EndMove, DismissBackend>
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return kFirstClusterVersion;
@@ -159,6 +159,14 @@ ClusterVersion version_needed(const NoteJoinRefusal& change) {
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
 
 ClusterVersion version_needed(const NoteOwnWrites&) { return 4; }
+ClusterVersion version_needed(const ThawSlots& change) {
+  const auto is_old = [](const ThawSlots::Returned& one) { return !one.incarnation; };
+  return !change.is_automatic && std::ranges::all_of(change.returned, is_old) ? kFirstClusterVersion
+                                                                              : 4;
+}
+ClusterVersion version_needed(const ReadmitBackend&) { return 4; }
+ClusterVersion version_needed(const NotePersistence&) { return 4; }
+
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
 ClusterVersion version_needed(const NoteSuperseded&) { return 4; }

@@ -104,6 +104,7 @@ const char* cause_text(cluster::LossCause cause) {
     case cluster::LossCause::kGivenUp: return "given up";
     case cluster::LossCause::kDemotion: return "demotion";
     case cluster::LossCause::kRejoin: return "rejoin";
+    case cluster::LossCause::kLostQuorum: return "lost quorum";
     case cluster::LossCause::kMigration: return "migration";
     case cluster::LossCause::kMemberRecovery: return "member recover";
   }

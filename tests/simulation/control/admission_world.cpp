@@ -395,7 +395,7 @@ class AdmissionWorld {
     if (group_.is_cut_off(voter)) return;
     group_.after(group_.delay(),
                  [this, returned = admissions_[voter]->returned(*group_.members[voter].map)] {
-                   for (const auto& [serial, run_id] : returned) {
+                   for (const auto& [serial, run_id, marker] : returned) {
                      const cluster::Backend& backend = group_.latest().backends.at(serial);
                      if (backend.incarnation || backend.run_id != run_id) return;
                    }

@@ -138,7 +138,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       RequestSave{PoolSerial{1}, {BackendSerial{2}}, BackendSerial{3}, Persistence::kAlways, true},
       NoteSave{BackendSerial{1}, 2, "p"},
       NoteSuperseded{BackendSerial{1}, 2, 3},
-      NoteOwnWrites{SessionId{1}, 2, {{PoolSerial{3}, 4, true}}}};
+      NoteOwnWrites{SessionId{1}, 2, {{PoolSerial{3}, 4, true}}},
+      NotePersistence{{{BackendSerial{1}, "r", Persistence::kAlways}}},
+      ReadmitBackend{BackendSerial{1}, "r", {2, 3}}};
   CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {

@@ -14,7 +14,7 @@ TEST_CASE("the line of a change names its members, pools and backends") {
 
   CHECK(describe(map, RemoveMember{member}) == "remove member first");
   CHECK(describe(map, Recover{2}) == "recover: generation 2 begins");
-  CHECK(describe(map, DismissBackend{a, {}, true}) == "dismiss store/a, which is lost permanently");
+  CHECK(describe(map, DismissBackend{a, {}, true}) == "dismiss store/a, whose data is given up");
   CHECK(describe(map, DismissBackend{a}) ==
         "dismiss store/a, which evicted keys or replicates another server");
   CHECK(describe(map, ExcludeOwners{pool}) == "slots 0..4095 of store go to all voters");

@@ -1,0 +1,76 @@
+#include "proxy/control/persistence/persistence_check.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+
+#include "backends/redis/info.h"
+#include "backends/redis/persistence.h"
+#include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_tree.h"
+
+namespace quorate::control {
+namespace {
+
+/// Each record reaches every proxy, so a server whose settings keep changing must wait for a raise.
+/// A lower value never waits.
+constexpr base::Duration kTimePerRaise = std::chrono::seconds(30);
+constexpr int kRaisesAtOnce = 8;
+
+/// `replies` are those to CONFIG GET.
+cluster::Persistence configured_persistence(std::span<const std::string> replies) {
+  std::map<std::string_view, std::string> values;
+  for (size_t i = 0; i < replies.size(); ++i) {
+    const wire::RespTree reply = wire::tree_of(replies[i]);
+    if (reply.elements.size() == 2) values[redis::kPersistenceSettings[i]] = reply.elements[1].text;
+  }
+  return redis::persistence_of([&values](std::string_view name) -> std::optional<std::string_view> {
+    const auto found = values.find(name);
+    if (found == values.end()) return std::nullopt;
+    return found->second;
+  });
+}
+
+}  // namespace
+
+redis::Pipeline ask_for_persistence(const redis::CommandNames& names) {
+  redis::Pipeline commands{.renamed = &names};
+  for (const std::string_view name : redis::kPersistenceSettings)
+    commands.add({"CONFIG", "GET", name});
+  // INFO comes last, so that it shows the rewrite that `appendonly yes` has begun.
+  commands.add({wire::own_spelling("INFO"), "server"});
+  commands.add({wire::own_spelling("INFO"), "persistence"});
+  commands.renamed = nullptr;
+  return commands;
+}
+
+std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
+    const cluster::ClusterMap& map, const cluster::Backend& backend,
+    std::span<const std::string> replies, base::Instant now) {
+  if (std::ranges::any_of(replies, redis::is_transient_error)) return std::nullopt;
+  const size_t settings = std::size(redis::kPersistenceSettings);
+  cluster::Persistence seen = configured_persistence(replies.first(settings));
+  is_refused_ = seen == cluster::Persistence::kUnknown;
+  redis::Info info(replies[settings]);
+  info.add(replies[settings + 1]);
+  // In a quorum pool, the run_id of the map may have a suffix (redis::Identity::process).
+  const std::string_view process = backend.run_id;
+  if (process.substr(0, process.find('+')) != info["run_id"] || info["loading"] == "1")
+    return std::nullopt;
+  if (has_log(seen)) {
+    const bool is_rewriting =
+        info["aof_rewrite_in_progress"] == "1" || info["aof_rewrite_scheduled"] == "1";
+    if (is_rewriting && !has_log(backend.persistence)) return std::nullopt;
+    if (info["aof_last_write_status"] == "err") seen = cluster::Persistence::kUnsyncedLog;
+  }
+  cluster::NotePersistence::Server note{backend.serial, backend.run_id, seen};
+  if (!changes_record(map, note)) return std::nullopt;
+  if (seen > backend.persistence) {
+    if (raises_paid_until_ > now + kRaisesAtOnce * kTimePerRaise) return std::nullopt;
+    raises_paid_until_ = std::max(raises_paid_until_, now) + kTimePerRaise;
+  }
+  return note;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,37 @@
+// PersistenceCheck: decides what the cluster records about the persistence of one Redis server.
+//
+// The record tells what the server's files can hold. So a new append-only file counts only when its
+// first rewrite has finished, and a log counts as synced only while its writes succeed. The replies
+// may be hostile. Pure; PersistenceWatch does the I/O.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "backends/redis/pipeline.h"
+#include "consensus/base/time.h"
+#include "consensus/cluster/cluster_change.h"
+
+namespace quorate::control {
+
+/// Returns the commands of one look at a server.
+redis::Pipeline ask_for_persistence(const redis::CommandNames& names);
+
+class PersistenceCheck {
+ public:
+  /// Returns what the leader should record now, or nullopt.
+  /// REQUIRES: `replies` has one reply for each command of ask_for_persistence().
+  std::optional<cluster::NotePersistence::Server> on_look(const cluster::ClusterMap& map,
+                                                          const cluster::Backend& backend,
+                                                          std::span<const std::string> replies,
+                                                          base::Instant now);
+  /// Returns true if the server has refused to tell its settings at the last look.
+  bool is_refused() const { return is_refused_; }
+
+ private:
+  bool is_refused_ = false;
+  base::Instant raises_paid_until_{};  // each raise adds kTimePerRaise
+};
+
+}  // namespace quorate::control
