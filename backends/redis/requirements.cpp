@@ -191,6 +191,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   };
   std::map<std::string_view, Refused> by_purpose;
   failover::Capabilities found;
+  bool denies_config_get = false;
   const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
@@ -199,6 +200,12 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
     Purpose purpose = requirements[i].purpose;
     if (!(purpose.need == Need::kOfReplica ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
+    // A leader that cannot read the settings promotes without them.
+    denies_config_get = denies_config_get || name == "CONFIG GET";
+    if (name == "REPLICAOF" || name == "SET" || name == "GETRANGE" ||
+        (name == "CONFIG SET" && !denies_config_get)) {
+      found.denies_promotion = true;
+    }
     if (name == "CLIENT LIST") found.denies_client_list = true;
     // The proxy's user needs these two for one feature each, but no replica works without them.
     if (is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF")) purpose = kForReplication;

@@ -75,10 +75,12 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
   if (server.keys == 0) return false;
   const uint64_t offset = offset_of_data(server);
   const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
-    // An append-only file gives no offset.
-    return server.view == one.to_view
-               ? server.view != 0 && offset == 0 && server.appends && server.keys > one.keys
-               : server.view > one.to_view && server.view <= one.from_view;
+    if (server.view != one.to_view)
+      return server.view > one.to_view && server.view <= one.from_view;
+    if (server.sequence != 0 && one.sequence != 0 && server.sequence != one.sequence)
+      return server.sequence > one.sequence;
+    // An append-only file gives no offset. More keys may then mean later writes.
+    return server.view != 0 && offset == 0 && server.appends && server.keys > one.keys;
   });
   const cluster::ManagedServer* known = shard.find_managed(backend);
   if (is_later || known == nullptr ||
@@ -182,6 +184,18 @@ std::optional<std::string> refusal_for_role(const ServerState& server) {
            "REMOVE)";
   }
   return std::nullopt;
+}
+
+bool has_priority(const ServerState& server) {
+  return server.settings.priority != 0 || mutated(cluster::ShardMutation::kPromotePriorityZero);
+}
+
+std::optional<std::string> refusal_for_promotion(const ServerState& server) {
+  std::optional<std::string> words = refusal_for_role(server);
+  if (server.capabilities.denies_promotion) words = server.capabilities.refusal;
+  if (!words && !has_priority(server)) words = "has replica-priority 0";
+  if (!words) return std::nullopt;
+  return "cannot be promoted: it " + *words;
 }
 
 std::optional<std::string> refusal_for_join(const cluster::Shard& shard, const ServerState& primary,

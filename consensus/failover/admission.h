@@ -26,6 +26,17 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
 /// Refuses if something else than the group decides about the server's role.
 std::optional<std::string> refusal_for_role(const ServerState& server);
 
+/// Returns false if the server's replica-priority forbids its promotion.
+bool has_priority(const ServerState& server);
+/// The refusal of such a server when the shard waits for it.
+inline constexpr const char* kLacksPriority =
+    "has the newest data of its shard, but its replica-priority is 0: the shard waits for its "
+    "primary, or until you run CONFIG SET replica-priority 100 here";
+
+/// Refuses if the server could not be promoted now, although it has all writes. A failover and a
+/// switchover ask this. So does each poll before them: the answer is ShardReplica::is_promotable.
+std::optional<std::string> refusal_for_promotion(const ServerState& server);
+
 /// Refuses if another backend names the same process under another address.
 std::optional<std::string> refusal_for_twin(const cluster::ClusterMap& map,
                                             cluster::BackendSerial backend,

@@ -30,6 +30,11 @@ uint64_t offset_in_term(const cluster::Shard& shard, const ServerState& seen) {
   return has_taken_no_writes ? seen.former_end : 0;
 }
 
+bool have_sequences(const ServerState& one, const ServerState& other) {
+  return one.view == other.view && one.view != 0 && one.sequence != 0 && other.sequence != 0 &&
+         !mutated(cluster::ShardMutation::kIgnoreSequence);
+}
+
 }  // namespace
 
 uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen) {
@@ -82,6 +87,22 @@ bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const Ser
          !one->is_syncing;
 }
 
+int compare_sequences(const ServerState& one, const ServerState& other) {
+  if (!have_sequences(one, other) || one.sequence == other.sequence) return 0;
+  return one.sequence > other.sequence ? 1 : -1;
+}
+
+bool has_no_later_sequence(const cluster::PoolSpec& spec, const ServerState* one,
+                           const ServerState& best) {
+  if (one == nullptr || !have_sequences(*one, best) || one->is_linked || one->is_syncing)
+    return false;
+  // Only under `all` does the number follow each write before its reply.
+  const bool counts_each_write = spec.consistency == cluster::Consistency::kAll &&
+                                 std::ranges::count(spec.prefixes, cluster::Consistency::kAsync,
+                                                    &cluster::PrefixRule::consistency) == 0;
+  return one->sequence < best.sequence || (one->sequence == best.sequence && counts_each_write);
+}
+
 DataOrder::DataOrder(const ShardServers& servers, bool is_demoted)
     : shard_(servers.shard()), is_demoted_(is_demoted), has_copy_(has_diverged_copy(servers)) {}
 
@@ -96,6 +117,7 @@ bool DataOrder::is_newer(Data one, Data other) const {
     return rank_by_offset(one) > rank_by_offset(other);
   if (are_marks_in_doubt(one, other) || are_marks_in_doubt(other, one))
     return rank_without_marks(one) > rank_without_marks(other);
+  if (const int order = compare_sequences(one.seen, other.seen); order != 0) return order > 0;
   return rank_by_mark(one) > rank_by_mark(other);
 }
 

@@ -1,5 +1,5 @@
-// DataOrder: tells which server of a shard has the newest data, from the offsets, marks and files
-// that the servers show. Promotion asks when no replica is in sync. Pure.
+// DataOrder: tells which server of a shard has the newest data, from the offsets, marks, sequence
+// numbers and files that the servers show. An unclean election asks. Pure.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +24,13 @@ bool has_skipped_the_same(const ShardServers& servers, cluster::BackendSerial on
 bool has_diverged_copy(const ShardServers& servers);
 /// Returns true if `one` has got no more of the primary's stream than `best`, and gets no more.
 bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const ServerState& best);
+/// Returns a positive number if `one` has later writes than `other`, and a negative one if it has
+/// fewer. Returns 0 if their sequence numbers are equal, unknown, or of different views.
+int compare_sequences(const ServerState& one, const ServerState& other);
+/// Returns true if the sequence numbers show that `best` has each acknowledged write of `one`, and
+/// `one` gets no more. `one` may be nullptr.
+bool has_no_later_sequence(const cluster::PoolSpec& spec, const ServerState* one,
+                           const ServerState& best);
 
 /// Orders the servers of a shard by their data, when no replica is in sync.
 class DataOrder {
@@ -36,7 +43,8 @@ class DataOrder {
     const ServerState& seen;
   };
 
-  /// The primary's append-only file has all that a replica has, but gives no offset.
+  /// The primary's append-only file gives no offset. Unless a sequence number shows otherwise, it
+  /// has all that a replica has.
   bool has_log(Data data) const;
   /// A script can change a mark, so marks decide only if offsets cannot, and if they look true.
   bool is_newer(Data one, Data other) const;

@@ -103,11 +103,12 @@ bool note_fitness(ShardServers& servers) {
     if (backend == shard.primary.backend) continue;
     const cluster::ShardReplica* replica = shard.find_replica(backend);
     const bool has_errors = has_apply_errors(&one, *seen) && has_data_of_shard(one, *seen);
-    const bool is_promotable = seen->settings.priority != 0;
+    const bool is_promotable = !refusal_for_promotion(*seen);
     const bool is_reset =
         seen->run_id == one.server.run_id && seen->apply_errors < one.apply_errors;
-    const bool has_new_priority =
-        replica != nullptr && seen->first_error.empty() && replica->is_promotable != is_promotable;
+    // The priority is unknown while CONFIG GET fails.
+    const bool has_new_fitness = replica != nullptr && replica->is_promotable != is_promotable &&
+                                 (seen->first_error.empty() || !is_promotable);
     // ReplicaSync watches the errors of a server that has diverged, and is joining again.
     const bool is_awaited = replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining;
     if (has_errors && (!one.has_diverged || is_awaited)) {
@@ -116,10 +117,10 @@ bool note_fitness(ShardServers& servers) {
       servers.propose(std::move(next));
       return true;
     }
-    if (!is_reset && !has_new_priority) continue;
+    if (!is_reset && !has_new_fitness) continue;
     cluster::Shard next = shard;
     if (is_reset) next.find_managed(backend)->apply_errors = 0;
-    if (has_new_priority) std::ranges::find(next.replicas, *replica)->is_promotable = is_promotable;
+    if (has_new_fitness) std::ranges::find(next.replicas, *replica)->is_promotable = is_promotable;
     servers.propose(std::move(next));
     return true;
   }

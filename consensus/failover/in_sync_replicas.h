@@ -14,8 +14,9 @@
 namespace quorate::failover {
 
 /// Returns true if it has proposed. Records in the map what decides whether a replica may be
-/// promoted: its replica-priority, and commands that it has skipped. Such a replica is dropped at
-/// once, also if its primary is dead. Also records whether each server is persistent.
+/// promoted: refusal_for_promotion(), and commands that it has skipped. A replica that has skipped
+/// one is dropped at once, also if its primary is dead. Also records whether each server is
+/// persistent.
 bool note_fitness(ShardServers& servers);
 
 /// Proposes the shard without the replica, in a new view.

@@ -222,7 +222,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   if (first == cluster::BackendSerial{}) return;
   cluster::Shard next = shard;
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
-                           .is_promotable = servers.seen(first)->settings.priority != 0});
+                           .is_promotable = !refusal_for_promotion(*servers.seen(first))});
   begin_managing(servers, next, first, *servers.seen(first));
   if (needs_full_resync(servers, first, *servers.seen(first)))
     next.find_managed(first)->has_diverged = true;

@@ -77,6 +77,7 @@ struct Capabilities {
   /// The write commands that the server does not know, in ascending order; nullopt if it is
   /// unknown.
   std::optional<std::vector<std::string>> unknown_writes{};
+  bool denies_promotion = false;    ///< `refusal` tells of a command that a promotion needs
   bool denies_client_list = false;  ///< `warning` tells of that
 
   bool operator==(const Capabilities&) const = default;

@@ -4,17 +4,19 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "consensus/failover/admission.h"
 #include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
 
 namespace quorate::failover {
 namespace {
 
-/// A primary serves although it refuses what a copy needs. `is_used` keeps that from being told
-/// twice.
+/// A server stays in use although it refuses what a copy needs, or has got a Sentinel. `is_used`
+/// keeps that from being told twice.
 std::string warning_of(const ServerState& seen, bool is_used) {
   const Capabilities& tried = seen.capabilities;
-  return is_used && !tried.refusal.empty() ? tried.refusal : tried.warning;
+  if (!is_used) return tried.warning;
+  return refusal_for_role(seen).value_or(tried.refusal.empty() ? tried.warning : tried.refusal);
 }
 
 }  // namespace
@@ -38,7 +40,8 @@ void ShardController::decide() {
   if (propose_mark_key(servers_) || note_fitness(servers_)) return;
   const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
   if (is_switchover) primary_term_.switchover.step(servers_);
-  if (is_switchover || primary_term_.promotion.step(servers_))
+  const bool has_replicas = cluster::has_shard_replicas(servers_.pool().spec.consistency);
+  if (is_switchover || (has_replicas && primary_term_.promotion.step(servers_)))
     return keep_servers(servers_, primary_term_.offsets);
   primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
   primary_term_.mark_keeper.step(servers_);

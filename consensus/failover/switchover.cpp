@@ -21,9 +21,9 @@ constexpr std::chrono::milliseconds kDuringSwitchover{2};
 
 bool can_take_over(const ShardServers& servers, const cluster::ShardReplica& replica,
                    const ServerState& seen) {
-  return replica.stage == cluster::ReplicaStage::kInSync && seen.is_linked && is_promotable(seen) &&
+  return replica.stage == cluster::ReplicaStage::kInSync && seen.is_linked &&
          servers.state_of(replica.server.backend) == cluster::BackendState::kUp &&
-         can_become_primary(servers, replica, seen) && !refusal_for_role(seen);
+         can_become_primary(servers, replica, seen) && !refusal_for_promotion(seen);
 }
 
 }  // namespace

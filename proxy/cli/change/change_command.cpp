@@ -186,6 +186,27 @@ int await_shard(const std::string& admin, const ChangeReply& done, std::ostream&
   return await_job({.poll = poll}, err);
 }
 
+/// Waits until each shard that `pool recover` has changed has a primary. Returns the exit code.
+int await_recovered_shards(const std::string& admin, const ChangeReply& done, std::ostream& err) {
+  using namespace std::chrono_literals;
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    std::ostringstream ignored;
+    const auto map = fetch_map(admin, ignored);
+    const cluster::Pool* pool = map.ok() ? map.value().find_pool(done.pool) : nullptr;
+    const auto has_primary = [](const cluster::Shard& shard) { return shard.given_up.empty(); };
+    if (pool != nullptr && map.value().index >= done.index.value_or(0) &&
+        std::ranges::all_of(pool->shards, has_primary)) {
+      return {.exit_code = kExitOk};
+    }
+    if (waited < 1min) return {.progress = "waiting: a shard has no primary"};
+    return {.exit_code = kExitFailed,
+            .message =
+                "quorate: a shard still has no primary\nthe cluster keeps trying; quorate "
+                "status shows why\n"};
+  };
+  return await_job({.poll = poll, .first_line = 1s}, err);
+}
+
 /// Returns what the rollout of the change at `index` waits for, or nullopt if it is complete.
 std::optional<std::string> pending_in_rollout(const std::string& admin, const std::string& name,
                                               uint64_t index) {
@@ -319,11 +340,13 @@ int await_change(const ChangeOptions& options, const ChangeReply& done, std::ost
     const bool goes_on = followed == kExitOk && !done.awaits->fenced_pool.empty();
     return goes_on ? await_proxies(options.admin, done, err) : followed;
   }
-  if (done.moves_slots_of.empty()) return kExitOk;
+  const bool recovers = options.request.action == "pool recover";
+  if (done.moves_slots_of.empty())
+    return recovers ? await_recovered_shards(options.admin, done, err) : kExitOk;
   return await_moves({.admin = options.admin,
                       .pool = done.moves_slots_of,
                       .index = done.index.value_or(0),
-                      .all = options.request.action != "pool recover",
+                      .all = !recovers,
                       // The operator replaces lost servers one after the other.
                       .ends_if_one_is_down = options.request.action == "backend replace",
                       .terminal = options.terminal},

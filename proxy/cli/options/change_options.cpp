@@ -293,7 +293,9 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
       change);
   auto* replicas = add("replicas", "change the number of replicas of a quorum pool");
   add_number_setting(*replicas, "replicas", "replicas", "3 or 5", change)->required();
-  auto* recover = add("recover", "recover slots that lost their quorum from the remaining copies");
+  auto* recover = add("recover",
+                      "go on with the remaining copies, after a shard or a slot\nhas lost the "
+                      "servers that had all writes");
   recover->add_option("--without", change.request.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");

@@ -56,6 +56,7 @@ class Planner {
     if (what == "backend ramp") return plan_in_pool(plan_ramp_step);
     if (sets_placement(request_)) return plan_in_pool(plan_placement);
     if (what == kRolloutAction) return plan_rollout(request_, map_);
+    if (what == "pool recover" && is_of_redis_shards()) return plan_in_pool(plan_shard_recovery);
     if (what == "backend set") return plan_backend_settings(request_, map_);
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
@@ -65,6 +66,12 @@ class Planner {
   }
 
  private:
+  bool is_of_redis_shards() const {
+    const auto pool = pool_named(map_, request_.pool);
+    return pool.ok() && has_shard_replicas(pool.value()->spec.consistency) &&
+           pool.value()->spec.protocol == cluster::Protocol::kRedis && map_.cluster_version >= 4;
+  }
+
   /// Calls a planner of planners.h with the pool that the request names.
   OrMessage<OperatorCommand> plan_in_pool(const auto& planner) const {
     const auto pool = pool_named(map_, request_.pool);

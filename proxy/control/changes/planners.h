@@ -17,6 +17,10 @@ namespace quorate::control {
 std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& verb,
                                                              const OperatorRequest& request,
                                                              const cluster::ClusterMap& map);
+/// Plans `pool recover`. REQUIRES: the pool is a Redis pool of `async` or `all`.
+OrMessage<OperatorCommand> plan_shard_recovery(const OperatorRequest& request,
+                                               const cluster::ClusterMap& map,
+                                               const cluster::Pool& pool);
 
 // settings_commands.cpp
 /// Returns true if the request is a `pool set` that changes how keys are placed.

@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "consensus/base/error.h"
+#include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
+#include "consensus/cluster/shard_recovery.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
 #include "proxy/control/changes/planners.h"
@@ -54,6 +56,29 @@ class ShardPlanner {
     if (verb == "replace") return finish(replace(shard, server));
     const bool is_alone = cluster::servers_of(map_, pool_, shard).size() == 1;
     return finish(request_.whole_shard || is_alone ? remove_shard(shard) : remove(shard, server));
+  }
+
+  OrMessage<OperatorCommand> recover() {
+    for (const std::string& name : request_.without) {
+      const auto named = backend_named(map_, pool_.spec.name, name);
+      if (!named.ok()) return finish(named.error());
+      if (!is_waited_for(*named.value())) return finish("no shard waits for " + name);
+    }
+    for (const Shard& shard : pool_.shards) {
+      if (!can_recover(map_, pool_, shard)) continue;
+      if (auto problem = give_up_missing(shard)) return finish(problem);
+    }
+    if (command_.steps.empty()) {
+      return finish("no shard of " + pool_.spec.name +
+                    " waits for a server while another one is up. If all servers of a shard are "
+                    "lost for good, use quorate backend replace --force");
+    }
+    command_.text = fmt::format("recover {} of {} from the servers that answer",
+                                base::counted(command_.steps.size(), "shard"), pool_.spec.name);
+    tell(
+        "a server that returns with newer keys does not join, and keeps them. If such a server "
+        "still runs, stop it first, or a proxy that is cut off may keep using it");
+    return finish(std::nullopt);
   }
 
  private:
@@ -204,6 +229,7 @@ class ShardPlanner {
     if (replica.serial == primary.serial) return false;
     if (shard.is_new && replica.adopted && !replica.join_refusal.text.empty()) return true;
     if (!is_ejected && !has_restarted) return false;
+    if (is_waited_for(replica)) return true;
     for (const auto kind : {base::ErrorKind::kOtherMayHaveData, base::ErrorKind::kLacksMark}) {
       if (base::detail_of(primary.join_refusal.text, kind) == replica.spec.address) return true;
     }
@@ -273,6 +299,19 @@ class ShardPlanner {
     return problem;
   }
 
+  /// Lets the leader go on with the newest data of the servers that answer.
+  PlanError give_up_missing(const Shard& shard) {
+    Shard next = shard;
+    next.given_up.clear();
+    for (const Backend* server : cluster::servers_of(map_, pool_, shard)) {
+      if (!is_waited_for(*server)) continue;
+      next.given_up.push_back(server->serial);
+      tell("shard " + shown_shard_name(shard.name) + " loses the writes that only " +
+           server->spec.name + " has");
+    }
+    return then_do(cluster::SetShard{pool_.serial, next});
+  }
+
   /// Removes a primary that no replica can replace. Another server is promoted with its data.
   PlanError give_up(const Shard& shard, const Backend& primary) {
     auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
@@ -296,6 +335,13 @@ class ShardPlanner {
                   ? "Add a server with --shard " + shown_shard_name(shard.name) + " first"
                   : "Wait for a replica, or give up the primary's data with --force") +
              "; --whole-shard removes the shard";
+    }
+    const auto copies = std::ranges::count_if(servers, [&](const Backend* one) {
+      return shard.find_managed(one->serial) != nullptr && !is_waited_for(*one);
+    });
+    if (is_waited_for(primary) && copies > 1) {
+      return "several servers have data of shard " + shown_shard_name(shard.name) +
+             ": first run quorate pool recover -p " + pool_.spec.name + ", which takes the newest";
     }
     command_.text =
         "give up " + name_of(primary) + ", and promote " + (*failover_target)->spec.name;
@@ -412,6 +458,12 @@ OrMessage<const cluster::Pool*> pool_of_new_server(const OperatorRequest& reques
 }
 
 }  // namespace
+
+OrMessage<OperatorCommand> plan_shard_recovery(const OperatorRequest& request,
+                                               const cluster::ClusterMap& map,
+                                               const cluster::Pool& pool) {
+  return ShardPlanner(request, map, pool).recover();
+}
 
 std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& verb,
                                                              const OperatorRequest& request,

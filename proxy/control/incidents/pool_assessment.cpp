@@ -9,6 +9,7 @@
 #include "consensus/base/format.h"
 #include "consensus/base/random.h"
 #include "consensus/cluster/shard_name.h"
+#include "consensus/cluster/shard_recovery.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {
@@ -230,6 +231,18 @@ void PoolAssessment::assess_members() {
 
 void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
                                      Incident& incident) const {
+  const cluster::Pool& agreed = *situation_.map.find_pool(pool_.name);
+  const auto is_recoverable = [&](const cluster::Shard& shard) {
+    return cluster::can_recover(situation_.map, agreed, shard);
+  };
+  if (situation_.cluster.has_leader && std::ranges::any_of(agreed.shards, is_recoverable)) {
+    incident.advice =
+        "start the servers that are down, because they may have the newest data; or give them up, "
+        "and go on with the newest data that the others have";
+    incident.command = base::text_of(base::ErrorKind::kNeedsRecovery,
+                                     {"-p " + pool_.name + " --dry-run" + situation_.admin_option});
+    return;
+  }
   if (!base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement)) return;
   if (!situation_.cluster.has_leader) {
     incident.advice =
@@ -349,23 +362,31 @@ void PoolAssessment::assess_release() {
 void PoolAssessment::assess_setup() {
   if (!pool_.has_shard_replicas()) return;
   Causes causes;
+  bool blocks_failover = false;
   for (const auto& [id, backend] : backends_) {
     const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
     if (!backend->in_use) continue;
     const cluster::Shard& shard = *shard_of(situation_.map, agreed);
     if (base::tells_of(agreed.join_refusal.warning, base::ErrorKind::kUnrepaired))
       continue;  // see assess_marks()
+    const bool is_in_the_way =
+        shard.find_replica(agreed.serial) != nullptr &&
+        std::ranges::none_of(shard.replicas, &cluster::ShardReplica::is_promotable);
+    blocks_failover = blocks_failover || is_in_the_way;
     if (!agreed.join_refusal.warning.empty()) {
       causes.push_back({backend, agreed.join_refusal.warning});
-    } else if (shard.find_replica(agreed.serial) != nullptr &&
-               std::ranges::none_of(shard.replicas, &cluster::ShardReplica::is_promotable)) {
-      causes.push_back(
-          {backend, "has replica-priority 0, and its shard has no replica to promote"});
+    } else if (is_in_the_way) {
+      causes.push_back({backend,
+                        "may not be promoted, as with replica-priority 0, and its shard has no "
+                        "replica to promote"});
     }
   }
   if (causes.empty()) return;
-  Finding& finding = add(IncidentKind::kServerSetup, Severity::kDegraded,
-                         "has servers that are not set up for it", causes);
+  Finding& finding =
+      add(IncidentKind::kServerSetup, Severity::kDegraded,
+          blocks_failover ? "would not fail over, because its servers are not set up for it"
+                          : "has servers that are not set up for it",
+          causes);
   finding.certainty = Certainty::kAgreed;
   finding.incident.advice = "change the servers' configuration; to test it";
   finding.incident.command = "quorate check --online " + situation_.config_file;

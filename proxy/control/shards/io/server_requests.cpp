@@ -7,6 +7,7 @@
 #include "backends/io/dialer.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
+#include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/config/address.h"
@@ -21,6 +22,9 @@ constexpr base::Duration kTimeout = std::chrono::seconds(1);
 /// A connection without requests is closed after this time.
 constexpr base::Duration kLongestIdleTime = std::chrono::minutes(1);
 constexpr base::Duration kBetweenTrials = std::chrono::seconds(1);
+/// An operator may take a right away at any time. A failover must not be the first to notice.
+constexpr base::Duration kBetweenTrialsOfReplica = std::chrono::seconds(10);
+constexpr base::Duration kTimePerTrial = std::chrono::milliseconds(100);
 /// Enough for the CLIENT LIST of 100,000 connections.
 constexpr size_t kMaxPollBytes = size_t{64} << 20;
 
@@ -109,13 +113,18 @@ void ServerRequests::run(const failover::ServerRequest& request, const cluster::
     server.next_trial = {};
   }
   const auto& asked = std::get<failover::Poll>(request.what);
-  common::monotonic_now() >= server.next_trial ? try_commands(server, asked) : poll(server, asked);
+  const base::Instant now = common::monotonic_now();
+  const bool is_trial_old =
+      now - server.tried_at >= base::paced(kBetweenTrialsOfReplica, servers_.size(), kTimePerTrial);
+  now >= server.next_trial || (server.is_linked && is_trial_old) ? try_commands(server, asked)
+                                                                 : poll(server, asked);
 }
 
 void ServerRequests::try_commands(Server& server, const failover::Poll& asked) {
   const auto go_on = [this, &server, asked](failover::Capabilities found) {
     const bool is_fine = found.refusal.empty() && found.warning.empty();
-    server.next_trial = is_fine ? base::kNever : common::monotonic_now() + kBetweenTrials;
+    server.tried_at = common::monotonic_now();
+    server.next_trial = is_fine ? base::kNever : server.tried_at + kBetweenTrials;
     server.capabilities = std::move(found);
     poll(server, asked);
   };
@@ -181,6 +190,7 @@ void ServerRequests::poll(Server& server, const failover::Poll& poll) {
                       server.is_watched = seen.value().is_watched;
                       failover::ServerState server_state = std::move(seen).value().server_state;
                       server_state.capabilities = server.capabilities;
+                      server.is_linked = server_state.is_linked;
                       server.announced_host = server_state.settings.announced_host;
                       failover_->on_poll_reply(end_request(server), std::move(server_state),
                                                common::monotonic_now());

@@ -51,6 +51,8 @@ class ServerRequests {
     client::ConnectionId connection{};
     failover::Capabilities capabilities;
     std::string announced_host;  ///< at the last poll
+    bool is_linked = false;      ///< likewise
+    base::Instant tried_at{};
     base::Instant next_trial{};
     bool is_watched = false;    ///< the WATCH of the last poll still stands
     bool is_asked = false;      ///< `request` has no answer yet

@@ -61,6 +61,7 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kStoresPlaintext, "pool.a: ends encryption  (stores plaintext)"},
     {kDoesNotStart, "warning: pool a does not start: its keys are elsewhere\n"},
     {kNeedsReplacement, "quorate backend replace a:1 NEW-ADDRESS -p a"},
+    {kIsWaitedFor, "does not answer; quorate pool recover goes on without it"},
     {kNeedsRecovery, "quorate pool recover -p a --dry-run"},
     {kEndsByItself, "wait, because this ends by itself; to watch it"},
     {kSlow, "reports that a answers slowly"},

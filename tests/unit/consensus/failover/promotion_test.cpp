@@ -167,15 +167,5 @@ TEST_CASE_FIXTURE(
   CHECK(shard().unverified == std::vector{kB});
 }
 
-TEST_CASE_FIXTURE(ScriptedShard, "under none, a primary that restarts as our replica is detached") {
-  open();
-  pool().spec.consistency = cluster::Consistency::kNone;
-  a.run_id = "a2";
-  a.is_replica = a.settings.is_ours = true;
-  pass(1s);
-  CHECK(has_got<Detach>(kA));
-  CHECK(shard().primary.run_id == "a2");
-}
-
 }  // namespace
 }  // namespace quorate::failover

@@ -1,0 +1,248 @@
+#include "consensus/failover/unclean_election.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "consensus/base/error.h"
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/admission.h"
+#include "consensus/failover/data_order.h"
+#include "consensus/failover/first_primary.h"
+#include "consensus/failover/mark_judgment.h"
+#include "consensus/failover/promotion.h"
+
+namespace quorate::failover {
+namespace {
+
+/// Returns true if some keys of the pool have the guarantee of `all`.
+bool has_keys_of_all(const cluster::PoolSpec& spec) {
+  return spec.consistency == cluster::Consistency::kAll ||
+         std::ranges::count(spec.prefixes, cluster::Consistency::kAll,
+                            &cluster::PrefixRule::consistency) != 0;
+}
+
+/// Returns true if an operator has chosen the primary. The map then has no process of it.
+bool is_primary_named(const cluster::Shard& shard) {
+  return (shard.primary.run_id.empty() && !is_given_up(shard, shard.primary.backend)) ||
+         mutated(cluster::ShardMutation::kRestartedPrimaryStays);
+}
+
+/// Returns true if the server's data takes part in the comparison.
+bool is_comparable_copy(const ShardServers& servers, cluster::BackendSerial backend,
+                        const ServerState& seen) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (seen.is_foreign || (known == nullptr && seen.view == 0)) return false;
+  if (servers.map().backends.at(backend).by_operator || refusal_for_role(seen)) return false;
+  // The choice of one diverged server protects the others, and that server may still fail.
+  if (is_diverged_copy(servers, backend)) return true;
+  if (is_protected(shard, backend, seen)) return false;
+  // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
+  return seen.view != 0 || shares_history(shard, seen) ||
+         !(known->released.is_set || seen.run_id == known->server.run_id || seen.is_replica);
+}
+
+/// Returns the server with the newest data, or no server if the shard must wait.
+cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder& order,
+                                   Election& election) {
+  const cluster::Shard& shard = servers.shard();
+  const auto seen = [&](cluster::BackendSerial one) { return servers.seen(one, election.began()); };
+  const cluster::BackendSerial none{};
+  cluster::BackendSerial best =
+      seen(shard.primary.backend) != nullptr ? shard.primary.backend : none;
+  if (is_primary_named(shard)) return best;
+  const auto is_best = [&](cluster::BackendSerial one) {
+    return best == none || order.is_newer({one, *seen(one)}, {best, *seen(best)});
+  };
+  // Only its replica-priority can have kept such a replica from its promotion.
+  const bool has_whole_copy = std::ranges::any_of(shard.replicas, [&](const auto& replica) {
+    const ServerState* state = seen(replica.server.backend);
+    return state != nullptr && is_candidate(replica) &&
+           can_become_primary(servers, replica, *state);
+  });
+  cluster::BackendSerial forbidden = none;
+  for (const cluster::BackendSerial other : servers.backends()) {
+    if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
+    if (is_comparable_copy(servers, other, *seen(other)) && is_best(other))
+      (has_priority(*seen(other)) ? best : forbidden) = other;
+  }
+  if (forbidden == none || !is_best(forbidden)) return best;
+  election.block(forbidden, kLacksPriority);
+  return none;
+}
+
+/// Returns the server of the cluster that has newer data of this shard than `best`, or nullptr.
+const cluster::Backend* misplaced_copy(const ShardServers& servers, const ServerState& best) {
+  const cluster::Origin own = servers.mark(0, 0).origin;
+  for (const auto& [serial, other] : servers.map().backends) {
+    const cluster::DataMark& found = other.join_refusal.foreign;
+    if (found.origin == own && found.view >= servers.shard().since && found.view > best.view &&
+        other.state != cluster::BackendState::kRemoved) {
+      return &other;
+    }
+  }
+  return nullptr;
+}
+
+/// Returns true if `missing`, which has not answered, may have newer data than `best`.
+bool may_be_newer(const ShardServers& servers, const cluster::ManagedServer& missing,
+                  const ServerState& best) {
+  using enum cluster::ShardMutation;
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial backend = missing.server.backend;
+  const bool runs = servers.answers_others(backend);
+  const bool is_all = has_keys_of_all(servers.pool().spec);
+  if (!best.has_data()) {
+    // A refused connection may also be a firewall's, and a resync leaves a file. Only `async`,
+    // which may lose writes, takes such a server for empty.
+    return runs || servers.poll_status(backend).miss != Miss::kRefused ||
+           ((missing.is_persistent || is_all) && !mutated(kIgnorePersistence));
+  }
+  if (runs && best.view < shard.view) return true;
+  // No file proves that it is complete: another server may have saved later.
+  const uint32_t until = shard.is_in_sync_set(backend) ? shard.view : missing.in_sync_until;
+  return is_all && shard.mark_key && until != 0 && until >= authentic_view(shard, best) &&
+         !mutated(kFirstFileWins);
+}
+
+/// Returns true if the shard must not go on with the data of `backend` before it knows more.
+bool waits_for_other_copies(const ShardServers& servers, cluster::BackendSerial backend,
+                            Election& election) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState& best = *servers.seen(backend);
+  if (const cluster::Backend* other = misplaced_copy(servers, best)) {
+    election.block(
+        backend,
+        "lacks the shard's newest data, which is at " + other->spec.address +
+            ": the shard waits until the servers have their own addresses, or are adopted");
+    return true;
+  }
+  if (best.run_id == shard.primary.run_id) return false;
+  bool waits = false;
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const cluster::Backend& missing = servers.map().backends.at(other);
+    const cluster::ManagedServer* known = shard.find_managed(other);
+    if (servers.seen(other, election.began()) != nullptr || known == nullptr ||
+        missing.by_operator || is_given_up(shard, other)) {
+      continue;
+    }
+    if (best.view == 0 && best.keys != 0 && servers.poll_status(other).miss) {
+      election.block(backend, base::text_of(base::ErrorKind::kLacksMark, {missing.spec.address}));
+    } else if (may_be_newer(servers, *known, best)) {
+      const char* how = !best.has_data()         ? "empty"
+                        : best.view < shard.view ? "with older data"
+                                                 : "from a file";
+      election.block(
+          backend, base::text_of(base::ErrorKind::kOtherMayHaveData, {how, missing.spec.address}));
+    } else {
+      continue;
+    }
+    election.wait_for(servers, other, kMayHaveNewestData);
+    waits = true;
+  }
+  return waits;
+}
+
+void note_rollback(cluster::Shard& shard, const cluster::Rollback& rollback) {
+  const bool is_known = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
+    return one.from_view == rollback.from_view &&
+           std::pair(one.to_view, one.sequence) <= std::pair(rollback.to_view, rollback.sequence);
+  });
+  if (is_known || rollback.to_view > shard.view || mutated(cluster::ShardMutation::kProtectNobody))
+    return;
+  if (shard.rollbacks.size() == cluster::kRollbacksKept)
+    shard.rollbacks.erase(shard.rollbacks.begin());
+  shard.rollbacks.push_back(rollback);
+}
+
+/// Returns the view that the data of `backend` has reached.
+uint32_t view_reached(const ShardServers& servers, cluster::BackendSerial backend,
+                      LogicalTime began) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState& best = *servers.seen(backend);
+  if (has_diverged(shard, backend) && mutated(cluster::ShardMutation::kPreferEmptyToDiverged))
+    return 0;
+  uint32_t view = view_of_data(shard, best);
+  if (shard.mark_key && view == best.view) view = authentic_view(shard, best);
+  // The data has passed the view of each server behind it, whatever its own mark says.
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const ServerState* seen = servers.seen(other, began);
+    if (is_not_ahead(shard, seen, best)) view = std::max(view, authentic_view(shard, *seen));
+  }
+  return view;
+}
+
+/// Returns the shard with the rollback to the data of `backend`. Each server that may have later
+/// writes is protected.
+cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order,
+                             cluster::BackendSerial backend, LogicalTime began) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState& best = *servers.seen(backend);
+  const bool is_diverged = has_diverged(shard, backend);
+  const uint32_t view = view_reached(servers, backend, began);
+  const uint64_t offset =
+      order.has_log({backend, best}) ? cluster::ManagedServer::kHasAllOfView : offset_of_data(best);
+  const bool has_all =
+      !is_diverged &&
+      std::pair(view, offset) >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
+  const bool is_recorded = best.view > shard.view && best.settings.claim.view == best.view;
+  cluster::Shard next = shard;
+  for (cluster::ManagedServer& one : next.managed) {
+    if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
+    if (has_all || is_recorded) continue;
+    // Any other copy may have the writes that a diverged server has skipped.
+    const bool may_have_skipped =
+        is_diverged && !has_skipped_the_same(servers, one.server.backend, backend);
+    const ServerState* seen = servers.seen(one.server.backend, began);
+    if (!may_have_skipped &&
+        (is_not_ahead(shard, seen, best) || has_no_later_sequence(servers.pool().spec, seen, best)))
+      continue;
+    std::tie(one.protected_above, one.protected_after) =
+        std::min(std::pair(one.protected_above, one.protected_after),
+                 std::pair(may_have_skipped ? 0 : view, offset));
+  }
+  // An adopted server that has not joined yet is not managed, but has a copy all the same.
+  for (const cluster::BackendSerial other : servers.backends()) {
+    if (!has_all && servers.map().backends.at(other).adopted &&
+        shard.find_managed(other) == nullptr && other != backend &&
+        servers.seen(other, began) == nullptr) {
+      add_unverified(next, other);
+    }
+  }
+  const bool has_sequence = shard.mark_key && view == best.view;
+  note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0});
+  return next;
+}
+
+}  // namespace
+
+bool is_waiting_in_vain(const ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial primary = shard.primary.backend;
+  const cluster::ManagedServer* known = shard.find_managed(primary);
+  return servers.poll_status(primary).miss == Miss::kRefused && !servers.answers_others(primary) &&
+         known != nullptr && !known->is_persistent && !has_keys_of_all(servers.pool().spec) &&
+         std::ranges::none_of(shard.replicas, is_candidate) && has_diverged_copy(servers);
+}
+
+void elect_unclean(ShardServers& servers, Election& election, bool is_demoted) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial primary = shard.primary.backend;
+  const bool lacks_primary = servers.seen(primary, election.began()) == nullptr;
+  if (!election.has_seen_all(servers) || (lacks_primary && !servers.poll_status(primary).miss))
+    return;
+  const DataOrder order(servers, is_demoted);
+  const cluster::BackendSerial backend = newest_copy(servers, order, election);
+  if (backend == cluster::BackendSerial{}) return;
+  if (lacks_primary && !is_given_up(shard, primary) && !is_diverged_copy(servers, backend)) return;
+  const ServerState& best = *servers.seen(backend);
+  if (best.is_replica && best.has_sentinel) return election.block(backend, *refusal_for_role(best));
+  if (!is_primary_named(shard) && waits_for_other_copies(servers, backend, election)) return;
+  // This is recorded first, because the next command overwrites the view that the data has.
+  cluster::Shard next = with_rollback(servers, order, backend, election.began());
+  if (next != shard) return servers.propose(std::move(next));
+  promote(servers, backend, best);
+}
+
+}  // namespace quorate::failover
