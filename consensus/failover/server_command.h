@@ -33,7 +33,7 @@ struct WriteView {
     kDelete,  ///< also DEL ~q:seq
   };
   cluster::DataMark mark;
-  Sequence sequence = Sequence::kKeep;  ///< ShardServers::command() chooses it
+  Sequence sequence = Sequence::kKeep;
 };
 
 /// CONFIG SET for each field.

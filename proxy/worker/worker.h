@@ -98,6 +98,8 @@ class Worker {
   /// Makes the worker compare the process with max_memory, and shed its clients if necessary.
   void measure_memory();
   void join();
+  /// Returns WorkerReport::writes. REQUIRES: join() was called.
+  std::vector<relay::WorkerReport::Writes> final_writes() const { return relay_.writes(); }
 
  private:
   struct Dialects;  // hidden, so that the control thread's code does not compile their headers

@@ -28,6 +28,8 @@ enum class MarkerMutation : uint16_t {
   kAckOfNextTerm,
   kSkippedResync,
   kRepeatSuspect,
+  kReplyBeforeNumber,
+  kFailedIncrementCounts,
   kEnd,
 };
 

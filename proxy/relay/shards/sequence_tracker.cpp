@@ -22,6 +22,7 @@ SequenceTracker::Next SequenceTracker::on_view(Round round, std::optional<uint32
   if (has_sequence_ && numbered_ != round) return Next::kRepeat;
   first_ = round < last_ ? round + 1 : 0;
   if (!has_sequence_) return Next::kNothing;
+  if (!number_ && mutated(MarkerMutation::kFailedIncrementCounts)) return Next::kNothing;
   const bool is_known = number_ && *number_ >= cluster::kFirstSequence;
   cluster::WritePosition& position = *view < since_ ? written_before_ : written_;
   position = std::max(position, {*view, is_known ? *number_ : cluster::WritePosition::kAnywhere});

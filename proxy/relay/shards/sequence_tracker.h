@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "consensus/cluster/data_mark.h"
+#include "proxy/relay/shards/mutation.h"
 
 namespace quorate::relay {
 
@@ -47,7 +48,8 @@ class SequenceTracker {
 
   /// Returns the last round up to `released` whose replies may leave.
   Round limit(Round released) const {
-    return has_sequence_ && first_ != 0 ? std::min(released, first_ - 1) : released;
+    const bool holds = has_sequence_ && first_ != 0 && !mutated(MarkerMutation::kReplyBeforeNumber);
+    return holds ? std::min(released, first_ - 1) : released;
   }
 
   /// No acknowledged write of this worker lies behind this position.
