@@ -116,6 +116,10 @@ inline constexpr auto kShardFaults = [] {
        "a round from before a replica's full resync is settled", "resends"},
       {Marker::kRepeatSuspect, "repeat_suspect",
        "a request that has killed the primary is sent to the next one", "deadly"},
+      {Marker::kReplyBeforeNumber, "reply_before_number",
+       "the reply to a write leaves after a round without INCR", "power"},
+      {Marker::kFailedIncrementCounts, "failed_increment_counts",
+       "a write whose INCR has failed keeps the position of the write before it", "power"},
   });
 }();
 
