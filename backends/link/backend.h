@@ -142,6 +142,10 @@ class Backend {
   bool is_switching_over() const { return (flags_ & kSwitchingOver) != 0; }
   void set_switching_over(bool is_moving) { set(kSwitchingOver, is_moving); }
 
+  /// Returns true for the primary of a shard that has fewer copies in sync than its min_copies.
+  bool lacks_copies() const { return (flags_ & kLacksCopies) != 0; }
+  void set_lacks_copies(bool lacks) { set(kLacksCopies, lacks); }
+
   /// Returns true if a migration lets no command go to this backend: the pool is paused, or the
   /// server has a `newer_fence`.
   bool is_paused() const { return (flags_ & kPaused) != 0; }
@@ -204,8 +208,8 @@ class Backend {
   bool has_retiring() const { return (flags_ & kRetiring) != 0; }
   size_t retiring_count() const { return retiring_.size(); }
 
-  /// Returns false if the backend is unavailable or paused, has retiring links, or has a
-  /// request_fault().
+  /// Returns false if the backend is unavailable or paused, has retiring links, lacks_copies(), or
+  /// has a request_fault().
   bool is_undisturbed() const { return (flags_ & ~kSeparatesUsers) == 0; }
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
   /// backend separates users, or is not is_undisturbed().
@@ -318,6 +322,7 @@ class Backend {
   static constexpr uint16_t kSwitchingOver = 64;
   static constexpr uint16_t kBackedUp = 128;
   static constexpr uint16_t kSeparatesUsers = 256;
+  static constexpr uint16_t kLacksCopies = 512;
   void set(uint16_t flags, bool on) {
     flags_ = static_cast<uint16_t>(on ? flags_ | flags : flags_ & ~flags);
   }

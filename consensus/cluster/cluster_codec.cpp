@@ -82,6 +82,7 @@ struct Format {
        m.detection);
     if (io.version() >= 4) io(m.is_becoming_none);
     if (io.version() >= 3) io(m.bounded_loss, m.prefixes, m.policies, m.mac_key_id);
+    if (io.version() >= 4) io(m.min_copies);
   }
   static void fields(auto& io, Is<base::Version> auto& m) {
     io(m.term.number, m.term.session, m.counter);
@@ -135,6 +136,7 @@ struct Format {
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
        m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
+    if (io.version() >= 4) io(m.min_copies, m.eligible);
     if (io.version() >= 4) io(m.was_none);
     if (io.version() >= 4) io(m.mark_key, m.given_up, m.recovery);
     if (io.version() >= 4) io(m.sequence_since, m.writers_known_since);
@@ -188,6 +190,7 @@ struct Format {
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
     if (io.version() >= 3) io(m.gc_watermarks);
     if (io.version() >= 4) io(m.ring_changes);
+    if (io.version() >= 4) io(m.predates_min_copies);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);

@@ -10,6 +10,7 @@
 // gets a new epoch that no pool has had before.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <optional>
@@ -159,9 +160,14 @@ struct PoolSpec {
   bool is_becoming_none = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
   KeyPolicies policies{};
-  KeyId mac_key_id{};  ///< with kByzantine: the key that every serving proxy must have
+  KeyId mac_key_id{};       ///< with kByzantine: the key that every serving proxy must have
+  uint32_t min_copies = 0;  ///< see Shard::min_copies; 0: the size of each shard decides
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
+  /// Returns true if the pool or one of its prefix rules has this consistency.
+  bool has_keys_with(Consistency mode) const {
+    return consistency == mode || std::ranges::count(prefixes, mode, &PrefixRule::consistency) > 0;
+  }
   bool has_redis_cluster_slots() const { return placement.hash == ring::HashKind::kRedisCluster; }
   bool operator==(const PoolSpec&) const = default;
 };
@@ -252,6 +258,9 @@ struct Pool {
   std::vector<base::Version> gc_watermarks{};
   /// How often keys have got other owners for good, from cluster version 4 on. 0 in a quorum pool.
   uint64_t ring_changes = 0;
+  /// True if the pool had `all` before cluster version 4. Its shards keep a min_copies of 1 until
+  /// an operator sets another one.
+  bool predates_min_copies = false;
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;

@@ -57,6 +57,9 @@ enum class ShardMutation : uint16_t {
   kOverwriteOlderGeneration,
   kLeaveOlderMark,
   kIgnoreNewerGeneration,
+  kIgnoreMinCopies,
+  kStayEligible,
+  kNeverReinstate,
   kEnd,
 };
 

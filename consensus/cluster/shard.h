@@ -203,6 +203,12 @@ struct Shard {
   uint32_t sequence_since = 0;
   /// From this view on, only members and the present sessions can have written. SetShard keeps it.
   uint32_t writers_known_since = 0;
+  /// A write of `all` is acknowledged only while so many copies are in sync. apply() derives this
+  /// from the pool and the shard's servers, whatever a SetShard says.
+  uint32_t min_copies = 1;
+  /// The replicas that were dropped when too few copies remained. No write was acknowledged since,
+  /// so these processes have them all. apply() derives this list, too.
+  std::vector<ShardServer> eligible{};
 
   bool is_open() const { return view != 0; }
   /// Returns true from a forced recovery until the next primary term. Commands wait meanwhile.
@@ -211,6 +217,13 @@ struct Shard {
   bool has_pending_rollback() const {
     return !rollbacks.empty() && rollbacks.back().from_view >= since;
   }
+  /// Returns the number of replicas that are in sync, plus one for the primary.
+  uint32_t copies_in_sync() const {
+    return 1 + static_cast<uint32_t>(
+                   std::ranges::count(replicas, ReplicaStage::kInSync, &ShardReplica::stage));
+  }
+  /// Returns true if the shard acknowledges no write of `all`.
+  bool lacks_copies() const { return is_open() && copies_in_sync() < min_copies; }
   const ShardReplica* find_replica(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
         replicas, [&](const ShardReplica& replica) { return replica.server.backend == backend; });

@@ -103,9 +103,12 @@ struct ShardReply {
   bool fencing = false;
   std::string removed_unfenced{};
   std::string failover_target{};
+  uint64_t min_copies = 1;
+  bool lacks_copies = false;  ///< it refuses writes because of min_copies
 
   JSON_FIELDS(name, view, primary, replicas, copies, only_one_copy, omit_empty(fencing),
-              omit_empty(removed_unfenced), omit_empty(failover_target))
+              omit_empty(removed_unfenced), omit_empty(failover_target), defaulted(min_copies),
+              omit_empty(lacks_copies))
 };
 
 struct FailoverReply {

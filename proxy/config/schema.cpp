@@ -224,6 +224,7 @@ constexpr auto kKeysOf<P> = std::to_array<Key<P>>({
     {"replicas", &P::replicas, agreed({1, 5})},
     {"mac_key", &P::mac_key, {.validator = key_or_none, .secret = true, .only = Protocol::kRedis}},
     {"bounded_loss", &P::bounded_loss, {.reload = Reload::kAgreed, .only = Protocol::kRedis}},
+    {"min_copies", &P::min_copies, agreed({0, 4})},
     {"sweep_rate", &PoolLimits::sweep_rate, live({1, 10'000'000})},
     {"listen", &P::listen, {.takes_listeners = true}},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},

@@ -130,6 +130,7 @@ struct PoolSettings {
   uint32_t replicas = 1;      ///< copies of each key; default 3 with "quorum", 4 with "byzantine"
   std::string mac_key{};      ///< "byzantine": in base64
   bool bounded_loss = false;  ///< "async": a primary refuses writes while its replica is silent
+  uint32_t min_copies = 0;    ///< "all": the copies that a write needs; 0: by each shard's size
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard is its first primary.
   std::vector<BackendSettings> backends{};

@@ -235,6 +235,10 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   return spec && is_exempt_from_acks(plan, *spec, forwarded_.arguments);
 }
 
+bool RedisDialect::needs_copies(const relay::PoolPlan& plan, std::string_view request) {
+  return request_needs_copies(plan, request);
+}
+
 [[gnu::noinline]] DispatchResult RedisDialect::dispatch_slow_path(Session& session,
                                                                   const wire::CommandLookup& lookup,
                                                                   std::string_view raw) {

@@ -141,6 +141,7 @@ class RedisDialect final : public relay::Dialect {
   }
   std::optional<std::string> first_key_of(std::string_view request) const override;
   bool has_only_async_keys(const relay::PoolPlan& plan, std::string_view request) override;
+  bool needs_copies(const relay::PoolPlan& plan, std::string_view request) override;
   base::Instant blocking_deadline(std::string_view request) const override {
     return blocking_.commands.deadline_of(request);
   }

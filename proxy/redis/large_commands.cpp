@@ -99,7 +99,7 @@ DispatchResult LargeCommands::begin(Session& session, const wire::Request& start
     return collecting;
   }
   link::Link* link = nullptr;
-  if (const Stop stop = databases_.pick(session, *backend, Use::kLarge, link)) {
+  if (const Stop stop = pick(command, *backend, link)) {
     if (stop->is_done()) read_rest(session, start, Sink::kNowhere);
     return *stop;
   }
@@ -118,8 +118,7 @@ DispatchResult LargeCommands::stream_held(Session& session) {
   // A reload or CLIENT PAUSE may have come since the command began.
   link::Backend* backend = must_collect(command) ? nullptr : target_of(command);
   link::Link* link = nullptr;
-  const Stop stop =
-      backend != nullptr ? databases_.pick(session, *backend, Use::kLarge, link) : std::nullopt;
+  const Stop stop = backend != nullptr ? pick(command, *backend, link) : std::nullopt;
   if (stop && !stop->is_done()) return *stop;
   large.may_stream = false;
   if (backend == nullptr) return kDone;
@@ -128,6 +127,14 @@ DispatchResult LargeCommands::stream_held(Session& session) {
   large.reservation.clear();
   base::release(large.held);
   return kDone;
+}
+
+Stop LargeCommands::pick(const Command& command, link::Backend& backend, link::Link*& link) {
+  if (backend.lacks_copies() &&
+      needs_copies(*relay_.pools[backend.pool()].plan, command.spec, command.arguments)) {
+    if (const Stop stop = replies_.check_copies(command.session, backend)) return stop;
+  }
+  return databases_.pick(command.session, backend, Use::kLarge, link);
 }
 
 void LargeCommands::upload(const Command& command, link::Link& link) {
@@ -197,7 +204,8 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
   const std::string_view raw = large.held;
   wire::frame_request(raw.data(), raw.data() + std::min(raw.size(), limits::kKiB), {}, start);
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
-  if (spec == nullptr || !splits_plainly(session, *spec)) return std::nullopt;
+  if (spec == nullptr || !splits_plainly(session, *spec) || relay_.primaries.any_lacks_copies())
+    return std::nullopt;
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool has_own_keys = relay::has_reserved_keys(pool);
   if (has_own_keys && raw.find(cluster::kReservedKeyPrefix) != std::string_view::npos)

@@ -42,6 +42,8 @@ class LargeCommands : LargeCommandsDependencies {
   Stop try_to_split(Session& session, const session::LargeInput& large);
 
  private:
+  /// Returns nothing if `link` takes the command now.
+  Stop pick(const Command& command, link::Backend& backend, link::Link*& link);
   /// Sends the start of a command, whose rest then streams to `link`.
   void upload(const Command& command, link::Link& link);
   using Sink = session::LargeInput::Sink;

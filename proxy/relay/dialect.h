@@ -172,6 +172,9 @@ class Dialect {
   /// them.
   virtual bool has_only_async_keys(const PoolPlan&, std::string_view /*request*/) { return false; }
 
+  /// Returns true if a command of the forwarded request changes data that min_copies protects.
+  virtual bool needs_copies(const PoolPlan&, std::string_view /*request*/) { return false; }
+
   // --- pools that follow their servers' redirections ---
 
   /// Returns true if the error was a redirection and the link's oldest request is finished.

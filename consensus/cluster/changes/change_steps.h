@@ -203,6 +203,8 @@ std::optional<std::string> shards_problem(const PoolSpec& spec,
 /// Creates the shards that new backends name, with the oldest of them as the primary. Forgets
 /// removed replicas, and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);
+/// Brings Shard::min_copies and Shard::eligible up to date.
+void settle_copies(const ClusterMap& map, Pool& pool);
 /// Begins to fence the proxies that do not know the pool as it is now. Does nothing unless the pool
 /// has Redis shards with replicas.
 void raise_fences(Pool& pool);

@@ -111,6 +111,7 @@ ClusterVersion version_needed(const DefinePool& change) {
   if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{} ||
       pool.mac_key_id != KeyId{})
     needed = std::max<ClusterVersion>(needed, 3);
+  if (pool.min_copies != 0) needed = std::max<ClusterVersion>(needed, 4);
   for (const BackendSpec& backend : change.backends) {
     needed = std::max(needed, version_needed(backend));
   }
@@ -118,6 +119,7 @@ ClusterVersion version_needed(const DefinePool& change) {
 }
 
 ClusterVersion version_needed(const SetShard& change) {
+  if (change.next.min_copies != 1 || !change.next.eligible.empty()) return 4;
   if (change.next.sequence_since != 0) return 4;
   const Shard& next = change.next;
   if (next.recovery != ForcedRecovery()) return 4;

@@ -163,6 +163,7 @@ Applied carry_out(ClusterMap& map, const RaiseVersion& change) {
     // An older record does not tell whether the pool's mode has expected its loss.
     if (map.cluster_version < 4 && change.cluster_version >= 4) {
       pool.losses.acknowledged = pool.losses.count;
+      pool.predates_min_copies = pool.spec.has_keys_with(Consistency::kAll);
     }
   }
   map.cluster_version = change.cluster_version;

@@ -156,6 +156,7 @@ bool keeps_ring(const ClusterMap& map, const Pool& pool, const DefinePool& chang
   PoolSpec spec = change.spec;
   spec.detection = pool.spec.detection;
   spec.min_up = pool.spec.min_up;
+  spec.min_copies = pool.spec.min_copies;
   spec.policies = pool.spec.policies;
   spec.bounded_loss = pool.spec.bounded_loss;
   return spec == pool.spec && change.backends == specs_of_backends(map, pool.serial);

@@ -132,6 +132,7 @@ BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& s
 uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before) {
   Pool& pool = map.pools.at(serial);
   settle_shards(map, pool);
+  settle_copies(map, pool);
   assign_spares(map, serial);
   const PoolView after = view_of(map, pool);
   if (after == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
@@ -186,8 +187,14 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   // A quorum pool's backends count only once they are admitted.
   const bool first_up = created && !change.spec.is_quorum();
   const PoolSpec& before = map.pools.at(serial).spec;
-  const bool is_stronger =
-      change.spec.consistency > before.consistency || change.spec.prefixes != before.prefixes;
+  // The default of 0 stands for 1 or 2.
+  const bool may_need_more_copies = change.spec.min_copies == 0
+                                        ? before.min_copies == 1
+                                        : change.spec.min_copies > std::max(before.min_copies, 1U);
+  const bool is_stronger = change.spec.consistency > before.consistency ||
+                           change.spec.prefixes != before.prefixes || may_need_more_copies;
+  if (change.spec.min_copies != 0 || !change.spec.has_keys_with(Consistency::kAll))
+    map.pools.at(serial).predates_min_copies = false;
   for (auto& [other, holder] : map.pools) {
     // A proxy with the old prefix rules writes to the servers of the pools that they name.
     if (change.spec.prefixes != before.prefixes &&
@@ -224,6 +231,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     // A SetShard that is on its way must not make the shard new again.
     if (std::exchange(shard.is_new, is_new) && !is_new) ++shard.index;
   }
+  settle_copies(map, pool);
   if (is_stronger) raise_fences(pool);
   return {number(serial), epoch};
 }

@@ -66,6 +66,9 @@ std::optional<std::string> shard_replicas_problem(const PoolSpec& spec) {
   if (spec.bounded_loss && (spec.consistency != Consistency::kAsync || !is_redis)) {
     return "bounded_loss needs a Redis pool with consistency \"async\"";
   }
+  if (spec.min_copies > kMaxShardServers) {
+    return "min_copies can be at most " + std::to_string(kMaxShardServers);
+  }
   if (!has_shard_replicas(spec.consistency)) return std::nullopt;
   if (!is_redis && spec.consistency == Consistency::kAll) {
     return "a memcached pool cannot have consistency \"all\": it may forget a key at any time";

@@ -1,10 +1,12 @@
 // Changes of shards: which server has which role (SetShard), and which shards a pool has.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "consensus/base/fields.h"
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/failover_mutation.h"
 #include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster::steps {
@@ -60,6 +62,58 @@ void note_in_sync_set(const Shard& before, Shard& next) {
   if (is_new_term) next.given_up.clear();
 }
 
+uint32_t min_copies_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
+                       size_t servers) {
+  if (map.cluster_version < 4 || pool.predates_min_copies ||
+      !pool.spec.has_keys_with(Consistency::kAll)) {
+    return 1;
+  }
+  if (pool.spec.min_copies != 0) return pool.spec.min_copies;
+  // A third server counts once it has been in sync beside the two others. So it stops no write of a
+  // pair while it is filled, and neither does the replacement of one of the pair's servers.
+  const bool has_had_three = shard.is_new || shard.min_copies > 1 || shard.copies_in_sync() >= 3;
+  return has_had_three && servers >= 3 ? 2 : 1;
+}
+
+/// Returns false if the primary may have got writes that count since `server` was dropped, or if
+/// the server may have changed.
+bool stays_eligible(const ClusterMap& map, const Pool& pool, const Shard& shard,
+                    const ShardServer& server) {
+  if (!is_server_of(map, pool, shard, server.backend)) return false;
+  // Writes of `async`, those of a proxy that is not fenced yet, and those of a migration wait for
+  // no copies.
+  const bool takes_writes = !shard.lacks_copies() || pool.spec.has_keys_with(Consistency::kAsync) ||
+                            shard.is_fencing || pool.migration;
+  if (takes_writes && !mutated(ShardMutation::kStayEligible)) return false;
+  const ManagedServer* known = shard.find_managed(server.backend);
+  const ShardReplica* replica = shard.find_replica(server.backend);
+  return known != nullptr && known->server == server && !known->has_diverged &&
+         (replica == nullptr || replica->stage != ReplicaStage::kInSync) &&
+         map.backends.at(server.backend).state != BackendState::kDraining;
+}
+
+/// Returns true if a server is no longer eligible.
+bool settle_eligible(const ClusterMap& map, const Pool& pool, Shard& shard) {
+  return std::erase_if(shard.eligible, [&](const ShardServer& server) {
+           return !stays_eligible(map, pool, shard, server);
+         }) > 0;
+}
+
+/// Gives `next` what apply() derives. The replicas that have just left the in-sync set still have
+/// each acknowledged write.
+void carry_copies_over(const ClusterMap& map, const Pool& pool, const Shard& before, Shard& next) {
+  next.min_copies = before.min_copies;
+  next.eligible.clear();
+  if (next.primary == before.primary && next.since == before.since &&
+      next.rollbacks == before.rollbacks) {
+    next.eligible = before.eligible;
+    for (const ShardReplica& replica : before.replicas) {
+      if (replica.stage == ReplicaStage::kInSync) next.eligible.push_back(replica.server);
+    }
+  }
+  settle_eligible(map, pool, next);
+}
+
 }  // namespace
 
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
@@ -78,6 +132,13 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
   if (!is_valid(shard.primary) ||
       !std::ranges::all_of(shard.replicas, is_valid, &ShardReplica::server)) {
     return "primary and replicas must be different servers of the shard";
+  }
+  const auto is_known = [&](const ShardServer& server) {
+    return is_server_of(map, pool, shard, server.backend) && fits(server.run_id);
+  };
+  if (shard.min_copies == 0 || shard.min_copies > kMaxShardServers ||
+      shard.eligible.size() > kMaxShardServers || !std::ranges::all_of(shard.eligible, is_known)) {
+    return "min_copies or the eligible replicas of the shard are not valid";
   }
   if (shard.failover_target != BackendSerial{} &&
       shard.find_replica(shard.failover_target) == nullptr) {
@@ -144,6 +205,18 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
   }
 }
 
+void settle_copies(const ClusterMap& map, Pool& pool) {
+  if (pool.shards.empty()) return;
+  std::map<std::string_view, size_t> servers;
+  for (const Backend* backend : map.backends_in(pool.serial))
+    ++servers[shard_name_of(backend->spec)];
+  for (Shard& shard : pool.shards) {
+    shard.min_copies = min_copies_of(map, pool, shard, servers[shard.name]);
+    // A SetShard that is on its way must not reinstate such a server.
+    if (settle_eligible(map, pool, shard) && shard.index < kMaxShardNumber) ++shard.index;
+  }
+}
+
 void raise_fences(Pool& pool) {
   if (pool.spec.protocol != Protocol::kRedis || !has_shard_replicas(pool.spec.consistency)) return;
   for (Shard& shard : pool.shards) {
@@ -151,6 +224,7 @@ void raise_fences(Pool& pool) {
     ++shard.index;
     shard.is_fencing = true;
     shard.sequence_since = 0;  // it has not counted all writes until the fence is complete
+    shard.eligible.clear();
     if (shard.is_open()) shard.fence = ++shard.view;
   }
 }
@@ -176,6 +250,7 @@ void raise_views(Pool& pool, uint32_t by) {
   };
   for (Shard& shard : pool.shards) {
     shard.index = raised(shard.index);
+    shard.eligible.clear();
     if (shard.is_open()) shard.view = raised(shard.view);
   }
 }
@@ -220,6 +295,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
       fence_former_primary(before, shard);
       if (map.cluster_version >= 4) note_in_sync_set(before, shard);
     }
+    carry_copies_over(map, map.pools.at(change.pool), before, shard);
     if (shard.is_open()) shard.is_new = false;
     ++shard.index;
   });

@@ -158,13 +158,14 @@ class PoolSteps {
     return request;
   }
 
-  /// Keys migrate only with on_eject = "keep", and min_up may forbid a removal. So "keep" and a
-  /// lower min_up come first, and other values last.
+  /// Keys migrate only with on_eject = "keep", and min_up or min_copies may forbid a removal. So
+  /// "keep" and lower minimums come first, and other values last.
   void set_plain_settings(bool is_last) {
     const cluster::PoolSpec& current = now_.current;
     cluster::PoolSpec next = now_.wanted;
     if (!is_last) {
       next.min_up = std::min(next.min_up, current.min_up);
+      next.min_copies = std::min(next.min_copies, current.min_copies);
       if (next.on_eject != cluster::OnEject::kKeep && current.on_eject != cluster::OnEject::kSpare)
         next.on_eject = current.on_eject;
     }

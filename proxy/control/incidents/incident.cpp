@@ -17,6 +17,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"unavailable", "pool refuses writes", "pool accepts writes again"},
     {"not_served", "pool is not served", "pool is served"},
     {"writes_refused", "servers refuse writes", "servers refuse no more writes"},
+    {"min_copies", "too few copies for writes", "enough copies for writes"},
     {"prefix_refused", "prefix is refused", "prefix is served again"},
     {"discovery", "discovery failed", "discovery works again"},
     {"one_copy", "only one copy", "second copy in sync"},

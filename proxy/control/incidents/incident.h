@@ -21,6 +21,7 @@ enum class IncidentKind : uint8_t {
   kUnavailable,           ///< some or all keys have no server, or no majority of their servers
   kNotServed,             ///< this proxy does not know the pool's servers
   kWritesRefused,         ///< servers answer writes with OOM, READONLY and the like
+  kMinCopies,             ///< shards refuse writes, because too few of their copies are in sync
   kPrefixRefused,         ///< a prefix rule names a pool that refuses commands
   kDiscovery,             ///< the seeds do not tell where the servers are
   kOneCopy,               ///< shards would not survive the loss of a server

@@ -226,6 +226,7 @@ void PoolAssessment::assess_members() {
     incident.why = "replies wait in vain for their replicas, and this proxy's map may be old";
     incident.advice = kRestoreLeader;
   }
+  assess_min_copies(refusing);
   if (pool_.has_shard_replicas()) assess_shard_copies(refusing);
 }
 
@@ -261,6 +262,54 @@ void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lack
   }
 }
 
+PoolAssessment::Ids PoolAssessment::missing_copies_of(
+    const std::set<std::string_view>& shards) const {
+  Ids ids;
+  for (const auto& [id, backend] : backends_) {
+    if (backend->assignment == Assignment::kIdle || (backend->in_use && !is_unusable(id))) continue;
+    const cluster::BackendSpec& spec = situation_.map.backends.at(backend->serial).spec;
+    if (shards.contains(shard_name_of(spec))) ids.insert(id);
+  }
+  return ids;
+}
+
+void PoolAssessment::assess_min_copies(std::set<size_t>& refusing) {
+  const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
+  std::set<size_t> nodes;
+  std::set<std::string_view> names;
+  const cluster::Shard* worst = nullptr;
+  for (size_t node = 0; agreed != nullptr && node < pool_.shards.size(); ++node) {
+    const cluster::Shard* shard = agreed->find_shard(pool_.shards[node].name);
+    if (shard == nullptr || !shard->lacks_copies() || refusing.contains(node) ||
+        pool_.is_off_ring(pool_.nodes[node])) {
+      continue;
+    }
+    nodes.insert(node);
+    names.insert(shard->name);
+    if (worst == nullptr || shard->copies_in_sync() < worst->copies_in_sync()) worst = shard;
+  }
+  if (worst == nullptr) return;
+  refusing.insert(nodes.begin(), nodes.end());
+  const Ids ids = missing_copies_of(names);
+  Finding& finding =
+      add(IncidentKind::kMinCopies, Severity::kDown, "refuses writes of " + keys_text(nodes), ids);
+  finding.certainty = Certainty::kPassing;  // each failover leaves one copy for a moment
+  Incident& incident = finding.incident;
+  incident.hits_all_proxies = situation_.cluster.has_leader;
+  incident.why = fmt::format("shard {} has {} of the {} copies that min_copies demands{}{}",
+                             cluster::shown_shard_name(worst->name), worst->copies_in_sync(),
+                             worst->min_copies, ids.empty() ? "" : "; ", incident.why);
+  incident.details.push_back(
+      fmt::format("to accept writes that the loss of fewer servers can lose: quorate pool set "
+                  "--min-copies {}{}",
+                  worst->copies_in_sync(), situation_.pool_options(pool_.name)));
+  if (!ids.empty()) return;
+  incident.advice = "make a drained server ready, or add a replica";
+  incident.command = "quorate backend add NEW-ADDRESS --shard " +
+                     situation_.map.backends.at(worst->primary.backend).spec.address +
+                     situation_.pool_options(pool_.name);
+}
+
 void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   std::set<std::string_view> lacking;
   size_t last = 0;
@@ -278,12 +327,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
     add(IncidentKind::kOneCopy, Severity::kDegraded, {}).is_covered = true;
     return;
   }
-  Ids ids;
-  for (const auto& [id, backend] : backends_) {
-    if (backend->assignment == Assignment::kIdle || (backend->in_use && !is_unusable(id))) continue;
-    const cluster::BackendSpec& spec = situation_.map.backends.at(backend->serial).spec;
-    if (lacking.contains(shard_name_of(spec))) ids.insert(id);
-  }
+  const Ids ids = missing_copies_of(lacking);
   Incident& incident =
       report(IncidentKind::kOneCopy, Severity::kDegraded,
              "has only one copy of " +

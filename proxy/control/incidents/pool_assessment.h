@@ -28,6 +28,8 @@ class PoolAssessment {
   void advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
                        Incident& incident) const;
   void assess_shard_copies(const std::set<size_t>& refusing);
+  /// Adds the shards that refuse writes because of min_copies to `refusing`.
+  void assess_min_copies(std::set<size_t>& refusing);
   void assess_slots(const cluster::Pool& agreed);
   void refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking, const Ids& ids);
   void assess_owners(const cluster::Pool& agreed);
@@ -48,6 +50,8 @@ class PoolAssessment {
   bool is_copy(cluster::BackendSerial serial) const;
   bool is_overdue(cluster::BackendId id) const;
   Ids blockers_of(size_t node) const;
+  /// Returns the servers of these shards that should be copies, and are none.
+  Ids missing_copies_of(const std::set<std::string_view>& shards) const;
   std::string keys_text(const std::set<size_t>& nodes);
   Causes causes_of(const Ids& ids) const;
   /// Returns the new finding, which has the summary of its causes and their advice.

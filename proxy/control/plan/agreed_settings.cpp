@@ -113,6 +113,9 @@ std::span<const AgreedSetting> agreed_settings() {
                 "the ring (rehash), or move to a spare backend (spare)"},
     {"min_up", members_of(&PoolSettings::min_up, &PoolSpec::min_up),
      kPlain, 6, "never eject if fewer backends than this would be left"},
+    {"min_copies", members_of(&PoolSettings::min_copies, &PoolSpec::min_copies),
+     kPlain, 12, "all: a shard refuses writes while fewer of its servers\n"
+                 "are in sync (0: 2 of three or more, and 1 of a pair)"},
     {"readmit_after", members_of(&PoolSettings::readmit_after, &DetectionSpec::readmit_count),
      kPlain, 5, "readmit a backend after this many passed checks in a row"},
     {"probe_interval", members_of(&PoolSettings::probe_interval, &DetectionSpec::interval_ms),

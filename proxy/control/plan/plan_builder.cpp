@@ -98,6 +98,7 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   shard.is_promoted = !agreed.primary.run_id.empty();
   shard.has_failover_target = cluster::has_failover_target(map, agreed);
   shard.is_switching_over = agreed.failover_target != cluster::BackendSerial{};
+  shard.lacks_copies = agreed.lacks_copies();
   std::vector<cluster::BackendId>& readable = pool.replicas.emplace_back();
   for (const cluster::ShardReplica& replica : agreed.replicas) {
     const cluster::BackendId id = ids.at(replica.server.backend);

@@ -24,7 +24,9 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
                           .primary = address_of(shard.primary.backend),
                           .copies = copies,
                           .only_one_copy = control::has_only_one_copy(pool, copies),
-                          .fencing = shard.is_fencing && has_shard_replicas(pool.spec.consistency)};
+                          .fencing = shard.is_fencing && has_shard_replicas(pool.spec.consistency),
+                          .min_copies = shard.min_copies,
+                          .lacks_copies = shard.lacks_copies()};
   for (const cluster::ShardReplica& replica : shard.replicas) {
     admin::ReplicaReply one{.address = address_of(replica.server.backend), .stage = replica.stage};
     if (const auto lag = pages.progress.lag_of(shard, replica.server.backend)) {

@@ -141,8 +141,13 @@ bool ShardPops::send_try(Session& session, size_t key) {
 
   link::Backend* backend = backend_of(session, words);
   link::Link* link = nullptr;
-  if (backend != nullptr && relay_.links.pick_main(session, *backend, link) == Pick::kWait)
+  const relay::SendDecision decision =
+      backend != nullptr ? relay_.primaries.admit_write(*backend)
+                         : relay::SendDecision{.refusal = std::string(kCrossSlot)};
+  if (decision.passes() ? relay_.links.pick_main(session, *backend, link) == Pick::kWait
+                        : decision.refusal.empty()) {
     return false;
+  }
   blocked.is_asked = true;
   blocked.next = key;
   const link::Pending pending{.owner = session.id,
@@ -153,8 +158,8 @@ bool ShardPops::send_try(Session& session, size_t key) {
                               .shape = relay::kPop,
                               .is_write = true};
   text_.clear();
-  if (backend == nullptr) {
-    wire::append_error(text_, kCrossSlot);
+  if (!decision.passes()) {
+    wire::append_error(text_, decision.refusal);
     relay_.output.answer(session, blocked.slot, text_);
   } else if (link == nullptr) {
     relay_.closer.end_request(*backend, pending, RequestEnd::kNotExecuted);

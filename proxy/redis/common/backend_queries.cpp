@@ -47,6 +47,21 @@ bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Ar
   return !keys.empty();
 }
 
+bool needs_copies(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments) {
+  return may_write(spec) && (spec.flags.has(wire::CommandFlag::kWrite) || runs_script(spec)) &&
+         !is_exempt_from_acks(pool, spec, arguments);
+}
+
+bool request_needs_copies(const PoolPlan& pool, std::string_view request) {
+  wire::Request framed;
+  do {
+    const wire::CommandSpec* spec = frame_first(request, framed);
+    if (spec == nullptr || needs_copies(pool, *spec, framed.arguments)) return true;
+    request.remove_prefix(framed.size);
+  } while (!request.empty());
+  return false;
+}
+
 bool has_one_database(const Core& relay, const PoolPlan& pool) {
   return pool.is_quorum() || pool.limits.database != 0 ||
          std::ranges::any_of(pool.nodes, [&](cluster::BackendId node) {

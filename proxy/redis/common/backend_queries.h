@@ -33,6 +33,12 @@ link::Backend* named_backend(Core& relay, const link::Link& link, const Redirect
 bool is_exempt_from_acks(const PoolPlan& pool, const Command& command);
 bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments);
 
+/// Returns true if the command changes data with consistency "all", so that a shard refuses it
+/// below its min_copies. PUBLISH, CONFIG SET and the like change no data.
+bool needs_copies(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments);
+/// The same for the bytes of one or more commands. Returns true for a command that it cannot judge.
+bool request_needs_copies(const PoolPlan& pool, std::string_view request);
+
 /// Calls Requests::before_command() for a write whose reply will wait for replicas. A marker must
 /// not separate CLIENT CACHING from its command.
 [[gnu::always_inline]] inline void before_command(Core& relay, link::Link& link,

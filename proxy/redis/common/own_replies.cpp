@@ -98,4 +98,12 @@ Stop OwnReplies::check(Session& session, const link::Backend& backend, OrWait<Pi
   return std::nullopt;
 }
 
+Stop OwnReplies::check_copies(Session& session, const link::Backend& backend,
+                              std::string_view prefix) {
+  const relay::SendDecision decision = relay_.primaries.admit_write(backend);
+  if (decision.passes()) return std::nullopt;
+  if (decision.refusal.empty()) return Wait::kPrimary;
+  return refuse(session, std::string(prefix) + decision.refusal);
+}
+
 }  // namespace quorate::redis

@@ -52,6 +52,9 @@ class OwnReplies {
   /// Returns nothing if the session has its pinned link. Otherwise the command waits, or is
   /// refused.
   Stop check(Session& session, const link::Backend& backend, OrWait<PinResult> pin);
+  /// Returns nothing if min_copies lets a write go to `backend`. Otherwise the write waits, or is
+  /// refused with an error that begins with `prefix`.
+  Stop check_copies(Session& session, const link::Backend& backend, std::string_view prefix = {});
 
  private:
   Core& relay_;

@@ -1,5 +1,6 @@
 #include "proxy/redis/connection/transactions.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 #include <vector>
@@ -453,7 +454,14 @@ DispatchResult Transactions::exec_whole(const Command& command) {
   link::Backend* backend =
       session.holds_pin ? &relay_.backends.of(*session.pin) : chosen_backend(session);
   if (backend == nullptr) backend = &first_backend(relay_, relay_.pools[session.pool]);
-  if (const Stop stop = replies_.check(session, *backend, relay_.links.pin(session, *backend))) {
+  const auto is_write = [&](const std::string& queued) {
+    return request_needs_copies(*relay_.pools[session.pool].plan, queued);
+  };
+  Stop stop;
+  if (backend->lacks_copies() && std::ranges::any_of(transaction.queued, is_write)) [[unlikely]]
+    stop = replies_.check_copies(session, *backend, kDiscardedFor);
+  if (!stop) stop = replies_.check(session, *backend, relay_.links.pin(session, *backend));
+  if (stop) {
     if (stop->is_done()) drop(session);  // EXEC was refused, so nothing will run
     return *stop;
   }

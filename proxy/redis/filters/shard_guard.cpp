@@ -7,8 +7,10 @@
 #include <string_view>
 
 #include "backends/redis/costly_commands.h"
+#include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/prefix_rule.h"
+#include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
 
@@ -74,7 +76,31 @@ std::optional<std::string_view> harm_to_shard(const PoolPlan& pool, const Comman
 DispatchResult ShardGuard::run(const Command& command, const Next& next) {
   const PoolPlan& pool = *relay_.pools[command.session.pool].plan;
   const auto error = is_needed(pool) ? harm_to_shard(pool, command) : std::nullopt;
-  return error ? replies_.refuse_and_abort(command.session, *error) : next(command);
+  if (error) return replies_.refuse_and_abort(command.session, *error);
+  if (relay_.primaries.any_lacks_copies()) [[unlikely]] {
+    if (const Stop stop = check_copies(command)) return *stop;
+  }
+  return next(command);
+}
+
+Stop ShardGuard::check_copies(const Command& command) {
+  Session& session = command.session;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  // A transaction is checked at its EXEC.
+  if (!pool.plan->may_hold_replies() || in_multi(session) ||
+      !needs_copies(*pool.plan, command.spec, command.arguments)) {
+    return std::nullopt;
+  }
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  for (const wire::KeyPosition key : keys) {
+    const link::Backend& primary = relay_.backends.for_key(pool, command.arguments[key.index]);
+    if (const Stop stop = replies_.check_copies(session, primary)) return stop;
+  }
+  if (!keys.empty()) return std::nullopt;
+  for (const cluster::BackendId primary : pool.plan->holders) {
+    if (const Stop stop = replies_.check_copies(session, relay_.backends[primary])) return stop;
+  }
+  return std::nullopt;
 }
 
 }  // namespace quorate::redis

@@ -1,5 +1,6 @@
 // ShardGuard: the filter that refuses commands which could break the replication of a shard, such
-// as REPLICAOF, SWAPDB, and PUBLISH on the channels of the replica acks.
+// as REPLICAOF, SWAPDB, and PUBLISH on the channels of the replica acks. It also keeps writes from
+// a shard that has fewer copies than its min_copies.
 #pragma once
 
 #include "proxy/redis/common/own_replies.h"
@@ -15,6 +16,8 @@ class ShardGuard final : public Filter {
   DispatchResult run(const Command& command, const Next& next) override;
 
  private:
+  Stop check_copies(const Command& command);
+
   Core& relay_;
   OwnReplies& replies_;
 };

@@ -9,6 +9,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/leases/fill_counter.h"
 #include "proxy/redis/leases/lease_classes.h"
@@ -174,6 +175,9 @@ Stop CrossPoolCommands::prepare(const Command& command, Part& part) {
     return replies_.refuse(session, *refusal);
   }
   if (part.backend != nullptr) {
+    if (part.backend->lacks_copies() && needs_copies(plan, command.spec, command.arguments)) {
+      if (const Stop stop = replies_.check_copies(session, *part.backend)) return stop;
+    }
     return databases_.pick(session, *part.backend, Use::kShared, part.link);
   }
   if (command.spec.id == RedisCommand::kMset) {

@@ -265,12 +265,15 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
   PoolRuntime& pool = pools_[from.pool()];
-  if (const SendDecision decision = dialects_.of(session).admit_retry(session, *pool.plan, text);
-      !decision.passes()) {
+  const auto obey = [&](const SendDecision& decision) {
     if (decision.refusal.empty()) return false;
     held.bytes.clear(chunks_);
     answer(held.pending, "-" + decision.refusal + "\r\n");
     return true;
+  };
+  if (const SendDecision decision = dialects_.of(session).admit_retry(session, *pool.plan, text);
+      !decision.passes()) {
+    return obey(decision);
   }
   // Sentinels name one primary, which also takes the requests without a key.
   const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
@@ -285,6 +288,11 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   if (!primaries_.is_in_shard(destination) && migration.fence_name.empty())
     return send_again(session, destination, held.pending, held.bytes, false);
   if (primaries_.holds_commands(destination)) return false;
+  if (destination.lacks_copies() && held.pending.is_write &&
+      dialects_.of(session).needs_copies(*pool.plan, text)) {
+    if (const SendDecision decision = primaries_.admit_write(destination); !decision.passes())
+      return obey(decision);
+  }
   if (destination.available())
     return send_again(session, destination, held.pending, held.bytes, false);
   give_up(held);  // no new primary will come

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/failover_mutation.h"
+
 namespace quorate::relay {
 
 bool AckTracker::adopt(const Config& config) {
@@ -23,6 +25,7 @@ bool AckTracker::adopt(const Config& config) {
   primary_ = config.primary;
   view_ = config.view;
   since_ = config.since;
+  holds_writes_ = config.lacks_copies && !mutated(cluster::ShardMutation::kIgnoreMinCopies);
   return is_new_primary_term;
 }
 

@@ -10,6 +10,8 @@
 //   (b) each replica that the current plan awaits has acked n, or a later round that has met
 //       (a). Another round may have been executed in a later term of that server, with other data.
 //   (c) the primary and its primary term are still those under which the command was sent.
+// The reply to a write needs a fourth:
+//   (d) the current plan has min_copies copies in sync. By (b), all of them have the write.
 // The tracker keeps no replies and does no I/O. The relay (replica_acks.h) and the simulator use
 // it.
 //
@@ -42,6 +44,7 @@ class AckTracker {
     uint32_t view = 0;  ///< 0 until the shard is open; nothing is released before
     uint32_t since = 0;
     std::span<const cluster::BackendId> awaited;
+    bool lacks_copies = false;
   };
 
   /// Returns true if the reply to such a command needs a round.
@@ -81,6 +84,8 @@ class AckTracker {
 
   /// Returns the last round whose replies may leave, or 0.
   Round released() const;
+  /// Returns true while (d) fails, so that released() holds only for reads.
+  bool holds_writes() const { return holds_writes_; }
 
  private:
   struct Heard {
@@ -95,6 +100,7 @@ class AckTracker {
   uint32_t view_ = 0;
   uint32_t since_ = 0;
   std::vector<Heard> heard_;  // one entry for each awaited replica
+  bool holds_writes_ = false;
 
   Round sent_ = 0;
   Round answered_ = 0;

@@ -91,7 +91,7 @@ void InDoubtRequests::take_gated_reply(Link& link, InDoubtRequest& request) {
 
 // --- ending ---
 
-void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
+void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, bool lacks_copies) {
   std::vector<InDoubtRequest> requests = std::exchange(requests_, {});
   bytes_ = 0;
   deadline_ = base::kNever;
@@ -120,7 +120,9 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge) {
     InDoubtRequest& request = requests[i];
     const bool is_applied =
         outcomes[i] == Applied::kYes || mutated(SettlementMutation::kReleaseFirstReply);
-    if (is_applied && request.reply && !mutated(SettlementMutation::kResendAnswered)) {
+    if (is_applied && request.reply && request.pending.is_write && lacks_copies) {
+      keep(primary, request);
+    } else if (is_applied && request.reply && !mutated(SettlementMutation::kResendAnswered)) {
       ++primary.counters.settled;
       deliver(request);
     } else if (is_repeatable[i] || (is_applied && request.reply)) {
@@ -157,6 +159,15 @@ void InDoubtRequests::expire(link::Backend& primary) {
     drop_reply(request);
     fail(primary, request, request.pending.is_write ? RequestEnd::kUnknown : RequestEnd::kTimedOut);
   }
+}
+
+void InDoubtRequests::keep(const link::Backend& primary, InDoubtRequest& request) {
+  request.bytes.clear(core_.chunks);
+  add({.pending = request.pending,
+       .place = request.place,
+       .deadline = std::min(request.deadline, core_.turn.now() + primary.limits().wait_limit()),
+       .reply = std::move(request.reply),
+       .is_whole = request.is_whole});
 }
 
 void InDoubtRequests::deliver(const InDoubtRequest& request) {

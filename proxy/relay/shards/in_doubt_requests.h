@@ -53,8 +53,9 @@ class InDoubtRequests {
   /// none if it has limits::kHeldRequests already. `markers` is the receiver of the link's markers.
   void take_from(link::Link& link, LinkLoss loss, const Receiver& markers);
 
-  /// Ends all requests, which were sent to `primary`.
-  void settle(link::Backend& primary, const Judge& judge);
+  /// Ends all requests, which were sent to `primary`. If the shard `lacks_copies`, the applied
+  /// writes stay, with their replies.
+  void settle(link::Backend& primary, const Judge& judge, bool lacks_copies = false);
   /// Ends all requests as unknown. Their clients may have later writes that are not among them.
   void give_up(link::Backend& primary);
   /// Ends the requests that have waited too long, as a timeout.
@@ -64,6 +65,8 @@ class InDoubtRequests {
   /// Returns the time before which the scripts of a lost link must not be sent again.
   base::Instant end_of_suspects(const link::Link& link, LinkLoss loss) const;
   void take_gated_reply(link::Link& link, InDoubtRequest& request);
+  /// Keeps an applied write until its shard has enough copies, or for the wait limit.
+  void keep(const link::Backend& primary, InDoubtRequest& request);
   void deliver(const InDoubtRequest& request);
   void resend(link::Backend& primary, InDoubtRequest& request);
   void fail(link::Backend& primary, const InDoubtRequest& request, RequestEnd end);

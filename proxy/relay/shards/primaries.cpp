@@ -12,6 +12,8 @@ namespace {
 
 /// The longest time between two attempts of a waiting command. A new plan ends the wait at once.
 constexpr std::chrono::milliseconds kLookForPrimary{50};
+/// Enough for a replica to follow a new primary, and less than the timeouts of most clients.
+constexpr base::Duration kWaitForCopies = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -46,6 +48,39 @@ void Primaries::adopt(const PoolPlan* before, const PoolPlan& plan, Changes& cha
     for (const cluster::BackendId replica : shard.replicas)
       servers_[replica].primary = shard.primary;
   }
+  adopt_copies(before, plan);
+}
+
+void Primaries::adopt_copies(const PoolPlan* before, const PoolPlan& plan) {
+  for (size_t place = 0; before != nullptr && place < before->shards.size(); ++place) {
+    const ShardPlan& old = before->shards[place];
+    const auto shard = std::ranges::find(plan.shards, old.name, &ShardPlan::name);
+    const bool goes_on = shard != plan.shards.end() && shard->lacks_copies &&
+                         shard->primary == old.primary && shard->since == old.since;
+    if (!goes_on) set_lacks_copies(backends_[old.primary], false);
+  }
+  for (const ShardPlan& shard : plan.shards) {
+    Backend& primary = backends_[shard.primary];
+    if (!shard.lacks_copies || primary.lacks_copies()) continue;
+    set_lacks_copies(primary, true);
+    servers_[shard.primary].refuses_from =
+        turn_.now() + std::min(kWaitForCopies, plan.limits.wait_limit());
+  }
+}
+
+void Primaries::set_lacks_copies(Backend& backend, bool lacks) {
+  if (lacks == backend.lacks_copies()) return;
+  backend.set_lacks_copies(lacks);
+  lacking_ = lacks ? lacking_ + 1 : lacking_ - 1;
+}
+
+SendDecision Primaries::admit_write(const Backend& backend) {
+  // A primary that is away gets no write anyway, and has a wait and an error of its own.
+  if (!backend.lacks_copies() || !backend.available()) return {};
+  if (turn_.now() >= servers_[backend.number()].refuses_from)
+    return {.refusal = std::string(kTooFewCopies)};
+  resume_soon();
+  return {.pause = kLookForPrimary};
 }
 
 void Primaries::adopt_cache(const PoolPlan* before, const PoolPlan& plan) {

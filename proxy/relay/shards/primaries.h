@@ -10,17 +10,26 @@
 //
 // Commands wait in the same way for a backend that a migration has paused, also without a shard.
 // After the deadline they fail.
+//
+// While a shard has fewer copies than its min_copies, only its writes wait. They are refused once
+// that has lasted for two seconds.
 #pragma once
 
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/clients/clients.h"
+#include "proxy/relay/dialect.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
+
+/// The error for a write that was not sent because of min_copies, without its "-".
+inline constexpr std::string_view kTooFewCopies =
+    "NOREPLICAS Not enough good replicas to write: the shard has fewer copies than min_copies";
 
 class Primaries {
  public:
@@ -39,7 +48,8 @@ class Primaries {
   /// Adds to `changes`. `before` is nullptr for a new pool.
   void adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes);
   /// Forgets the shard of a backend whose pool is gone.
-  void forget(const link::Backend& backend) {
+  void forget(link::Backend& backend) {
+    set_lacks_copies(backend, false);
     if (backend.number() < servers_.size()) servers_[backend.number()] = {};
   }
 
@@ -72,6 +82,11 @@ class Primaries {
   /// Returns true if a command that cannot reach the backend must return Wait::kPrimary, not an
   /// error.
   bool waits_after_failure(const link::Backend& backend);
+  /// Returns true if any primary of any pool lacks_copies().
+  bool any_lacks_copies() const { return lacking_ != 0; }
+  /// Decides by min_copies about a write that has not been sent. After a pause, the sessions with
+  /// Wait::kPrimary are resumed.
+  SendDecision admit_write(const link::Backend& backend);
   /// Resumes the sessions with Wait::kPrimary soon, and not after `latest`.
   void resume_soon(base::Instant latest = base::kNever);
   /// Like resume_soon(), for a session whose command has several steps.
@@ -105,10 +120,13 @@ class Primaries {
     base::Instant deadline{};   ///< the end of the current wait
     base::Instant last_asked{};
     base::Instant fenced_at = base::kNever;
+    base::Instant refuses_from{};  ///< while it lacks_copies(): the end of the writes' wait
   };
 
   void adopt_cache(const PoolPlan* before, const PoolPlan& plan);
   void move(const ShardPlan& before, cluster::BackendId new_primary, Changes& changes);
+  void adopt_copies(const PoolPlan* before, const PoolPlan& plan);
+  void set_lacks_copies(link::Backend& backend, bool lacks);
   /// Returns false if the shard's deadline has passed.
   bool wait(const link::Backend& backend);
 
@@ -118,6 +136,7 @@ class Primaries {
   std::vector<Server> servers_;  // by BackendId
   std::vector<base::SlabId> stepping_;
   base::Instant resume_at_ = base::kNever;
+  uint32_t lacking_ = 0;  // the backends that lacks_copies()
 };
 
 }  // namespace quorate::relay

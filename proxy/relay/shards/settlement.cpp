@@ -30,6 +30,7 @@ bool has_unanswered_write(const Link& link) {
 void Settlement::adopt(const ShardPlan& plan, bool is_new_primary_term) {
   link::Backend& primary = core_.backends[plan.primary];
   has_failover_target_ = plan.has_failover_target;
+  lacks_copies_ = plan.lacks_copies;
   const uint64_t fence = core_.backends.migration_of(primary).fence;
   if (std::exchange(migration_fence_, fence) != fence && primary_ != nullptr)
     fenced_at_ = core_.turn.now();
@@ -108,7 +109,10 @@ void Settlement::finish() {
 void Settlement::end(const InDoubtRequests::Judge& judge) {
   link::Backend* former = std::exchange(former_, nullptr);
   primary_->has_requests_in_doubt = false;
-  if (!requests_.empty()) requests_.settle(former != nullptr ? *former : *primary_, judge);
+  alive_round_ = kNoRound;
+  if (!requests_.empty())
+    requests_.settle(former != nullptr ? *former : *primary_, judge, lacks_copies_);
+  if (!requests_.empty()) core_.turn.wake_at(requests_.deadline());
   markers_.end_settlement();
   if (former != nullptr) core_.closer.give_up(primary_->ack_feed());
 }

@@ -8,6 +8,9 @@
 // A former primary that is alive may still have replies on their way, so its links get a moment.
 // While commands are in doubt, HeldRequests retries nothing in this shard: a held command may be
 // younger than one of them.
+//
+// Below min_copies, a write that the primary has applied waits here, too. It gets its reply when a
+// round is acked with enough copies, and is unknown after the wait limit.
 #pragma once
 
 #include <cstdint>
@@ -45,6 +48,8 @@ class Settlement {
   /// Takes the commands of a link to the primary, or to former_primary(). `next_round` has not been
   /// sent yet.
   void on_link_closing(link::Link& link, LinkLoss loss, AckTracker::Round next_round);
+  /// The shard has enough copies again, and `next_round` shows that they have the waiting writes.
+  void await(AckTracker::Round next_round) { alive_round_ = next_round; }
   /// Frees the markers of closed links. REQUIRES: no reply waits, and is_idle().
   void forget_closed_links() { forget_closed_links(0); }
 
@@ -54,6 +59,8 @@ class Settlement {
   void finish();
 
  private:
+  static constexpr AckTracker::Round kNoRound = UINT64_MAX;
+
   void forget_closed_links(size_t kept);
   /// Returns true while the former primary may still answer a write. Closes the links that will
   /// not.
@@ -67,8 +74,9 @@ class Settlement {
   link::Backend* primary_ = nullptr;
   link::Backend* former_ = nullptr;
   bool has_failover_target_ = false;
-  base::Instant promoted_at_{};        // when the plan with the new primary came
-  AckTracker::Round alive_round_ = 0;  // shows that the primary has outlived the lost links
+  bool lacks_copies_ = false;
+  base::Instant promoted_at_{};               // when the plan with the new primary came
+  AckTracker::Round alive_round_ = kNoRound;  // shows that the primary has outlived the lost links
   uint64_t migration_fence_ = 0;
   base::Instant fenced_at_{};          // when that fence changed
   std::deque<uint64_t> closed_links_;  // by Link::opening()

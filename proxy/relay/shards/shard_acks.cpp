@@ -68,8 +68,12 @@ ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std:
 
 bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   release();
-  const bool is_new_primary_term = tracker_.adopt(
-      {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
+  const bool has_held_writes = tracker_.holds_writes();
+  const bool is_new_primary_term = tracker_.adopt({.primary = plan.primary,
+                                                   .view = plan.view,
+                                                   .since = plan.since,
+                                                   .awaited = plan.awaited,
+                                                   .lacks_copies = plan.lacks_copies});
   sequence_.adopt(plan.has_sequence, plan.view, plan.since);
   if (is_new_primary_term || awaited_ != plan.awaited) set_unacked(false);
   if (is_new_primary_term) {
@@ -79,6 +83,10 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
     core_.closer.give_up(bypass());  // a former primary needs this link as its feed
   }
   settlement_.adopt(plan, is_new_primary_term);
+  if (has_held_writes && !tracker_.holds_writes() && settlement_.needs_round()) {
+    settlement_.await(tracker_.next());
+    tracker_.await(tracker_.next());
+  }
   primary_ = &core_.backends[plan.primary];
   waiting_.set_primary(*primary_, max_bytes);
   for (const cluster::BackendId replica : std::exchange(awaited_, plan.awaited)) {
@@ -93,6 +101,7 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
 void ShardAcks::close() {
   waiting_.release(tracker_.next());
   settlement_.finish();
+  if (settlement_.needs_round()) settlement_.finish();  // the writes that wait for copies
   core_.closer.give_up(bypass());
   for (const cluster::BackendId replica : std::exchange(awaited_, {})) {
     core_.closer.give_up(core_.backends[replica].ack_feed());
@@ -232,7 +241,7 @@ void ShardAcks::on_link_closing(const Link& link, LinkLoss loss) {
     ack_link_ = nullptr;
     return;
   }
-  waiting_.release(released());
+  release_waiting();
   lose();
 }
 

@@ -77,7 +77,7 @@ class ShardAcks {
   void release() {
     if (unacked_ != nullptr && tracker_.released() > released_before_) [[unlikely]]
       set_unacked(false);
-    waiting_.release(released());
+    release_waiting();
     if (!settlement_.is_idle()) [[unlikely]]
       settlement_.advance(released());
   }
@@ -92,6 +92,11 @@ class ShardAcks {
   using Round = AckTracker::Round;
 
   Round released() const { return sequence_.limit(tracker_.released()); }
+  void release_waiting() {
+    if (tracker_.holds_writes()) [[unlikely]]
+      return waiting_.release_reads(released(), settlement_.requests());
+    waiting_.release(released());
+  }
   void give_up_rounds();
   void lose();
   /// Counts this shard in ProcessFacts::pool_unacked, or no longer.

@@ -1,5 +1,6 @@
 #include "proxy/relay/shards/waiting_replies.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "consensus/base/release.h"
@@ -161,21 +162,58 @@ std::string_view WaitingReplies::front_bytes(const base::ByteChain& chain, size_
   return scratch_;
 }
 
+[[gnu::always_inline]] inline void WaitingReplies::release_front() {
+  const Entry entry = take(true);
+  if (entry.gated != nullptr) {
+    open_gate(entry);
+  } else {
+    core_.delivery.complete(entry.pending, front_bytes(bytes_, entry.reply_size), entry.is_whole);
+  }
+  bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
+}
+
 void WaitingReplies::release(Round round) {
   if (empty() || entries_.front().place.round > round) return;
   core_.turn.allow_borrowing(false);  // the bytes are freed before the io layer could write them
   do {
-    const Entry entry = take(true);
-    if (entry.gated != nullptr) {
-      open_gate(entry);
-    } else {
-      core_.delivery.complete(entry.pending, front_bytes(bytes_, entry.reply_size), entry.is_whole);
-    }
-    bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
+    release_front();
   } while (!empty() && entries_.front().place.round <= round);
   if (scratch_.capacity() > 2 * limits::kReadBytes) base::release(scratch_);
   entries_.trim(kKeptWaitingEntries);
   update_back_pressure();
+}
+
+void WaitingReplies::release_reads(Round round, InDoubtRequests& writes) {
+  if (empty()) return;
+  core_.turn.allow_borrowing(false);
+  while (!empty()) {
+    if (front_needs_copies()) {
+      move_front(writes, false, core_.turn.now() + primary_->limits().wait_limit());
+    } else if (entries_.front().place.round <= round) {
+      release_front();
+    } else {
+      break;
+    }
+  }
+  update_back_pressure();
+}
+
+bool WaitingReplies::front_needs_copies() {
+  const Entry& entry = entries_.front();
+  if (!entry.pending.is_write) return false;
+  std::string request;
+  if (Link* link = entry.gated) {
+    const bool is_kept =
+        link->opening() == entry.place.connection && link->is_gated && !entry.pending.is_upload &&
+        link->front_begin() >= link->redis.whole_from &&
+        link->front_begin() >= link->requests().kept() && link->front_begin() < entry.pending.end;
+    if (is_kept) core_.requests.copy_front(*link, entry.pending, request);
+  } else if (entry.request_size != 0) {
+    request.resize(entry.request_size);
+    bytes_.copy_out(entry.reply_size, request.size(), request.data());
+  }
+  return request.empty() || core_.dialects.of(link::Flavor::kResp2)
+                                .needs_copies(*core_.pools[primary_->pool()].plan, request);
 }
 
 void WaitingReplies::open_gate(const Entry& entry) {
@@ -223,7 +261,8 @@ void WaitingReplies::expire(base::Duration grace) {
   update_back_pressure();
 }
 
-void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out) {
+void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out,
+                                base::Instant latest) {
   const Entry entry = take(false);
   if (entry.gated != nullptr) {
     if (entry.gated->opening() != entry.place.connection || !entry.gated->is_gated) return;
@@ -234,7 +273,7 @@ void WaitingReplies::move_front(InDoubtRequests& requests, bool is_timed_out) {
       is_timed_out || primary_->limits().request_timeout > base::Duration::zero();
   InDoubtRequest request{.pending = entry.pending,
                          .place = entry.place,
-                         .deadline = has_deadline ? entry.deadline : base::kNever,
+                         .deadline = has_deadline ? std::min(entry.deadline, latest) : latest,
                          .reply = std::string(front_bytes(bytes_, entry.reply_size)),
                          .is_whole = entry.is_whole,
                          .is_bound = entry.is_bound};

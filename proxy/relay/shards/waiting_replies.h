@@ -42,6 +42,8 @@ class WaitingReplies {
   void hold(link::Link& link, Session& session, const link::ReplyPiece& piece, Round round);
   /// Delivers the replies of all rounds up to `round`.
   void release(Round round);
+  /// The same below min_copies: the writes move to `writes`, so that no read waits behind them.
+  void release_reads(Round round, InDoubtRequests& writes);
   /// Moves all replies to `requests`, and closes the gated links.
   void move_to(InDoubtRequests& requests);
   /// Ends all replies as if their link had been lost.
@@ -82,9 +84,13 @@ class WaitingReplies {
   Entry take(bool is_acked);
   /// Returns the first `size` bytes of `chain` in one piece.
   std::string_view front_bytes(const base::ByteChain& chain, size_t size);
+  void release_front();
+  /// Returns true if min_copies applies to the oldest entry.
+  bool front_needs_copies();
   void open_gate(const Entry& entry);
-  /// Moves the oldest entry to `requests`, or closes its gated link.
-  void move_front(InDoubtRequests& requests, bool is_timed_out);
+  /// Moves the oldest entry to `requests`, where it ends at `latest`; or closes its gated link.
+  void move_front(InDoubtRequests& requests, bool is_timed_out,
+                  base::Instant latest = base::kNever);
   /// Returns true if the queue has no room for a reply of `size` bytes.
   bool overflows(size_t size) const;
   /// Stops or resumes the primary's new commands, by the size of the queue.

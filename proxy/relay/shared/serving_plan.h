@@ -71,6 +71,7 @@ struct ShardPlan {
   bool is_promoted =
       true;  ///< false while an operator's choice for the primary may still replicate
   bool has_sequence = false;  ///< writes of `all` raise the number of cluster/data_mark.h
+  bool lacks_copies = false;  ///< fewer copies than min_copies are in sync
 
   bool operator==(const ShardPlan&) const = default;
 };

@@ -467,6 +467,24 @@ class Copies(HintsTest):
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         self.assert_repaired(member.proxy)
 
+    @covers("min_copies")
+    def test_a_shard_with_too_few_copies_gets_a_replica(self):
+        ((_, *replicas),) = shards = self.shard_servers(copies=3)
+        (member,) = self.found_with_shards(shards, "all")
+        self.fill(member.proxy)
+        for replica in replicas:
+            replica.kill()
+        incident = self.hint(member.proxy, "min_copies:p", "if it is lost for good")
+        self.assertEqual(member.proxy.get("/readyz")[0], 200)
+        self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
+        wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
+        self.obey(
+            self.hint(member.proxy, "backends_out:p", "if it is lost for good"),
+            "--yes",
+            NEW_ADDRESS=self.shard_server().address,
+        )
+        self.assert_repaired(member.proxy)
+
     def give_up_shard(self, member):
         incident = self.hint(member.proxy, "unavailable:p", "give up the primary's data")
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))

@@ -32,6 +32,7 @@ const std::map<std::string, std::string> kOtherValues = {
     {"points", "80"},
     {"on_eject", R"("rehash")"},
     {"min_up", "2"},
+    {"min_copies", "2"},
     {"readmit_after", "7"},
     {"probe_interval", R"("300ms")"},
     {"probe_timeout", R"("400ms")"},

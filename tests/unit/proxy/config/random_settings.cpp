@@ -176,6 +176,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.consistency = Consistency::kNone;
   pool.replicas = 1;
   pool.bounded_loss = false;
+  pool.min_copies = 0;
   pool.mac_key.clear();
   if (pool.reads != Reads::kReplica) pool.reads = Reads::kPrimary;
   if (cluster.grouped() && coin()) replicate(pool);

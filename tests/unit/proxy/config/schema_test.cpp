@@ -56,7 +56,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.max <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 51);
+  CHECK(ranged == 52);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -77,7 +77,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 4);
   CHECK(keys_of<ClusterSettings>().size() == 19);
-  CHECK(keys_of<PoolSettings>().size() == 76);
+  CHECK(keys_of<PoolSettings>().size() == 77);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
   CHECK(keys_of<TlsSettings>().size() == 10);
