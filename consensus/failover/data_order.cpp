@@ -97,9 +97,7 @@ bool has_no_later_sequence(const cluster::PoolSpec& spec, const ServerState* one
   if (one == nullptr || !have_sequences(*one, best) || one->is_linked || one->is_syncing)
     return false;
   // Only under `all` does the number follow each write before its reply.
-  const bool counts_each_write = spec.consistency == cluster::Consistency::kAll &&
-                                 std::ranges::count(spec.prefixes, cluster::Consistency::kAsync,
-                                                    &cluster::PrefixRule::consistency) == 0;
+  const bool counts_each_write = !spec.has_keys_with(cluster::Consistency::kAsync);
   return one->sequence < best.sequence || (one->sequence == best.sequence && counts_each_write);
 }
 

@@ -64,12 +64,6 @@ bool has_stable_offset(ShardServers& servers, cluster::BackendSerial backend,
   return false;
 }
 
-/// Returns true if no primary term has begun since the last rollback. A new term must follow, also
-/// if the same process goes on: it records the loss, and its view is above the protected ones.
-bool has_pending_rollback(const cluster::Shard& shard) {
-  return !shard.rollbacks.empty() && shard.rollbacks.back().from_view >= shard.since;
-}
-
 /// Returns true if a replica has been the primary in a view that the map has forgotten (`member
 /// recover`).
 bool has_forgotten_primary_term(const ShardServers& servers) {
@@ -214,7 +208,7 @@ bool Promotion::is_primary_lost(const ShardServers& servers) {
   const bool has_restarted =
       !poll_status.run_id.empty() && poll_status.run_id != shard.primary.run_id;
   return shard.primary.run_id.empty() || has_restarted || is_demoted_ ||
-         has_pending_rollback(shard);
+         shard.has_pending_rollback();
 }
 
 bool Promotion::keeps_chosen(const ShardServers& servers) {

@@ -15,13 +15,6 @@
 namespace quorate::failover {
 namespace {
 
-/// Returns true if some keys of the pool have the guarantee of `all`.
-bool has_keys_of_all(const cluster::PoolSpec& spec) {
-  return spec.consistency == cluster::Consistency::kAll ||
-         std::ranges::count(spec.prefixes, cluster::Consistency::kAll,
-                            &cluster::PrefixRule::consistency) != 0;
-}
-
 /// Returns true if an operator has chosen the primary. The map then has no process of it.
 bool is_primary_named(const cluster::Shard& shard) {
   return (shard.primary.run_id.empty() && !is_given_up(shard, shard.primary.backend)) ||
@@ -92,7 +85,7 @@ bool may_be_newer(const ShardServers& servers, const cluster::ManagedServer& mis
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial backend = missing.server.backend;
   const bool runs = servers.answers_others(backend);
-  const bool is_all = has_keys_of_all(servers.pool().spec);
+  const bool is_all = servers.pool().spec.has_keys_with(cluster::Consistency::kAll);
   if (!best.has_data()) {
     // A refused connection may also be a firewall's, and a resync leaves a file. Only `async`,
     // which may lose writes, takes such a server for empty.
@@ -222,7 +215,8 @@ bool is_waiting_in_vain(const ShardServers& servers) {
   const cluster::BackendSerial primary = shard.primary.backend;
   const cluster::ManagedServer* known = shard.find_managed(primary);
   return servers.poll_status(primary).miss == Miss::kRefused && !servers.answers_others(primary) &&
-         known != nullptr && !known->is_persistent && !has_keys_of_all(servers.pool().spec) &&
+         known != nullptr && !known->is_persistent &&
+         !servers.pool().spec.has_keys_with(cluster::Consistency::kAll) &&
          std::ranges::none_of(shard.replicas, is_candidate) && has_diverged_copy(servers);
 }
 

@@ -10,6 +10,8 @@ add_test(NAME simulation/shards/modes
          COMMAND shards_simulation --mix modes --seeds ${seeds} --allow-zero)
 add_test(NAME simulation/shards/tampering
          COMMAND shards_simulation --mix tampering --seeds ${tampered} --allow-zero)
+add_test(NAME simulation/shards/power
+         COMMAND shards_simulation --mix power --seeds ${tampered} --allow-zero)
 
 # Each of these seeds once showed a defect that is too rare for the runs above. Most were found
 # under cluster version 3; the further commits of a later version would lead to other worlds.

@@ -40,6 +40,7 @@ int main(int argc, char** argv) {
     chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
     if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
     if (value == mix_of_deadly_requests().name) chosen = &mix_of_deadly_requests();
+    if (value == mix_of_power_failures().name) chosen = &mix_of_power_failures();
     if (chosen->name != value) return false;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;

@@ -56,7 +56,8 @@ enum class Fault : uint8_t {
   kKeepBreakingReplicas,
   kForgeMark,
   kOutliveSnapshot,
-  kRecover,  ///< after a failover the group goes back to the map before it
+  kPowerFailure,  ///< all servers and proxies; the servers boot in any order, with their files
+  kRecover,       ///< after a failover the group goes back to the map before it
 };
 
 inline const char* to_string(Fault fault) {
@@ -105,6 +106,7 @@ inline const char* to_string(Fault fault) {
                                         "keep breaking replicas",
                                         "forge mark",
                                         "outlive snapshot",
+                                        "power failure",
                                         "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
   return kNames.at(static_cast<size_t>(fault));
@@ -210,6 +212,15 @@ inline const Mix& mix_of_modes() {
       "modes",
       {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger, kReplicaOfStranger, kReplace,
        kDrain, kKillPrimary, kSave, kFillDisk, kGiveUpPrimary, kKillLeader, kBreakLink}};
+  return mix;
+}
+
+/// The whole site loses power. Only `--mix` chooses this mix.
+inline const Mix& mix_of_power_failures() {
+  using enum Fault;
+  static const Mix mix = {"power",
+                          {kPowerFailure, kPowerFailure, kPowerFailure, kSave, kBreakLink, kCutLink,
+                           kKillPrimary, kEjectPrimary, kDrain, kKillLeader}};
   return mix;
 }
 

@@ -60,6 +60,7 @@ void World::strike(Fault fault) {
     case Fault::kKillUnseen: return kill_unseen(server);
     case Fault::kKillFailoverTarget: return kill_failover_target();
     case Fault::kGiveUpPrimary: return give_up_primary(server);
+    case Fault::kPowerFailure: return fail_power();
     case Fault::kRecover: return recover();
     case Fault::kSwapWithNeighbour: return swap_addresses(server, nullptr, until);
     case Fault::kSwapInShard: return swap_addresses(server, &site_.primary(), until);

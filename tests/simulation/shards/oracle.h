@@ -43,6 +43,7 @@ class Oracle {
   /// process. A second loss in that time gets no record of its own.
   void note_unrecorded(size_t element) { unrecorded_.set(element); }
   void note_recorded(const Server& primary) { unrecorded_ &= ~primary.elements(); }
+  const Elements& acknowledged() const { return acknowledged_; }
   void note_acknowledged(size_t element) { acknowledged_.set(element); }
   void note_without_copies(size_t element) { without_copies_.set(element); }
   /// Takes the records of a new map, whose primary is `primary`.

@@ -415,8 +415,12 @@ void Server::swap_files(Server& other) { std::swap(file_, other.file_); }
 void Server::swap_with_neighbour() { std::swap(file_, other_file_); }
 
 void Server::kill() {
+  if (process_ != 0 && appends_) save();
+  lose_power();
+}
+
+void Server::lose_power() {
   if (process_ == 0) return;
-  if (appends_) save();
   process_ = 0;
   config_.source = failover_target_ = nullptr;
   frozen_until_ = {};

@@ -166,6 +166,8 @@ class Server {
   void cut(Instant until) { cut_until_ = std::max(cut_until_, until); }
   void break_link();
   void kill();
+  /// The same, but an append-only file loses what was written after the last save().
+  void lose_power();
   void start(bool with_file);
 
  private:

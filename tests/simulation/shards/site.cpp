@@ -102,7 +102,8 @@ void Site::check_empty_start(const cluster::Shard& next) {
   if (primary().is_spoiled() && primary().run_id() == shard.primary.run_id) return;
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kRemoved || backend.by_operator ||
-        serial == shard.primary.backend || shard.find_managed(serial) == nullptr) {
+        std::ranges::count(shard.given_up, serial) != 0 || serial == shard.primary.backend ||
+        shard.find_managed(serial) == nullptr) {
       continue;
     }
     const Server& server = server_of(map, serial);

@@ -67,6 +67,14 @@ class World {
   void strengthen();
   Duration fault_length();
 
+  // power_failure.cpp
+  void fail_power();
+  void cut_power();
+  /// Does what `quorate pool recover` does.
+  void give_up_missing();
+  /// Returns false if the shard has no primary after `longest`.
+  bool await_primary(Duration longest);
+
   Scheduler& scheduler_;
   const Mix& mix_;
   size_t server_count_;

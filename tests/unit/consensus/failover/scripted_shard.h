@@ -85,9 +85,12 @@ class ScriptedShard {
       return std::holds_alternative<Action>(one);
     });
   }
+  ServerReport report_of(cluster::BackendSerial backend) const {
+    return failover_.report_of(map, backend);
+  }
   /// Checks that the operator reads `words` about the server.
   void check_report(cluster::BackendSerial backend, std::string_view words) const {
-    const std::string text = failover_.report_of(map, backend).join_refusal;
+    const std::string text = report_of(backend).join_refusal;
     CHECK_MESSAGE(text.find(words) != std::string::npos, "the report \"", text,
                   "\" lacks: ", words);
   }

@@ -1,0 +1,98 @@
+// A power failure of the whole site. Each server's file has the data of another moment, and the
+// servers boot in any order. The promise of `all`: the shard goes on with the newest file, and a
+// server that an operator has given up keeps its newer writes.
+#include <algorithm>
+
+#include "consensus/base/error.h"
+#include "tests/simulation/shards/world.h"
+
+namespace quorate::shard_simulation {
+namespace {
+
+constexpr Duration kLongestBoot = 3s;
+
+}  // namespace
+
+void World::fail_power() {
+  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}));
+  for (size_t i = 0; i < 2 * server_count_; ++i) {
+    site_.servers[scheduler_.below(server_count_)]->save();
+    scheduler_.run_for(scheduler_.between({}, 150ms));
+  }
+  const cluster::Shard& shard = shard_in(site_.map);
+  if (!shard.is_open() || shard.is_fencing || !site_.oracle.has_guarantee()) return;
+  const bool was_healthy = flaw() == nullptr;
+  // An earlier power failure may have taken acknowledged writes, and a file may still have those.
+  const Elements served = site_.primary().elements() & site_.oracle.acknowledged();
+  std::vector<Server*> in_sync;
+  for (size_t i = 0; i < server_count_; ++i) {
+    Server* server = site_.servers[i];
+    if (shard.is_in_sync_set(site_.backend_of(*server)->serial)) in_sync.push_back(server);
+  }
+  cut_power();
+
+  Server* late = scheduler_.one_in(4) ? site_.servers[scheduler_.below(server_count_)] : nullptr;
+  Elements durable;
+  for (Server* server : in_sync) {
+    if (server != late) durable |= server->saved_elements() & served;
+  }
+  for (size_t i = 0; i < server_count_; ++i) {
+    Server* server = site_.servers[i];
+    if (server != late)
+      scheduler_.after(scheduler_.between({}, kLongestBoot), [server] { server->start(true); });
+  }
+  scheduler_.run_for(kLongestBoot + 1500ms);
+  if (late != nullptr) give_up_missing();
+  if (!await_primary(2s)) return scheduler_.violate("after a power failure no server is primary");
+  if (!includes(site_.primary().elements(), durable))
+    return scheduler_.violate("after a power failure an older file has won");
+  if (late == nullptr) {
+    for (Duration left = 30s; was_healthy && flaw() != nullptr; left -= 50ms) {
+      if (left <= 0s) return scheduler_.violate("an older file keeps a server from joining");
+      scheduler_.run_for(50ms);
+    }
+    return;
+  }
+  const Elements only_there = late->saved_elements() & served & ~site_.primary().elements();
+  late->start(true);
+  scheduler_.run_for(1500ms);
+  if (!includes(late->elements(), only_there))
+    scheduler_.violate("a server that was given up has lost writes that only it had");
+}
+
+void World::cut_power() {
+  scheduler_.say("the site loses power");
+  // No file may have the original keys.
+  site_.oracle.forget_original();
+  leaders_.back().stop();
+  for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);
+  for (size_t i = 0; i < server_count_; ++i) {
+    Server& server = *site_.servers[i];
+    scheduler_.one_in(2) ? server.lose_power() : server.kill();
+  }
+  scheduler_.run_for(50ms);
+  for (Proxy& proxy : proxies_) proxy.restart();
+  elect();
+  leaders_.back().freeze(scheduler_.now() + scheduler_.between({}, kLongestBoot));
+}
+
+void World::give_up_missing() {
+  cluster::Shard next = shard_in(site_.map);
+  for (const auto& [serial, backend] : site_.map->backends) {
+    const std::string words = leaders_.back().report_of(serial).join_refusal;
+    if (base::tells_of(words, base::ErrorKind::kIsWaitedFor)) next.given_up.push_back(serial);
+  }
+  if (!next.given_up.empty()) site_.commit(cluster::SetShard{pool_in(site_.map).serial, next});
+}
+
+bool World::await_primary(Duration longest) {
+  for (; longest > 0s; longest -= 50ms) {
+    const Server& primary = site_.primary();
+    if (primary.process() != 0 && primary.run_id() == shard_in(site_.map).primary.run_id)
+      return true;
+    scheduler_.run_for(50ms);
+  }
+  return false;
+}
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,131 @@
+// After a power failure: which servers a shard waits for, and which file wins.
+#include "consensus/cluster/data_mark.h"
+#include "tests/unit/consensus/failover/scripted_shard.h"
+
+namespace quorate::failover {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A healthy shard of `all` whose servers have append-only files.
+struct PoweredShard : ScriptedShard {
+  PoweredShard() {
+    map.cluster_version = 4;
+    pool().spec.consistency = cluster::Consistency::kAll;
+    open_with_replica();
+    a.appends = b.appends = true;
+    pass(1s);
+    misses = {{kA, Miss::kRefused}, {kB, Miss::kRefused}};
+    last_mark = b.mark = a.mark;
+  }
+
+  void boot(cluster::BackendSerial backend, uint64_t sequence, uint64_t keys) {
+    const std::string run_id = backend == kA ? "a2" : "b2";
+    (backend == kA ? a : b) = {.run_id = run_id,
+                               .appends = true,
+                               .keys = keys,
+                               .mark = last_mark,
+                               .sequence = cluster::kFirstSequence + sequence,
+                               .replid = "of " + run_id};
+    misses.erase(backend);
+    pass(3s);
+  }
+  void give_up(cluster::BackendSerial backend) {
+    cluster::Shard next = shard();
+    next.given_up = {backend};
+    done(map, cluster::SetShard{pool().serial, next});
+    pass(1s);
+  }
+  bool is_protected(cluster::BackendSerial backend) const {
+    return report_of(backend).join_refusal.find("lost in a restart") != std::string::npos;
+  }
+
+  cluster::DataMark last_mark;
+};
+
+TEST_CASE("the newest file wins in each order of booting, with fewer keys") {
+  constexpr cluster::BackendSerial kA = ScriptedShard::kA;
+  constexpr cluster::BackendSerial kB = ScriptedShard::kB;
+  for (const cluster::BackendSerial newest : {kA, kB}) {
+    for (const bool boots_first : {true, false}) {
+      PoweredShard site;
+      const cluster::BackendSerial older = newest == kA ? kB : kA;
+      boots_first ? site.boot(newest, 20, 5) : site.boot(older, 10, 9);
+      CHECK(site.shard().primary.run_id == "a");
+      site.check_report(boots_first ? older : newest, "quorate pool recover goes on without it");
+      boots_first ? site.boot(older, 10, 9) : site.boot(newest, 20, 5);
+      CHECK(site.shard().primary.backend == newest);
+      CHECK(site.shard().primary.run_id != "a");
+      CHECK_FALSE(site.is_protected(older));
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes, and only those") {
+  cluster::BackendSerial missing = kA;
+  SUBCASE("the primary") {}
+  SUBCASE("the replica") { missing = kB; }
+  const cluster::BackendSerial left = missing == kA ? kB : kA;
+  boot(left, 10, 9);
+  give_up(missing);
+  CHECK(shard().primary.backend == left);
+  CHECK(shard().primary.run_id != "a");
+  CHECK(shard().given_up.empty());
+  CHECK(pool().losses.records.size() == 1);
+  boot(missing, 20, 5);
+  CHECK(is_protected(missing));
+  CHECK_FALSE(has_got<ReplicaOf>(missing));
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "a shard waits for a dropped replica only if its file may be newer") {
+  const cluster::DataMark before_drop = last_mark;
+  misses.erase(kA);
+  pass(1s);
+  REQUIRE(shard().replicas.empty());
+  misses[kA] = Miss::kRefused;
+  bool waits = true;
+  SUBCASE("the primary's file is from before the drop") { last_mark = before_drop; }
+  SUBCASE("or from afterwards") {
+    last_mark = a.mark;
+    waits = false;
+  }
+  boot(kA, 10, 9);
+  CHECK(shard().primary.run_id == (waits ? "a" : "a2"));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "async does not wait for a stopped replica") {
+  pool().spec.consistency = cluster::Consistency::kAsync;
+  boot(kA, 10, 9);
+  CHECK(shard().primary.run_id == "a2");
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a primary that is back in time ends a recovery") {
+  b.is_linked = true;
+  misses.clear();
+  give_up(kB);
+  CHECK(shard().given_up.empty());
+}
+
+TEST_CASE_FIXTURE(ScriptedShard, "the map shows beforehand that a replica could not be promoted") {
+  open_with_replica();
+  std::string words;
+  SUBCASE("a Sentinel") {
+    b.has_sentinel = true;
+    words = "Sentinel";
+  }
+  SUBCASE("a right that was taken away") {
+    b.capabilities = {.refusal = "refuses REPLICAOF", .denies_promotion = true};
+    words = "REPLICAOF";
+  }
+  pass(1s);
+  CHECK_FALSE(has_failover_target(map, shard()));
+  CHECK(report_of(kB).warning.find(words) != std::string::npos);
+  b.has_sentinel = false;
+  b.capabilities = {};
+  pass(1s);
+  CHECK(has_failover_target(map, shard()));
+}
+
+}  // namespace
+}  // namespace quorate::failover
