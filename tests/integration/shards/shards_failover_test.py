@@ -184,7 +184,7 @@ class Restarting(FaultsTest):
         self.wait_until_replicates(member, next(one for one in servers if one is not primary), primary)
 
     def restart_one_by_one(self, member, primary, replica):
-        """Kills both servers at once, and starts the replica when the primary serves again."""
+        """Kills both servers at once, and starts the replica when the primary serves again. `all` would wait for it."""
         member.proxy.freeze()
         replica.kill()
         primary.kill()
@@ -198,7 +198,7 @@ class Restarting(FaultsTest):
         for options in ((), ("--appendonly", "yes", "--appendfsync", "always")):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
-                (member,) = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
+                (member,) = self.found_with_shards([[primary, replica]], "async", [f"a{len(options)}"])
                 wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
                 self.assertEqual(ask(primary, "SAVE"), b"OK")
                 self.fill(member)
@@ -237,7 +237,7 @@ class Restarting(FaultsTest):
     @slow
     def test_a_replica_that_returns_with_an_older_file_than_its_primary_joins(self):
         ((primary, replica),) = shards = self.shard_servers()
-        (member,) = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards, "async")
         self.fill(member)
         for one in (replica, primary):
             self.assertEqual(ask(one, "SAVE"), b"OK")

@@ -499,7 +499,11 @@ class Copies(HintsTest):
         self.incident(member.proxy, "unavailable:p", "may have the shard's data")
         replace = "backend", "replace", replica.address, self.shard_server().address, "--dry-run"
         wait_until(lambda: "may have the only copy" in member.cli(*replace).stderr, "the refusal without --force")
-        self.give_up_shard(member)
+        incident = self.hint(member.proxy, "unavailable:p", "go on with the newest data")
+        self.ok(self.follow({"command": incident["command"].replace("--dry-run", "--yes")}))
+        wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
+        incident = self.hint(member.proxy, "one_copy:p", "if it is lost for good")
+        self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         self.wait_until_well(member.proxy)
 
     def test_a_shard_whose_servers_are_all_lost_is_given_up(self):

@@ -1,0 +1,122 @@
+"""After a power failure, a shard of `all` goes on with its newest file, or asks. What would block a failover is an
+incident before the primary fails."""
+
+import shutil
+
+import harness
+from harness import HOST, free_port, slow, wait_until
+from harness.shard_faults import FaultsTest, ask, info
+from status.incident_checks import IncidentTest
+
+SNAPSHOTS = "--save", "3600 1"
+LOG = "--appendonly", "yes"
+
+
+class NewestCopy(FaultsTest, IncidentTest):
+    def fail_power(self, options, newest, copies=2):
+        """Returns (member, servers). All servers are dead. Only the file of servers[newest] has the last writes, and
+        it has the fewest keys."""
+        (servers,) = shards = self.shard_servers(copies=copies, options=options)
+        (member,) = self.found_with_shards(shards, names=[f"m{len(self.proxies)}"])
+        for one in servers:
+            wait_until(
+                lambda: info(one)["aof_rewrite_in_progress"] == info(one)["aof_rewrite_scheduled"] == "0", "a log"
+            )
+        self.fill(member)
+        for one in servers:
+            if options == SNAPSHOTS:
+                self.assertEqual(ask(one, "SAVE"), b"OK")
+            shutil.copytree(one.folder, one.folder + ".old")
+        self.through(member, "DEL", "k1", "k2", "k3")
+        self.through(member, "SET", "last", "write")
+        if options == SNAPSHOTS:
+            self.assertEqual(ask(servers[newest], "SAVE"), b"OK")
+        member.kill()
+        for one in servers:
+            one.kill()
+            if one is not servers[newest]:
+                shutil.rmtree(one.folder)
+                shutil.move(one.folder + ".old", one.folder)
+        member.start()
+        return member, servers
+
+    def boots_last(self, options, newest):
+        member, servers = self.fail_power(options, newest)
+        best, other = servers[newest], servers[1 - newest]
+        other.start()
+        self.incident(member.proxy, "unavailable:p", "quorate pool recover")
+        best.start()
+        self.assertEqual(self.through(member, "MGET", "last", "k1"), [b"write", None])
+        self.wait_until_replicates(member, other, best)
+        member.end()
+
+    def test_a_replica_with_the_newer_log_wins_although_it_boots_last(self):
+        self.boots_last(LOG, 1)
+
+    @slow
+    def test_the_newer_file_wins_in_the_other_cases(self):
+        for options, newest in ((SNAPSHOTS, 1), (SNAPSHOTS, 0), (LOG, 0)):
+            with self.subTest(options=options, newest=newest):
+                self.boots_last(options, newest)
+
+    def recover(self, member):
+        incident = self.incident(member.proxy, "unavailable:p", "quorate pool recover")
+        self.assertIn("loses the writes that only", self.ok(self.follow(incident)))
+        self.ok(member.cli("pool", "recover", "--yes"))
+
+    def test_one_recovery_goes_on_without_a_server_and_protects_it(self):
+        member, (primary, replica) = self.fail_power(SNAPSHOTS, 1)
+        self.assertIn("no shard of p waits for a server while", member.cli("pool", "recover", "--yes").stderr)
+        primary.start()
+        self.recover(member)
+        self.assertEqual(self.through(member, "MGET", "last", "k1"), [None, b"1"])
+        replica.start()
+        self.wait_for_refusal(member, replica, "lost in a restart")
+        self.assertEqual(ask(replica, "GET", "last"), b"write")
+
+    @slow
+    def test_a_recovery_without_the_primary_takes_the_newest_of_the_others(self):
+        for options in (SNAPSHOTS, LOG):
+            with self.subTest(options):
+                member, (primary, older, newer) = self.fail_power(options, 2, copies=3)
+                older.start()
+                newer.start()
+                wait_until(
+                    lambda: "pool recover" not in self.refusal(member, older) + self.refusal(member, newer), "both"
+                )
+                self.recover(member)
+                self.assertEqual(self.through(member, "GET", "last"), b"write")
+                self.wait_until_replicates(member, older, newer)
+                primary.start()
+                self.wait_until_replicates(member, primary, newer)
+                member.end()
+
+
+class Obstacles(FaultsTest, IncidentTest):
+    def fails_over_once_repaired(self, member, primary, replica):
+        self.wait_until_well(member.proxy)
+        primary.kill()
+        self.wait_for_stage(member, replica, "primary")
+
+    def test_a_leftover_sentinel_is_an_incident(self):
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
+        text = f"bind {HOST}\nport {free_port()}\nsentinel monitor m {HOST} {primary.port} 2\n"
+        sentinel = self.spawn(["redis-server", self.write("sentinel.conf", text), "--sentinel"], self.path("s.log"))
+        self.incident(member.proxy, "server_setup:p", "would not fail over", "Sentinel")
+        self.assertNotEqual(member.cli("status", "--strict").returncode, 0)
+        sentinel.kill()
+        self.fails_over_once_repaired(member, primary, replica)
+
+    @slow
+    def test_a_right_that_a_replica_loses_later_is_an_incident(self):
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
+        ask(replica, "ACL", "SETUSER", "default", "-replicaof")
+        self.incident(member.proxy, "server_setup:p", "would not fail over", "REPLICAOF")
+        ask(replica, "ACL", "SETUSER", "default", "+replicaof")
+        self.fails_over_once_repaired(member, primary, replica)
+
+
+if __name__ == "__main__":
+    harness.main()
