@@ -82,9 +82,14 @@ bool has_forgotten_primary_term(const ShardServers& servers) {
 bool is_last_copy_gone(const ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   const PollStatus& poll_status = servers.poll_status(shard.primary.backend);
+  const auto could_replace = [&](const cluster::ShardReplica& replica) {
+    const PollStatus& known = servers.poll_status(replica.server.backend);
+    return is_candidate(replica) && !known.miss &&
+           (!known.seen || known.seen->run_id == replica.server.run_id);
+  };
   return shard.mark_key && poll_status.miss && !servers.answers_others(shard.primary.backend) &&
          poll_status.silent_from <= servers.now() - kUntilPrimaryIsGone &&
-         std::ranges::none_of(shard.replicas, is_candidate);
+         std::ranges::none_of(shard.replicas, could_replace);
 }
 
 /// The map must not show a failover that cannot come: an operator may have to give the data up.
