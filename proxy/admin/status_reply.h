@@ -305,15 +305,17 @@ struct PoolReply {
   uint64_t clients = 0;
   StatsReply stats{};
   PolicyCountsReply counts{};
-  std::string save{};         ///< the save that a step waits for, or empty
-  uint64_t ring_changes = 0;  ///< see cluster::Pool
+  std::string save{};           ///< the save that a step waits for, or empty
+  uint64_t ring_changes = 0;    ///< see cluster::Pool
+  std::string power_failure{};  ///< a sentence: what one would cost
 
   JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
               omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
               stats, flatten(counts), omit_empty(prefixes), omit_empty(policies),
               only_if(settings.are_agreed(), settings), omit_empty(replication), omit_empty(shards),
               omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
-              omit_empty(migration), omit_empty(last_migration), omit_empty(save), backends)
+              omit_empty(migration), omit_empty(last_migration), omit_empty(save),
+              omit_empty(power_failure), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

@@ -20,6 +20,7 @@
 #include "proxy/control/discovery/io/lookup.h"
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
+#include "proxy/control/persistence/power_failure_cost.h"
 
 namespace quorate::cli {
 namespace {
@@ -74,6 +75,7 @@ struct BackendCheck {
   config::BackendSettings backend;
   std::optional<RedisRole> named_as;  ///< set if a seed has named this server
   Inspection found;
+  std::optional<cluster::Persistence> persistence{};  ///< set if the server has keys of the pool
 };
 
 /// Adds a check for each address of the entry, or one check that has already failed.
@@ -164,6 +166,8 @@ void inspect_all(std::vector<BackendCheck>& checks) {
       checks[i].found = inspect(checks[i]);
       add_advice_on_tls(checks[i].backend.address, checks[i].pool->limits.connect_timeout,
                         checks[i].found);
+      if (checks[i].found.ok() && checks[i].found.role != "sentinel")
+        checks[i].persistence = control::inspect_persistence(*checks[i].pool, checks[i].backend);
     }
   };
   std::vector<std::jthread> threads;
@@ -181,6 +185,17 @@ Row row_of(const BackendCheck& check) {
           cell_of(config::printable(check.found.role)),
           cell_of(config::printable(check.found.eviction_policy)),
           check.found.ok() ? "ok" : config::printable(check.found.problem)};
+}
+
+void note_power_failure(const config::PoolSettings& pool, const std::vector<BackendCheck>& checks,
+                        const CheckOptions& options, std::ostream& err) {
+  std::vector<control::Copy> copies;
+  for (const BackendCheck& check : checks) {
+    if (check.pool == &pool && check.persistence)
+      copies.push_back({check.backend.shard_name(), *check.persistence});
+  }
+  err << options.file << ": note: "
+      << control::power_failure_cost(pool.name, pool.protocol, pool.consistency, copies) << "\n";
 }
 
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
@@ -214,6 +229,7 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
   }
   for (const config::PoolSettings& pool : settings.pools) {
+    note_power_failure(pool, checks, options, err);
     if (!settings.cluster.grouped() || pool.discovery != config::Discovery::kNone ||
         !pool.policies().of_any_key("").encrypts()) {
       continue;

@@ -38,6 +38,7 @@
 #include "proxy/config/text_of.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
+#include "proxy/control/persistence/power_failure_cost.h"
 #include "proxy/exit_code.h"
 #include "proxy/member/random.h"
 
@@ -120,6 +121,20 @@ std::vector<control::Inspection> inspect_new_pool(const config::PoolSettings& po
     shards[pool.backends[i].shard_name()].push_back(&found[i]);
   for (const auto& [name, servers] : shards) control::compare_servers_of_shard(servers);
   return found;
+}
+
+/// `found` is the result of inspect_new_pool().
+std::string power_failure_note(const config::PoolSettings& pool,
+                               const std::vector<control::Inspection>& found) {
+  std::vector<config::BackendSettings> servers;
+  if (pool.discovery == config::Discovery::kNone) servers = pool.backends;
+  for (const control::FoundPrimary& one : found.front().servers.primaries)
+    servers.push_back(control::discovered_backend(pool, {one.address.host, one.address.port}));
+  std::vector<control::Copy> copies;
+  copies.reserve(servers.size());
+  for (const config::BackendSettings& server : servers)
+    copies.push_back({server.shard_name(), control::inspect_persistence(pool, server)});
+  return control::power_failure_cost(pool.name, pool.protocol, pool.consistency, copies);
 }
 
 /// One run of the command. A step that fails throws backup::Error.
@@ -317,6 +332,7 @@ class InitCall {
       }
     }
     if (!problems.empty()) throw backup::Error(fmt::to_string(fmt::join(problems, "; and ")));
+    proposal_.notes.push_back(power_failure_note(pool, found));
     if (!proposal_.login.user.empty())
       proposal_.notes.emplace_back(
           "clients send the same password, but no user; `users` defines users");

@@ -158,6 +158,14 @@ void write_memory(const admin::MemoryReply& memory, std::ostream& out) {
 }
 
 /// Prints the slot counts of the quorum pools, if there are any.
+void write_power_failure_costs(const admin::StatusReply& status, std::ostream& out) {
+  const char* before = "\n";
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.power_failure.empty())
+      out << std::exchange(before, "") << config::printable(pool.power_failure) << "\n";
+  }
+}
+
 void write_replication(const admin::StatusReply& status, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "SLOTS-STABLE", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
                "UNAVAILABLE", "OWNED-BY-THIS-PROXY", "NO-OWNER"});
@@ -232,6 +240,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_backend_table(status, out);
   write_shards(status, out);
   write_replication(status, out);
+  write_power_failure_costs(status, out);
   write_listed_prefixes(status, out);
   write_counts_tables(status, out);
   write_memory(status.memory, out);

@@ -18,10 +18,11 @@ namespace {
 constexpr base::Duration kTimePerRaise = std::chrono::seconds(30);
 constexpr int kRaisesAtOnce = 8;
 
-/// `replies` are those to CONFIG GET.
+}  // namespace
+
 cluster::Persistence configured_persistence(std::span<const std::string> replies) {
   std::map<std::string_view, std::string> values;
-  for (size_t i = 0; i < replies.size(); ++i) {
+  for (size_t i = 0; i < std::size(redis::kPersistenceSettings); ++i) {
     const wire::RespTree reply = wire::tree_of(replies[i]);
     if (reply.elements.size() == 2) values[redis::kPersistenceSettings[i]] = reply.elements[1].text;
   }
@@ -31,8 +32,6 @@ cluster::Persistence configured_persistence(std::span<const std::string> replies
     return found->second;
   });
 }
-
-}  // namespace
 
 redis::Pipeline ask_for_persistence(const redis::CommandNames& names) {
   redis::Pipeline commands{.renamed = &names};
@@ -50,7 +49,7 @@ std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
     std::span<const std::string> replies, base::Instant now) {
   if (std::ranges::any_of(replies, redis::is_transient_error)) return std::nullopt;
   const size_t settings = std::size(redis::kPersistenceSettings);
-  cluster::Persistence seen = configured_persistence(replies.first(settings));
+  cluster::Persistence seen = configured_persistence(replies);
   is_refused_ = seen == cluster::Persistence::kUnknown;
   redis::Info info(replies[settings]);
   info.add(replies[settings + 1]);

@@ -18,6 +18,9 @@ namespace quorate::control {
 /// Returns the commands of one look at a server.
 redis::Pipeline ask_for_persistence(const redis::CommandNames& names);
 
+/// Returns what the server's settings say. REQUIRES: `replies` has one for each of these commands.
+cluster::Persistence configured_persistence(std::span<const std::string> replies);
+
 class PersistenceCheck {
  public:
   /// Returns what the leader should record now, or nullopt.

@@ -15,6 +15,7 @@
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/persistence/power_failure_cost.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/quorum/faulty_servers.h"
@@ -280,7 +281,11 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
   for (const relay::PrefixPlan& rule : pool.prefixes) reply.prefixes.push_back(prefix_reply(rule));
   if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
     reply.policies = policies_reply(pool);
-  if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
+  const cluster::Pool* agreed = page.map.find_pool(pool.name);
+  reply.power_failure = agreed != nullptr
+                            ? control::power_failure_cost(page.map, *agreed)
+                            : control::power_failure_cost(pool.name, pool.protocol, {}, {});
+  if (agreed != nullptr) {
     reply.settings = settings_reply(agreed->spec, page.settings);
     if (page.rebalances.contains(agreed->serial)) {
       reply.replication = replication_reply(page, *agreed, pool.id);

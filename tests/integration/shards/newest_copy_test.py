@@ -4,7 +4,7 @@ incident before the primary fails."""
 import shutil
 
 import harness
-from harness import HOST, free_port, slow, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from harness.shard_faults import FaultsTest, ask, info
 from status.incident_checks import IncidentTest
 
@@ -90,6 +90,20 @@ class NewestCopy(FaultsTest, IncidentTest):
                 primary.start()
                 self.wait_until_replicates(member, primary, newer)
                 member.end()
+
+
+class Cost(FaultsTest):
+    def test_status_check_and_init_tell_what_a_power_failure_would_cost(self):
+        (servers,) = shards = self.shard_servers(options=LOG)
+        line = "a power failure would cost pool {} about the last two seconds of writes"
+        proposed = run(QUORATE, "init", "--dry-run", *(one.address for one in servers), env=self.env)
+        self.assertIn(line.format("main"), self.ok(proposed))
+        (member,) = self.found_with_shards(shards)
+        self.assertIn(line.format("p"), run(QUORATE, "check", "--online", member.config, env=self.env).stderr)
+        wait_until(lambda: line.format("p") in member.cli("status").stdout, "the cost")
+        for one in servers:
+            ask(one, "CONFIG", "SET", "appendonly", "no")
+        wait_until(lambda: "cost pool p all its keys" in member.cli("status").stdout, "the new cost")
 
 
 class Obstacles(FaultsTest, IncidentTest):

@@ -19,6 +19,7 @@
 #include "proxy/client/blocking_socket.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/config/login.h"
+#include "proxy/control/persistence/persistence_check.h"
 
 namespace quorate::control {
 namespace {
@@ -158,6 +159,17 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   inspection.role = facts.kind == ServerKind::kSentinel ? "sentinel" : info["role"];
   inspection.eviction_policy = info["maxmemory_policy"];
   return inspection;
+}
+
+cluster::Persistence inspect_persistence(const config::PoolSettings& pool,
+                                         const config::BackendSettings& backend) {
+  if (pool.protocol != config::Protocol::kRedis) return cluster::Persistence::kNone;
+  client::BlockingClient server(backend.address, pool.protocol,
+                                {.user = backend.user, .password = backend.password},
+                                pool.limits.connect_timeout);
+  const std::vector<std::string> replies =
+      server.exchange(ask_for_persistence({pool.rename_commands}));
+  return server.ok() ? configured_persistence(replies) : cluster::Persistence::kUnknown;
 }
 
 config::BackendSettings discovered_backend(const config::PoolSettings& pool,

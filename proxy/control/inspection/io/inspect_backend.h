@@ -62,6 +62,10 @@ void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSe
 Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend,
                           bool accepts_sentinel = false);
 
+/// Returns kUnknown if the server does not tell its settings.
+cluster::Persistence inspect_persistence(const config::PoolSettings& pool,
+                                         const config::BackendSettings& backend);
+
 /// Predicts the refusals of the cluster, which polls each server again before it makes it a
 /// replica. Sets the problem of each server that could not be a replica. `servers` are the
 /// inspections of one shard, in the order of the file. A server that already has a problem keeps
