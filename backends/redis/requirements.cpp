@@ -33,6 +33,8 @@ constexpr Purpose kForFencing{"with which the cluster fences proxies with an old
 constexpr Purpose kForListing{
     "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards"};
 constexpr Purpose kForScripts{"without which a script is not retried after a failover"};
+constexpr Purpose kForSequence{
+    "with which a pool of `all` tells the newest of its servers' files after a restart"};
 constexpr Purpose kForReadBack{"with which the cluster reads lost writes back"};
 
 struct Requirement {
@@ -63,6 +65,7 @@ constexpr Requirement kOfShard[] = {
     {"CLIENT LIST type normal", kForFencing},
     {"EVAL return 0", kForListing},
     {"SETRANGE ~q:probe no-offset 0", kForScripts},
+    {"INCR ~q:seq", kForSequence},
     {"DISCARD", kForReplication},
     // Only a replica whose primary has this id would obey.
     {"PSYNC no-id 0 failover", kForReadBack},

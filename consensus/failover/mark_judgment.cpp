@@ -102,6 +102,7 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool is_usable =
       is_own && !seen.is_foreign && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
   seen.view = is_usable ? seen.mark.view : 0;
+  if (shard.sequence_since == 0 || seen.view < shard.sequence_since) seen.sequence = 0;
 }
 
 std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,

@@ -11,6 +11,38 @@ namespace {
 
 constexpr std::chrono::milliseconds kFirstPollOfReplicas{300};
 constexpr std::chrono::milliseconds kBetweenRepairs{100};
+/// A new view stops the proxies that are cut off, so a number that keeps getting lost must wait.
+constexpr base::Duration kFirstSequencePause = std::chrono::seconds(1);
+constexpr base::Duration kLongestSequencePause = std::chrono::minutes(1);
+
+/// Only ack rounds raise the number, and only files can be older than the data in memory.
+bool needs_sequence(const ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::PoolSpec& spec = servers.pool().spec;
+  const bool has_rounds = spec.consistency == cluster::Consistency::kAll ||
+                          std::ranges::count(spec.prefixes, cluster::Consistency::kAll,
+                                             &cluster::PrefixRule::consistency) != 0;
+  return has_rounds && !spec.is_becoming_none && shard.mark_key && !shard.is_fencing &&
+         std::ranges::any_of(shard.managed, [&](const cluster::ManagedServer& one) {
+           return one.is_persistent &&
+                  servers.state_of(one.server.backend) != cluster::BackendState::kRemoved;
+         });
+}
+
+/// Returns the command that writes `mark`, and gives the primary the number that it should have.
+WriteView write_of(const ShardServers& servers, const ServerState& primary,
+                   const cluster::DataMark& mark) {
+  using enum WriteView::Sequence;
+  // A server that denies the number's key must still get its mark.
+  const PollStatus& status = servers.poll_status(servers.shard().primary.backend);
+  if (!status.refusal.empty() && status.refused_action == ServerAction{WriteView{}}.index())
+    return {mark};
+  if (servers.shard().sequence_since == 0)
+    return {mark, primary.has_sequence_key ? kDelete : kKeep};
+  // The claim tells the last view of a primary that has lost its mark.
+  const uint32_t last_view = std::max(primary.view, primary.settings.claim.view);
+  return {mark, primary.sequence == 0 && last_view != 0 && last_view < mark.view ? kBegin : kKeep};
+}
 
 }  // namespace
 
@@ -44,7 +76,12 @@ void MarkKeeper::step(ShardServers& servers) {
       !claim || primary->settings.claim == claim || !primary->first_error.empty();
   if (primary->view != 0 && primary->mark == mark && is_claimed) {
     if (std::exchange(shown_, mark) != mark) shown_at_ = primary->offset;
-    if (is_missing_at_replica(servers, *primary)) repair(servers, *primary, mark);
+    if (is_missing_at_replica(servers, *primary)) return repair(servers, *primary, mark);
+    if (propose_sequence(servers, *primary)) return;
+    // A worker with an older map may have created the key again.
+    const WriteView write = write_of(servers, *primary, mark);
+    if (write.sequence == WriteView::Sequence::kDelete && servers.clear(backend))
+      servers.command(backend, write);
     return;
   }
   shown_ = {};
@@ -58,7 +95,25 @@ void MarkKeeper::step(ShardServers& servers) {
     if (is_early && !poll_status.seen && !poll_status.miss) return;
   }
   if (primary->view == 0 && had_mark) return repair(servers, *primary, mark);
-  if (servers.clear(backend)) servers.command(backend, WriteView{mark});
+  if (servers.clear(backend)) servers.command(backend, write_of(servers, *primary, mark));
+}
+
+bool MarkKeeper::propose_sequence(ShardServers& servers, const ServerState& primary) {
+  const uint32_t since = servers.shard().sequence_since;
+  const bool is_needed = needs_sequence(servers);
+  const bool is_lost = is_needed && since != 0 && primary.sequence == 0;
+  if (is_needed == (since != 0) && !is_lost) return false;
+  if (!servers.may_decide() || (is_lost && servers.now() < next_sequence_)) return false;
+  cluster::Shard next = servers.shard();
+  ++next.view;
+  if (is_lost) {
+    sequence_pause_ = std::clamp(2 * sequence_pause_, kFirstSequencePause, kLongestSequencePause);
+    next_sequence_ = servers.now() + sequence_pause_;
+  } else {
+    next.sequence_since = is_needed ? next.view : 0;
+  }
+  servers.propose(std::move(next));
+  return true;
 }
 
 /// A script that turns replication off can change the mark at the replicas alone.
@@ -77,7 +132,7 @@ void MarkKeeper::repair(ShardServers& servers, const ServerState& primary,
                         const cluster::DataMark& mark) {
   const cluster::BackendSerial backend = servers.shard().primary.backend;
   if (servers.is_confirmed(backend)) {
-    if (servers.command(backend, WriteView{mark}) != 0) shown_ = {};
+    if (servers.command(backend, write_of(servers, primary, mark)) != 0) shown_ = {};
     return;
   }
   if (servers.now() < next_repair_ || !servers.may_decide()) return;
@@ -87,7 +142,7 @@ void MarkKeeper::repair(ShardServers& servers, const ServerState& primary,
   if (primary.view != 0) {
     servers.confirm_leadership(backend);
   } else if (servers.clear(backend)) {
-    servers.command(backend, WriteView{mark});
+    servers.command(backend, write_of(servers, primary, mark));
   }
   if (servers.may_decide()) return;
   next_repair_ = servers.now() + kBetweenRepairs;

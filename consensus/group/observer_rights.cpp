@@ -13,6 +13,13 @@ bool is_session_of_observer(const cluster::OpenSession& open) {
          std::ranges::all_of(open.zone, [](unsigned char c) { return c >= ' ' && c != 0x7f; });
 }
 
+/// Returns the session that a proxy's note about itself names, or nullopt for any other change.
+std::optional<SessionId> session_of_note(const cluster::Change* change) {
+  if (const auto* note = std::get_if<cluster::NotePolicies>(change)) return note->session;
+  if (const auto* note = std::get_if<cluster::NoteOwnWrites>(change)) return note->session;
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Request& request,
@@ -22,10 +29,10 @@ std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Requ
   auto& [name, own] = found->second;
   const auto* change = std::get_if<cluster::Change>(&request);
   const auto* open = std::get_if<cluster::OpenSession>(change);
-  if (const auto* note = std::get_if<cluster::NotePolicies>(change)) {
+  if (const std::optional<SessionId> noted = session_of_note(change)) {
     // A connection that replaces a lost one opens no session, so `own` may be unknown.
-    const auto session = map.sessions.find(note->session);
-    if (!may_confirm(connection, note->session, map) || (own && own != session->second.nonce) ||
+    const auto session = map.sessions.find(*noted);
+    if (!may_confirm(connection, *noted, map) || (own && own != session->second.nonce) ||
         (!name.empty() && name != session->second.name)) {
       return Refused{Refused::Reason::kInvalid, kObserverRefusal};
     }

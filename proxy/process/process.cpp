@@ -25,6 +25,7 @@
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/rollout/io/policy_reporter.h"
 #include "proxy/control/rollout/io/rollout_driver.h"
+#include "proxy/control/shards/io/own_writes_reporter.h"
 #include "proxy/exit_code.h"
 #include "proxy/member/random.h"
 #include "proxy/process/config_watcher.h"
@@ -197,6 +198,9 @@ int Process::run() {
 void Process::list_components() {
   components_.add(changes_);        // ends a sweep before a worker has another ring
   components_.add(worker_driver_);  // has each plan first; the threads end before the rest closes
+  components_.emplace<control::OwnWritesReporter>(control::OwnWritesReporterDependencies{
+      settings_, topology_, workers_, queries_,
+      [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }});
   components_.add(memory_monitor_);
   components_.add(fleet_);
   components_.add(membership_);  // once it is closed, no map and no answer reaches the rest

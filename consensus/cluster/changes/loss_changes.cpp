@@ -5,6 +5,7 @@
 
 #include "consensus/base/fields.h"
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/restart_proof.h"
 #include "consensus/cluster/failover_mutation.h"
 
 namespace quorate::cluster::steps {
@@ -174,8 +175,10 @@ Verdict check(const ClusterMap& map, const NoteLoss& change) {
   const LossStage stage = change.findings.stage;
   const bool adds_time =
       stage == known.stage && known.unix_seconds == 0 && stage != LossStage::kNew;
-  const bool advances =
-      adds_time || (!known.is_final() && stage > known.stage && stage != LossStage::kHarmless);
+  const bool is_proved =
+      stage == LossStage::kHarmless && may_be_proved(*loss) && is_proved_harmless(map, *loss);
+  const bool advances = adds_time || is_proved ||
+                        (!known.is_final() && stage > known.stage && stage != LossStage::kHarmless);
   if (!advances) return refuse(RefusalKind::kConflict, "the failover has newer findings");
   return std::nullopt;
 }

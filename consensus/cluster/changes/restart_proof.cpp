@@ -2,20 +2,28 @@
 #include "consensus/cluster/changes/restart_proof.h"
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 
 #include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {
+namespace {
 
-bool may_be_proved(const Loss& loss) {
-  return loss.findings.stage != LossStage::kHarmless &&
-         (loss.proof.is_synced || loss.proof.knows_writers);
-}
+constexpr base::Duration kWaitForProof = std::chrono::seconds(5);
+/// A voter takes only some dozen requests a second from observers without the cluster's secret.
+constexpr base::Duration kWaitPerSession = std::chrono::milliseconds(20);
 
 bool have_all_checked(const ClusterMap& map, const Loss& loss) {
   return std::ranges::all_of(
       map.sessions, [&](const auto& one) { return one.second.checked_index >= loss.proof.index; });
+}
+
+}  // namespace
+
+bool may_be_proved(const Loss& loss) {
+  return loss.findings.stage != LossStage::kHarmless &&
+         (loss.proof.is_synced || loss.proof.knows_writers);
 }
 
 bool is_proved_harmless(const ClusterMap& map, const Loss& loss) {
@@ -26,6 +34,12 @@ bool is_proved_harmless(const ClusterMap& map, const Loss& loss) {
   for (const auto& [id, session] : map.sessions) running.insert(session.member);
   return std::ranges::all_of(map.members,
                              [&](const auto& one) { return running.contains(one.first); });
+}
+
+bool awaits_proof(const ClusterMap& map, const Loss& loss, base::Duration waited) {
+  return may_be_proved(loss) && loss.findings.stage == LossStage::kNew &&
+         waited < kWaitForProof + kWaitPerSession * std::ssize(map.sessions) &&
+         !(have_all_checked(map, loss) && is_proved_harmless(map, loss));
 }
 
 namespace steps {

@@ -8,15 +8,16 @@
 // Pure.
 #pragma once
 
+#include "consensus/base/time.h"
 #include "consensus/cluster/cluster_map.h"
 
 namespace quorate::cluster {
 
 /// Returns true if the record is not harmless, but may still be proved so.
 bool may_be_proved(const Loss& loss);
-/// Returns true if every session has compared its writes with the record.
-bool have_all_checked(const ClusterMap& map, const Loss& loss);
 /// Returns true if no acknowledged write is missing, by all that the map knows.
 bool is_proved_harmless(const ClusterMap& map, const Loss& loss);
+/// Returns true while the leader should wait for the proxies' notes before it judges the record.
+bool awaits_proof(const ClusterMap& map, const Loss& loss, base::Duration waited);
 
 }  // namespace quorate::cluster

@@ -193,6 +193,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
   const auto number = [value] { return base::parse_integer<uint32_t>(value).value_or(0); };
   if (name == "connections")
     settings_.limits.connections = number();
+  else if (name == "sequence")
+    has_sequence_ = value == "yes";
   else if (name == "user_connections")
     settings_.limits.user_connections = number();
   else if (name == "side_connections")
@@ -358,6 +360,7 @@ void Stage::make_pool(std::string_view text) {
                         .on_ring = state != "!rehash" && state != "."});
   }
   if (has_shards_) backends = shard_words_.read(words, settings_);
+  for (relay::ShardPlan& shard : settings_.shards) shard.has_sequence = has_sequence_;
   for (const char letter : found_replicas_) {
     backends.push_back({.letter = letter, .is_member = false});
     settings_.replicas = {{static_cast<cluster::BackendId>(letter - 'A')}};

@@ -3,6 +3,7 @@
 //   pool redis A B C key=value …  a pool of these backends; again: a new plan. A!keep and A!rehash
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
+//   pool redis A consistency=all sequence=yes    the shards have a sequence number
 //   pool redis A rule=m:>CD       prefix rules (rule_words.h)
 //   pool redis A compress=z: encrypt=s:@write keys=21    key policies. The stages: off, read,
 //                                 write, or the last. The keys have the ids "key2" and "key1"; ? is
@@ -117,6 +118,7 @@ class Stage {
   uint32_t backend_reuses_ = 0;
   std::string found_replicas_;  // one letter, or none
   bool has_shards_ = false;
+  bool has_sequence_ = false;
   ShardWords shard_words_;
   RuleWords rule_words_;
   std::unique_ptr<Replicas> replicas_;  // with quorum=yes

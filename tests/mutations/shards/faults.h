@@ -120,9 +120,9 @@ inline constexpr auto kShardFaults = [] {
       {Marker::kRepeatSuspect, "repeat_suspect",
        "a request that has killed the primary is sent to the next one", "deadly"},
       {Marker::kReplyBeforeNumber, "reply_before_number",
-       "the reply to a write leaves after a round without INCR", "power"},
+       "the reply to a write leaves after a round without INCR", "restarts"},
       {Marker::kFailedIncrementCounts, "failed_increment_counts",
-       "a write whose INCR has failed keeps the position of the write before it", "power"},
+       "a write whose INCR has failed keeps the position of the write before it", "restarts"},
   });
 }();
 

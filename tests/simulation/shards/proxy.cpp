@@ -53,6 +53,7 @@ void Proxy::adopt(const Map& map) {
   const relay::AckTracker::Config config{cluster::number(shard.primary.backend), shard.view,
                                          shard.since, awaited};
   const bool is_new_term = tracker_.adopt(config);
+  sequence_.adopt(shard.sequence_since != 0, shard.view, shard.since);
   markers_.adopt(config, is_new_term, !shard.primary.run_id.empty());
   for (Feed& feed : feeds_) {
     if (std::ranges::count(feeds, feed.named, &Feed::named) != 0) continue;
@@ -348,6 +349,7 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
   if (command->is_on_side_link) command->round = tracker_.next();
   if (!relay::AckTracker::must_wait(command->element.has_value(), false)) command->round = 0;
   tracker_.await(command->round);
+  if (command->element) sequence_.on_write(command->round);
   repeats_ = 0;
   release();
 }
@@ -366,15 +368,36 @@ void Proxy::send_round(bool is_marker) {
   const Round round = tracker_.begin_round(scheduler_.now());
   Link* link = link_;
   markers_.on_round_sent(round);
+  if (std::exchange(deletes_sequence_, false)) {
+    link->out.send([link] {
+      if (link->is_open()) link->server.delete_sequence();
+    });
+  }
+  // The relay misses the write in front of a round if that write takes several turns.
+  if (sequence_.needs_increment(is_marker && round % 8 != 0)) {
+    link->out.send([this, link, round] {
+      if (!link->is_open()) return;
+      replies_.send([this, link, round, number = link->server.increment()] {
+        if (link == link_) sequence_.on_number(round, number);
+      });
+    });
+  }
   publish(round, is_marker);
   link->out.send([this, link, round] {
     if (!link->is_open()) return;
     replies_.send([this, link, round, view = link->server.view()] {
-      if (link != link_) return;
-      tracker_.on_view(round, view == 0 ? std::nullopt : std::optional(view));
-      release();
+      if (link == link_) on_view(round, view == 0 ? std::nullopt : std::optional(view));
     });
   });
+}
+
+void Proxy::on_view(Round round, std::optional<uint32_t> view) {
+  using Next = relay::SequenceTracker::Next;
+  tracker_.on_view(round, view);
+  const Next next = sequence_.on_view(round, view);
+  if (next == Next::kDeleteKey) deletes_sequence_ = true;
+  if (next != Next::kNothing) tracker_.await(tracker_.next());
+  release();
 }
 
 void Proxy::answer(const Command& command) {
@@ -391,7 +414,10 @@ void Proxy::answer(const Command& command) {
 
 void Proxy::release() {
   std::erase_if(commands_, [&](const Command& command) {
-    if ((!command.reply && !command.is_lost) || command.round > tracker_.released()) return false;
+    if (!command.reply && !command.is_lost) return false;
+    if (command.round > sequence_.limit(tracker_.released())) return false;
+    if (command.reply && command.element)
+      site_.note_position(*command.element, sequence_.written(), shard_in(plan_));
     command.reply ? answer(command) : scheduler_.count(kUnknownEnds);
     return true;
   });

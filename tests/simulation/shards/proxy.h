@@ -1,6 +1,6 @@
-// Proxy: one worker of a proxy, with the production AckTracker, MarkerTracker, OldestTurn and
-// MarkCheck. It has a link to the primary of its plan, and a feed at each replica that the plan
-// awaits. Its plan may be very old.
+// Proxy: one worker of a proxy, with the production AckTracker, SequenceTracker, MarkerTracker,
+// OldestTurn and MarkCheck. It has a link to the primary of its plan, and a feed at each replica
+// that the plan awaits. Its plan may be very old.
 #pragma once
 
 #include <deque>
@@ -11,6 +11,7 @@
 
 #include "consensus/cluster/mark_check.h"
 #include "proxy/relay/shards/marker_tracker.h"
+#include "proxy/relay/shards/sequence_tracker.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {
@@ -94,6 +95,7 @@ class Proxy {
   /// Returns the position of the PUBLISH.
   uint64_t publish(Round round, bool is_marker);
   void send_round(bool is_marker);
+  void on_view(Round round, std::optional<uint32_t> view);
   void answer(const Command& command);
   /// Ends the commands as unknown.
   void give_up(std::vector<Command>& commands);
@@ -109,6 +111,8 @@ class Proxy {
   size_t number_;
   Map plan_;
   relay::AckTracker tracker_;
+  relay::SequenceTracker sequence_;
+  bool deletes_sequence_ = false;
   std::vector<Command> commands_;
   relay::MarkerTracker markers_;
   std::vector<Command> in_doubt_;  // of the last primary term

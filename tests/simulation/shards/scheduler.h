@@ -43,6 +43,7 @@ enum Count : uint8_t {
   kAdoptions,
   kResent,
   kSettledReplies,
+  kNumberedWrites,
   kCountsEnd,
 };
 inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknowledged",
@@ -65,7 +66,8 @@ inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknow
                                                                          "admitted_losses",
                                                                          "adoptions",
                                                                          "resent",
-                                                                         "settled_replies"};
+                                                                         "settled_replies",
+                                                                         "numbered_writes"};
 
 class Scheduler : public kit::EventQueue {
  public:

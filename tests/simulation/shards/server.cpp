@@ -50,6 +50,7 @@ void Server::execute(const Entry& entry) {
     data_.mark = entry.mark;
     ++touches_;
   }
+  if (entry.sequence) data_.sequence = *entry.sequence;
   if (entry.proxy != Entry::kNobody) listeners_.published(*this, entry);
   backlog_.push_back(entry);
   ++data_.offset;
@@ -79,6 +80,21 @@ bool Server::add(size_t element) {
   }
   listeners_.took_write(*this, element);
   return true;
+}
+
+bool Server::takes_writes() const {
+  return !is_replica() && acks().size() >= config_.limits.min_replicas;
+}
+
+std::optional<uint64_t> Server::increment() {
+  // A full server refuses INCR, and may have taken the write before it.
+  if (!takes_writes() || (is_full_ && scheduler_.one_in(50))) return std::nullopt;
+  execute({.kind = Entry::kSetSequence, .value = 0, .sequence = data_.sequence + 1});
+  return data_.sequence;
+}
+
+void Server::delete_sequence() {
+  if (takes_writes()) execute({.kind = Entry::kSetSequence, .value = 0, .sequence = 0});
 }
 
 void Server::publish(size_t proxy, const relay::AckMessage& message) {
@@ -129,6 +145,8 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
       .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
       .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
       .does_mark_expire = !hides && data_.mark.expires,
+      .sequence = !hides && data_.sequence >= cluster::kFirstSequence ? data_.sequence : 0,
+      .has_sequence_key = !hides && data_.sequence != 0,
       .hides_view = hides,
       .is_replica = is_replica(),
       .is_linked = link_ == Link::kUp,
@@ -195,7 +213,12 @@ std::string Server::carry_out(const failover::ServerCommand& command, Server* na
               scheduler_.violate("a command has set a server's view back");
             }
             is_spoiled_ = false;
-            set_mark({action.mark.view, action.mark.fence, Whose::kOwn, action.mark.layout});
+            // The two writes are one transaction.
+            using enum failover::WriteView::Sequence;
+            std::optional<uint64_t> sequence;
+            if (action.sequence != kKeep) sequence = action.sequence == kBegin ? kFirstSequence : 0;
+            set_mark({action.mark.view, action.mark.fence, Whose::kOwn, action.mark.layout},
+                     sequence);
             return {};
           },
           [&](const failover::SetLimits& action) {

@@ -41,7 +41,14 @@ struct Mark {
 
 /// One command of the replication stream.
 struct Entry {
-  enum Kind : uint8_t { kAdd, kSetView, kPublish, kFailAtReplicas, kSetViewAtReplicas };
+  enum Kind : uint8_t {
+    kAdd,
+    kSetView,
+    kPublish,
+    kFailAtReplicas,
+    kSetViewAtReplicas,
+    kSetSequence
+  };
   static constexpr size_t kNobody = SIZE_MAX;
 
   Kind kind;
@@ -49,6 +56,7 @@ struct Entry {
   size_t proxy = kNobody;
   Mark mark{};
   relay::AckMessage message{};
+  std::optional<uint64_t> sequence{};  ///< the new sequence number; 0 deletes it
 };
 
 class Server {
@@ -80,6 +88,8 @@ class Server {
   /// Returns the writes that the data has got twice.
   const Elements& doubled() const { return data_.doubled; }
   const Elements& saved_elements() const { return file_.elements; }
+  /// Returns the value of the key, which may be too low to count; 0 if there is no key.
+  uint64_t sequence() const { return data_.sequence; }
   uint32_t view() const { return data_.mark.view; }
   std::optional<cluster::DataMark> mark() const;
   const Mark& stored_mark() const { return data_.mark; }
@@ -117,6 +127,9 @@ class Server {
 
   /// Returns false if the server refuses the write.
   bool add(size_t element);
+  /// INCR and DEL of the sequence number. Returns nullopt if the server refuses.
+  std::optional<uint64_t> increment();
+  void delete_sequence();
   void publish(size_t proxy, const relay::AckMessage& message);
   failover::ServerState poll(const failover::Poll& poll = {}) const;
   /// Returns the id of a new connection of `worker`, whose name shows `view`.
@@ -132,7 +145,9 @@ class Server {
   void set_up(bool appends, bool is_full, bool serves_stale, bool is_read_only);
   /// Adds `min-replicas-to-write 1` to the server's file.
   void demand_replica() { config_.limits.min_replicas = saved_config_.limits.min_replicas = 1; }
-  void set_mark(const Mark& mark) { execute({.kind = Entry::kSetView, .value = 0, .mark = mark}); }
+  void set_mark(const Mark& mark, std::optional<uint64_t> sequence = {}) {
+    execute({.kind = Entry::kSetView, .value = 0, .mark = mark, .sequence = sequence});
+  }
   /// Runs a command that bypasses the proxies' checks, as a client's script can.
   void run_script(const Entry& entry) { execute(entry); }
   void set_claim(const cluster::Claim& claim) { config_.claim = claim; }
@@ -179,6 +194,7 @@ class Server {
     uint64_t offset = 0;
     bool has_diverged = false;
     Elements doubled{};
+    uint64_t sequence = 0;
   };
   struct Config {
     cluster::ServerLimits limits = kOwnLimits;
@@ -196,6 +212,7 @@ class Server {
   };
 
   std::string carry_out(const failover::ServerCommand& command, Server* named);
+  bool takes_writes() const;
   bool skips(const Entry& entry) const;
   void execute(const Entry& entry);
   void replace_data(const Data& data);

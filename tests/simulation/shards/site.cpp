@@ -133,6 +133,8 @@ void Site::announce(Map next) {
 void Site::note_written(const Server& server, size_t element) {
   oracle.note_written(server, element);
   cases.on_written(server, element);
+  if (!server.stored_mark().is_forged)
+    before_writes_.try_emplace(element, cluster::WritePosition{server.view(), server.sequence()});
   if (map->pools.empty()) return;
   const cluster::Shard& shard = shard_in(map);
   const bool may_be_none = !has_shard_replicas(pool_in(map).spec.consistency) || shard.is_fencing;
@@ -148,8 +150,41 @@ void Site::note_written(const Server& server, size_t element) {
   }
 }
 
+void Site::note_position(size_t element, cluster::WritePosition position,
+                         const cluster::Shard& shard) {
+  // A known limit: a forged mark can hide a newer view from a proxy with an old map.
+  const bool is_deceived = !before_writes_.contains(element) && shard.view < shard_in(map).view;
+  if (shard.sequence_since == 0 || is_deceived) return;
+  scheduler.count(kNumberedWrites);
+  acknowledged_.push_back({element, shard.since, position});
+  // A snapshot may have been taken just before the write.
+  const auto before = before_writes_.find(element);
+  if (before != before_writes_.end() && before->second.view >= shard.sequence_since &&
+      before->second.sequence >= cluster::kFirstSequence && position <= before->second) {
+    scheduler.violate("the sequence number before a write is as high as the one behind it");
+  }
+}
+
+void Site::check_positions(const Server& server) {
+  const cluster::Shard& shard = shard_in(map);
+  const Mark& mark = server.stored_mark();
+  // A higher view is that of a promotion, and belongs to the next primary term.
+  if (shard.sequence_since == 0 || mark.view < std::max(shard.since, shard.sequence_since) ||
+      mark.view > shard.view || shard.has_pending_rollback() || mark.whose != Whose::kOwn ||
+      mark.is_forged || server.has_diverged() || server.sequence() < cluster::kFirstSequence) {
+    return;
+  }
+  for (const Acknowledged& write : acknowledged_) {
+    if (write.since == shard.since && !server.elements()[write.element] &&
+        write.position <= cluster::WritePosition{mark.view, server.sequence()}) {
+      scheduler.violate("the sequence number of a copy promises a write that the copy lacks");
+    }
+  }
+}
+
 void Site::review() {
   const cluster::Shard& shard = shard_in(map);
+  for (const Server* server : servers) check_positions(*server);
   if (primary().run_id() == shard.primary.run_id) oracle.note_recorded(primary());
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(map, named.backend);

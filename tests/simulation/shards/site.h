@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,6 +43,8 @@ class Site {
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
   void note_written(const Server& server, size_t element);
+  /// A proxy with the plan `shard` acknowledges a write, and takes `position` for its last one.
+  void note_position(size_t element, cluster::WritePosition position, const cluster::Shard& shard);
 
   Scheduler& scheduler;
   Oracle oracle;
@@ -56,7 +59,18 @@ class Site {
   /// An empty server must not become the primary while another one may have the data.
   void check_empty_start(const cluster::Shard& next);
 
+  /// Data that has reached the position of an acknowledged write must have that write.
+  void check_positions(const Server& server);
+
+  struct Acknowledged {
+    size_t element;
+    uint32_t since;
+    cluster::WritePosition position;
+  };
+
   std::deque<Server> storage_;
+  std::vector<Acknowledged> acknowledged_;
+  std::map<size_t, cluster::WritePosition> before_writes_;  // by element; of the first attempt
 };
 
 }  // namespace quorate::shard_simulation

@@ -8,6 +8,7 @@
 
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/changes/restart_proof.h"
 #include "proxy/control/shards/io/lost_file.h"
 #include "proxy/control/shards/shard_report.h"
 
@@ -50,15 +51,21 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
   for (const auto& [serial, pool] : topology_.map().pools) {
     for (const cluster::Loss& loss : pool.losses.records) {
       const cluster::LossFindings& known = loss.findings;
-      if (known.is_final() && known.unix_seconds != 0) continue;
+      // A member that comes back late may complete a proof after the estimate.
+      const bool is_proved = may_be_proved(loss) && is_proved_harmless(topology_.map(), loss);
+      if (known.is_final() && known.unix_seconds != 0 && !is_proved) continue;
       const Key key{serial, loss.number};
       measurements_.insert(earlier.extract(key));
       Measurement& measurement =
           measurements_.try_emplace(key, Measurement{now, now}).first->second;
-      if (now < measurement.next_proposal) continue;
+      if (now < measurement.next_proposal ||
+          awaits_proof(topology_.map(), loss, now - measurement.began)) {
+        continue;
+      }
       const bool is_dated = known.unix_seconds != 0;  // the name of a file needs the time
       Findings findings =
-          known.stage == LossStage::kNew
+          is_proved ? cluster::LossFindings{LossStage::kHarmless, known.unix_seconds}
+          : known.stage == LossStage::kNew
               ? estimate(pool, loss, measurement, !membership.unreached_members().empty(), now)
           : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, measurement)
                                                           : known;
