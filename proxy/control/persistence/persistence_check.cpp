@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <utility>
 
 #include "backends/redis/info.h"
 #include "backends/redis/persistence.h"
@@ -17,6 +18,7 @@ namespace {
 /// A lower value never waits.
 constexpr base::Duration kTimePerRaise = std::chrono::seconds(30);
 constexpr int kRaisesAtOnce = 8;
+constexpr base::Duration kBetweenFailedSaves = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -44,6 +46,12 @@ redis::Pipeline ask_for_persistence(const redis::CommandNames& names) {
   return commands;
 }
 
+bool PersistenceCheck::repeats_save(base::Instant now) {
+  if (!std::exchange(has_failed_save_, false) || now < next_save_) return false;
+  next_save_ = now + kBetweenFailedSaves;
+  return true;
+}
+
 std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
     const cluster::ClusterMap& map, const cluster::Backend& backend,
     std::span<const std::string> replies, base::Instant now) {
@@ -53,6 +61,9 @@ std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
   is_refused_ = seen == cluster::Persistence::kUnknown;
   redis::Info info(replies[settings]);
   info.add(replies[settings + 1]);
+  has_failed_save_ = seen == cluster::Persistence::kSnapshots &&
+                     info["rdb_last_bgsave_status"] == "err" &&
+                     info["rdb_bgsave_in_progress"] == "0";
   // In a quorum pool, the run_id of the map may have a suffix (redis::Identity::process).
   const std::string_view process = backend.run_id;
   if (process.substr(0, process.find('+')) != info["run_id"] || info["loading"] == "1")

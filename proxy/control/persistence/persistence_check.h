@@ -24,16 +24,21 @@ cluster::Persistence configured_persistence(std::span<const std::string> replies
 class PersistenceCheck {
  public:
   /// Returns what the leader should record now, or nullopt.
-  /// REQUIRES: `replies` has one reply for each command of ask_for_persistence().
+  /// REQUIRES: `replies` begins with one reply for each command of ask_for_persistence().
   std::optional<cluster::NotePersistence::Server> on_look(const cluster::ClusterMap& map,
                                                           const cluster::Backend& backend,
                                                           std::span<const std::string> replies,
                                                           base::Instant now);
   /// Returns true if the server has refused to tell its settings at the last look.
   bool is_refused() const { return is_refused_; }
+  /// Returns true if a BGSAVE should follow the next look. After a failed one, Redis refuses writes
+  /// until a save succeeds, but tries again only when a `save` rule is due. That can take an hour.
+  bool repeats_save(base::Instant now);
 
  private:
   bool is_refused_ = false;
+  bool has_failed_save_ = false;
+  base::Instant next_save_{};
   base::Instant raises_paid_until_{};  // each raise adds kTimePerRaise
 };
 

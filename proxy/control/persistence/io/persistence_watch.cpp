@@ -60,8 +60,9 @@ void PersistenceWatch::visit(const cluster::Backend& backend, Server& server, ba
         server_plan(own, backend.spec.address, backend.spec.name), kPersistenceLookTimeout,
         [this, &server](const base::Error&) { rest(server); });
   }
-  const redis::Pipeline commands = ask_for_persistence(
+  redis::Pipeline commands = ask_for_persistence(
       own != nullptr ? redis::CommandNames{own->rename_commands} : redis::CommandNames());
+  if (server.check.repeats_save(now)) commands.add({"BGSAVE"});
   server.next_look = base::kNever;
   async_client_.set_timeout(server.connection, kPersistenceLookTimeout);
   async_client_.ask(
