@@ -26,7 +26,6 @@ enum class MigrationMutation : uint16_t {
   kNoSaveBeforePause,
   kNoSaveBeforeCleanup,
   kSaveOnlyPrimaries,
-  kSaveBeforeReplicas,
   kAnyCutoverEpoch,
   kHideLoss,
   kEnd,

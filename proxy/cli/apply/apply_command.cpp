@@ -201,6 +201,8 @@ class Applier {
     request.no_migrate = step.hides_keys || request.no_migrate;
     request.skips_check = flags.skips_check;
     request.keeps_orphans = flags.keeps_orphans;
+    request.skips_saves = step.migrates && flags.skips_saves;
+    request.force = request.force || (step.migrates && flags.force);
     request.deletes_orphans = step.changes_ring && flags.deletes_orphans;
     request.numbers.insert(flags.numbers.begin(), flags.numbers.end());  // --max-pause
     return change;

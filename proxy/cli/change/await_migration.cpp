@@ -27,6 +27,8 @@ bool deletes_keys(const admin::MigrationReply& migration) {
 
 std::string migration_summary(const admin::MigrationReply& migration) {
   std::string text = migration.state.name + ", ";
+  if (!migration.saving.empty())
+    return text + "waits for the save of " + config::printable(migration.saving);
   if (deletes_keys(migration))
     return text + base::counted(migration.keys_deleted, "key") + " deleted";
   text += base::counted(migration.keys_copied, "key") + " copied";

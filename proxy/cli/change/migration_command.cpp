@@ -44,6 +44,7 @@ void write_migration(const admin::PoolReply& pool, std::ostream& out) {
     line("scanned", base::format_count(migration.keys_scanned) + " of " +
                         base::counted(migration.keys_to_scan, "key"));
   }
+  line("saving", migration.saving);
   line("copied", base::counted(migration.keys_copied, "key"));
   line("deleted", base::counted(migration.keys_deleted, "key"));
   if (migration.round_ms != 0) line("last round", base::format_duration_ms(migration.round_ms));
@@ -117,7 +118,8 @@ int run_migration(const ChangeOptions& options, std::istream& in, std::ostream& 
     err << "quorate: this proxy serves no pool \"" << options.request.pool << "\"\n";
     return kExitFailed;
   }
-  if (!options.cancels && !options.request.numbers.contains("max_pause_ms")) {
+  if (!options.cancels && !options.request.skips_saves &&
+      !options.request.numbers.contains("max_pause_ms")) {
     show_migrations(pools, options.form, out);
     if (status.cluster.has_leader || status.cluster.is_alone()) return kExitOk;
     err << "quorate: no leader answers; showing the last known state\n";

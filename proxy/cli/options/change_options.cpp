@@ -79,6 +79,12 @@ CLI::Option* add_max_pause(CLI::App& command, const char* what, ChangeOptions& c
       what);
 }
 
+CLI::Option* add_no_save(CLI::App& command, ChangeOptions& change) {
+  return command.add_flag("--no-save", change.request.skips_saves,
+                          "do not wait until the targets of the migration have saved;\n"
+                          "a power failure can then lose the migrated keys");
+}
+
 void add_migration_flags(CLI::App& command, ChangeOptions& change) {
   command.add_flag("--no-migrate", change.request.no_migrate,
                    "change the ring at once: keys that get another server\n"
@@ -91,6 +97,14 @@ void add_migration_flags(CLI::App& command, ChangeOptions& change) {
                 "serve the keys that a server would receive and has already,\n"
                 "except where the pool has a key of that name")
       ->excludes("--no-migrate");
+  add_no_save(command, change)->excludes("--no-migrate");
+  constexpr const char* kWeakTarget =
+      "migrate keys to a server that persists less than their source";
+  if (CLI::Option* force = command.get_option_no_throw("--force")) {
+    force->description(force->get_description() + ";\n" + kWeakTarget);
+  } else {
+    command.add_flag("--force", change.request.force, kWeakTarget);
+  }
 }
 
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
@@ -161,6 +175,12 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   }
   for (const char* verb : {"add", "remove", "replace", "weight"})
     add_migration_flags(*backend.get_subcommand(verb), change);
+  for (const char* verb : {"drain", "ready"}) {
+    backend.get_subcommand(verb)->add_flag(
+        "--no-migrate", change.request.no_migrate,
+        "in a Redis pool without replicas: accept that keys get\n"
+        "another server without their data");
+  }
 }
 
 void add_orphans_command(CLI::App& backend, ChangeOptions& change, int& result) {
@@ -220,6 +240,7 @@ void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
                 "change how long the cutover may hold commands;\nat most half of busy_timeout",
                 change)
       ->excludes(cancel);
+  add_no_save(*command, change)->excludes("--cancel", "--max-pause");
 }
 
 void add_rollout_options(CLI::App& command, ChangeOptions& change) {

@@ -16,6 +16,10 @@ namespace quorate::control {
 
 namespace {
 
+constexpr const char* kRiskWithoutSaves =
+    "the sources delete their copies although the targets may not have saved: until they do, a "
+    "power failure loses the migrated keys";
+
 bool may_change_ring(const std::string& action) {
   const auto actions = {"backend add", "backend remove", "backend replace", "backend weight",
                         "pool set"};
@@ -67,6 +71,29 @@ void tell_what_stays(OperatorCommand& command, const OperatorRequest& request,
                                  ": a key that gets another server is missed there");
 }
 
+/// `backend drain` and `backend ready` change the ring at once, also where other commands migrate.
+OrMessage<OperatorCommand> with_consent_to_hide(OperatorCommand command, OperatorRequest request,
+                                                const cluster::ClusterMap& map,
+                                                const cluster::Pool& pool) {
+  const bool has_consent = std::exchange(request.no_migrate, false);
+  const auto named = backend_named(map, request.pool, request.name);
+  if (!named.ok() || !pool.shards.empty() || why_keys_stay(request, map, pool)) return command;
+  const bool drains = request.action == "backend drain";
+  if (named.value()->spec.spare ||
+      drains == (named.value()->state == cluster::BackendState::kDraining)) {
+    return command;
+  }
+  const std::string what =
+      drains
+          ? "its keys are not found until `backend ready`; `backend remove` would migrate them"
+          : "its keys get the values that they had at the drain, and later writes to them are "
+            "not found; `backend remove`, and then `backend add --keep-orphans`, would keep those";
+  command.consequences.push_back(what);
+  command.hides_keys = true;
+  if (has_consent || request.dry_run) return command;
+  return base::Failure{what + "; --no-migrate does it anyway"};
+}
+
 /// Returns what is left where if the migration ends now, and nothing is deleted.
 std::vector<std::string> keys_left_by_force(const cluster::ClusterMap& map,
                                             const cluster::Pool& pool) {
@@ -75,7 +102,7 @@ std::vector<std::string> keys_left_by_force(const cluster::ClusterMap& map,
   std::vector<std::string> lines = {
       is_cut_over
           ? "clients keep the new ring; the sources keep the migrated keys that they have "
-            "not deleted yet, with their values as of the cutover"
+            "not deleted yet, with their values as of the cutover or of their last save"
           : "clients keep the old ring; the targets keep the copies that they have received"};
   const std::vector<std::string>& gone = is_cut_over ? migration.leaving : migration.added;
   if (!gone.empty()) lines.push_back("leaves the pool with these keys: " + listed(gone));
@@ -94,6 +121,8 @@ bool migrates_keys(const OperatorRequest& request, const cluster::ClusterMap& ma
 OrMessage<OperatorCommand> with_migration(OperatorCommand command, const OperatorRequest& request,
                                           const cluster::ClusterMap& map) {
   const cluster::Pool* pool = map.find_pool(command.pool);
+  if (pool != nullptr && (request.action == "backend drain" || request.action == "backend ready"))
+    return with_consent_to_hide(std::move(command), request, map, *pool);
   if (pool == nullptr || pool->spec.is_quorum() || pool->migration ||
       !may_change_ring(request.action))
     return command;
@@ -120,6 +149,8 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
     begin.max_pause_ms = request.default_pauses_ms.at(command.pool);
   begin.max_pause_ms = request.number_or("max_pause_ms", begin.max_pause_ms);
   if (request.keeps_orphans) begin.orphans = cluster::OrphanPolicy::kKeep;
+  begin.skips_saves = request.skips_saves;
+  begin.is_forced = request.force && map.cluster_version >= 4;
   if (const auto refusal = cluster::refusal_for(map, begin)) return base::Failure{refusal->text};
   command.steps.clear();
   cluster::DefinePool settings = definition_of(map, *pool);
@@ -129,6 +160,7 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   command.consequences.push_back(
       "the keys migrate while clients go on; at the end, commands wait for at most " +
       base::format_duration_ms(begin.max_pause_ms));
+  if (begin.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
   if (begin.from.nodes.size() == 1 && begin.ring.nodes.size() > 1) {
     command.consequences.emplace_back(
         "the pool has had one server for all keys: afterwards, a transaction or a script whose "
@@ -186,15 +218,18 @@ OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
   return command;
 }
 
-OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map,
-                                          const cluster::Pool& pool) {
+OrMessage<OperatorCommand> plan_migration_update(const OperatorRequest& request,
+                                                 const cluster::ClusterMap& map,
+                                                 const cluster::Pool& pool) {
   if (!pool.migration) return base::Failure{"pool " + pool.spec.name + " has no migration"};
   const uint32_t max_pause_ms = request.number_or("max_pause_ms", 0);
-  if (max_pause_ms == 0) return base::Failure{std::string("--max-pause must be at least 1ms")};
+  if (max_pause_ms == 0 && !request.skips_saves)
+    return base::Failure{std::string("--max-pause must be at least 1ms")};
   OperatorCommand command{.dry_run = request.dry_run, .pool = pool.spec.name};
-  const auto problem = add_step(
-      command, map, cluster::UpdateMigration{pool.serial, pool.migration->id, max_pause_ms});
+  const cluster::UpdateMigration change{
+      pool.serial, pool.migration->id, max_pause_ms, {}, request.skips_saves};
+  const auto problem = add_step(command, map, change);
+  if (request.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
   if (problem) return base::Failure{*problem};
   return command;
 }

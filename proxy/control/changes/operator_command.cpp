@@ -50,7 +50,7 @@ class Planner {
     const std::string noun = what.substr(0, space);
     const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
     if (what == "pool migration cancel") return plan_in_pool(plan_migration_cancel);
-    if (what == "pool migration set") return plan_in_pool(plan_max_pause);
+    if (what == "pool migration set") return plan_in_pool(plan_migration_update);
     if (what == "pool rule add") return plan_in_pool(plan_rule_addition);
     if (what == "pool rule remove") return plan_in_pool(plan_rule_removal);
     if (what == "backend ramp") return plan_in_pool(plan_ramp_step);
@@ -135,10 +135,7 @@ class Planner {
   /// A drain takes a backend off the ring at once, also where `backend remove` would migrate.
   void note_drained_keys(const std::string& verb, const cluster::Backend& backend) {
     if (request_.is_alone || cluster::why_no_migration(map_, map_.pools.at(backend.pool))) return;
-    if (verb == "drain") {
-      command_.consequences.emplace_back(
-          "its keys are not found until `backend ready`; `backend remove` would migrate them");
-    } else if (verb == "remove" && backend.state == cluster::BackendState::kDraining) {
+    if (verb == "remove" && backend.state == cluster::BackendState::kDraining) {
       command_.consequences.emplace_back(
           "its keys stay behind, because it is drained; after `backend ready` they would migrate");
     }

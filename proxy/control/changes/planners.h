@@ -58,9 +58,9 @@ std::optional<OperatorCommand> plan_removal_of_new_node(const OperatorRequest& r
 OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
                                                  const cluster::ClusterMap& map,
                                                  const cluster::Pool& pool);
-OrMessage<OperatorCommand> plan_max_pause(const OperatorRequest& request,
-                                          const cluster::ClusterMap& map,
-                                          const cluster::Pool& pool);
+OrMessage<OperatorCommand> plan_migration_update(const OperatorRequest& request,
+                                                 const cluster::ClusterMap& map,
+                                                 const cluster::Pool& pool);
 
 /// Returns why a migration of the pool must not pause that long, or nullopt. Commands that wait for
 /// busy_timeout fail. That setting is in the file, so only this proxy's value is checked.

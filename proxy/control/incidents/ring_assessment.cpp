@@ -41,6 +41,11 @@ void advise_of_migration(const Situation& situation, const cluster::Pool& pool,
   const std::string options = situation.pool_options(pool.spec.name);
   if (!situation.cluster.has_leader) {
     incident.advice = kRestoreLeader;
+  } else if (const cluster::MigrationProgress& progress = pool.migration->progress;
+             !progress.saving.empty() && !progress.problem.empty()) {
+    incident.advice =
+        "let that server save, and it goes on; or see what it risks to go on without saves";
+    incident.command = "quorate pool migration --no-save --dry-run" + options;
   } else if (pool.migration->is_before_cutover()) {
     incident.advice = "remove the reason, and it goes on; or keep the old ring, which loses no key";
     incident.command = "quorate pool migration --cancel" + options;

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::control {
@@ -26,10 +27,14 @@ enum class CopierStep : uint8_t {
   kRaiseFence,      ///< raises the fence of the proxies to `epoch`
   kAwaitProxies,    ///< until no proxy has a connection with an older epoch
   kKillProxies,     ///< ends those connections
+  kWriteEpoch,      ///< writes `epoch` into the data of the targets, behind the last copy
   kAwaitReplicas,   ///< until each of `replicas` has all that its primary had before the task
   kKillAtReplicas,  ///< like kKillProxies, at those replicas
-  kRemoveGuards,    ///< from the libraries of functions, at the node that has all keys
-  kCleanUp,         ///< like kDeleteCopies, but fails as soon as an owner does not answer
+  /// Waits until the files of `target` have what it had at the first such task. The text of kNotYet
+  /// is empty, unless the server has a problem.
+  kSave,
+  kRemoveGuards,  ///< from the libraries of functions, at the node that has all keys
+  kCleanUp,       ///< like kDeleteCopies, but fails as soon as an owner does not answer
 };
 
 struct CopierTask {
@@ -41,6 +46,8 @@ struct CopierTask {
   /// kAwaitReplicas, by node. From then on, kAwaitProxies includes these replicas.
   std::multimap<size_t, cluster::BackendSerial> replicas{};
   bool is_paused = false;  ///< kCopyChanges: this is the last round before the cutover
+  /// kSave: a server of kConnect, or a replica for which the last kAwaitReplicas has waited.
+  cluster::ShardServer target{};
 };
 
 struct CopierResult {
@@ -53,7 +60,8 @@ struct CopierResult {
   End end = End::kDone;
   std::string text{};  ///< why the task is not done; after a round, what it has copied
   std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
-  std::string client_data{};  ///< belongs to `text`; only the log of the runner gets it
+  std::string client_data{};            ///< belongs to `text`; only the log of the runner gets it
+  std::map<size_t, uint64_t> epochs{};  ///< kConnect, by node: what kWriteEpoch has left, or 0
 };
 
 /// The keys that a copier has handled so far.

@@ -24,6 +24,8 @@ constexpr std::chrono::milliseconds kProxyGrace{100};
 constexpr std::chrono::milliseconds kShortRound{5};
 constexpr std::chrono::milliseconds kBetweenRounds{100};
 constexpr std::chrono::milliseconds kReplicaWait{200};
+/// Before the cutover, a round follows, so that the changed keys do not pile up during a long save.
+constexpr std::chrono::milliseconds kSaveWait{100};
 constexpr std::chrono::milliseconds kLongestPauseBackoff{60'000};
 constexpr std::chrono::milliseconds kLongestCleanupDelay{10'000};
 constexpr uint32_t kProbesBeforeCleanup = 50;
@@ -92,6 +94,11 @@ void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
   // Until the cutover is committed, the pool may keep several nodes, and need the guards.
   if (state_ == MigrationState::kCleaning && routes_->uses_one_node())
     steps_.emplace_back(CopierStep::kRemoveGuards);
+  if (state_ == MigrationState::kCleaning && !mutated(MigrationMutation::kNoSaveBeforeCleanup)) {
+    steps_.insert(steps_.end(), {CopierStep::kAwaitReplicas, CopierStep::kSave});
+    // The map may have a replica that this runner does not know, and that has not saved.
+    if (!pool.shards.empty()) steps_.emplace_back(Proposal::kConfirm);
+  }
   if (state_ == MigrationState::kCleaning && progress_.keys_copied != 0) {
     // Meanwhile the sources still have the keys, in case a target fails under its new load.
     const std::chrono::milliseconds probes{uint64_t{pool.spec.detection.interval_ms} *
@@ -115,6 +122,7 @@ void MigrationAttempt::plan_pause() {
     std::rotate(steps_.begin() + 1, steps_.begin() + 3, steps_.begin() + 4);
   }
   if (mutated(MigrationMutation::kForgetReplicas)) steps_.erase(steps_.begin() + 4);
+  if (is_version_4_) steps_.insert(steps_.begin() + 4, kWriteEpoch);
 }
 
 MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& map,
@@ -128,7 +136,10 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
     fail(std::move(*change));
     return {};
   }
+  is_version_4_ = map.cluster_version >= 4;
+  if (auto lost = lost_nodes(pool); !lost.empty()) return stop_cleanup(map, pool, std::move(lost));
   max_pause_ = std::chrono::milliseconds(pool.migration->max_pause_ms);
+  skips_saves_ = pool.migration->skips_saves;
   if (state_ == MigrationState::kPaused && now >= paused_at_ + max_pause_) {
     resume(task_ == CopierStep::kAwaitReplicas ? "a replica is slow"
            : task_ == CopierStep::kCopyChanges ? "the last round is slow, or a server hangs"
@@ -139,7 +150,15 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   if (task_ && (first == nullptr || *first != Proposal::kResume)) return {};
   if (waits_until_ && now < *waits_until_) return {};
   waits_until_.reset();
-  if (steps_.empty()) steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
+  if (next_saver() == nullptr) {
+    show_save({}, {});
+    const auto* task = steps_.empty() ? nullptr : std::get_if<CopierStep>(&steps_.front());
+    if (task != nullptr && *task == CopierStep::kSave) steps_.pop_front();
+  }
+  if (steps_.empty()) {
+    steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
+    weak_target_ = weak_target(map, pool);
+  }
   const Step step = steps_.front();
   steps_.pop_front();
   if (const auto* task = std::get_if<CopierStep>(&step)) return {.task = task_for(*task, map, now)};
@@ -176,15 +195,102 @@ std::optional<std::string> MigrationAttempt::change_of_servers(const cluster::Cl
       return address + " has restarted";
     // The same process may have been a replica meanwhile, and lost its copies in a resync.
     if (has_replicas && shard->since > used.view) return address + " has been promoted again";
-    if (state_ == MigrationState::kCleaning && node.is_owner &&
-        !has_migrated_keys(*pool.migration, shard, used.server) &&
-        !mutated(MigrationMutation::kCleanAfterRestart)) {
-      return address +
-             " has restarted since the cutover, and may have lost keys. The cleanup has stopped, "
-             "so the sources keep their remaining copies, as of the cutover";
-    }
   }
   return std::nullopt;
+}
+
+std::vector<std::string> MigrationAttempt::lost_nodes(const cluster::Pool& pool) const {
+  std::vector<std::string> lost;
+  if (state_ != MigrationState::kCleaning || mutated(MigrationMutation::kCleanAfterRestart))
+    return lost;
+  const cluster::Migration& migration = *pool.migration;
+  for (const auto& [index, epoch] : written_epochs_) {
+    const MigrationRoutes::Node& node = routes_->nodes()[index];
+    // Whatever file the server has loaded: the epoch was written behind the last copy.
+    const bool has_epoch = epoch != 0 && (epoch == migration.cutover_epoch ||
+                                          mutated(MigrationMutation::kAnyCutoverEpoch));
+    if (node.is_owner && !has_epoch &&
+        !has_migrated_keys(migration, pool.find_shard(node.name), servers_.at(index).server)) {
+      lost.push_back(node.name);
+    }
+  }
+  return lost;
+}
+
+MigrationAttempt::Output MigrationAttempt::stop_cleanup(const cluster::ClusterMap& map,
+                                                        const cluster::Pool& pool,
+                                                        std::vector<std::string> lost) {
+  fail(cluster::server_of_node(map, pool, lost.front())->spec.address +
+       " has restarted since the cutover, and may have lost keys. The cleanup has stopped, so the "
+       "sources keep their remaining copies");
+  std::erase_if(lost, [&](const std::string& node) {
+    return std::ranges::count(pool.migration->lost_nodes, node) != 0;
+  });
+  // A task would go on until the outcome, so the next attempt proposes instead.
+  if (lost.empty() || task_ || !is_version_4_ || mutated(MigrationMutation::kHideLoss)) return {};
+  proposal_ = Proposal::kNoteLoss;
+  cluster::SetMigrationState change{pool_, epoch_, state_, session_};
+  change.lost_nodes = std::move(lost);
+  return {.proposal = std::move(change)};
+}
+
+std::optional<std::string> MigrationAttempt::weak_target(const cluster::ClusterMap& map,
+                                                         const cluster::Pool& pool) const {
+  if (pool.migration->is_forced) return std::nullopt;
+  std::vector<NodePersistence> nodes;
+  for (const MigrationRoutes::Node& node : routes_->nodes()) {
+    nodes.push_back({cluster::server_of_node(map, pool, node.name)->spec.address});
+    for (const cluster::Backend* server : cluster::servers_of(map, pool_, node.name))
+      nodes.back().persistence = std::max(nodes.back().persistence, server->persistence);
+  }
+  const std::optional<std::string> why = loss_of_persistence(*routes_, nodes);
+  if (!why) return std::nullopt;
+  return *why + ". Change its settings; or cancel, and repeat the command with --force";
+}
+
+void MigrationAttempt::list_savers(const cluster::ClusterMap& map) {
+  savers_.clear();
+  if (state_ == MigrationState::kCopying && mutated(MigrationMutation::kNoSaveBeforePause)) return;
+  const auto add = [&](const cluster::ShardServer& server) {
+    savers_.push_back({server, map.backends.at(server.backend).spec.address});
+  };
+  for (const auto& [index, used] : servers_) {
+    // After the cutover, the routes point backwards.
+    const MigrationRoutes::Node& node = routes_->nodes()[index];
+    if (!(state_ == MigrationState::kCleaning ? node.is_owner : node.gets_copies)) continue;
+    add(used.server);
+    const cluster::Shard* shard = cluster::shard_of(map, map.backends.at(used.server.backend));
+    if (shard == nullptr || mutated(MigrationMutation::kSaveOnlyPrimaries)) continue;
+    for (const cluster::ShardReplica& replica : shard->replicas) {
+      if (replica.stage != cluster::ReplicaStage::kJoining) add(replica.server);
+    }
+  }
+}
+
+const MigrationAttempt::Saver* MigrationAttempt::next_saver() const {
+  if (skips_saves_ || state_ == MigrationState::kCancelling) return nullptr;
+  const auto next = std::ranges::find_if(
+      savers_, [this](const Saver& one) { return std::ranges::count(saved_, one.server) == 0; });
+  return next == savers_.end() ? nullptr : &*next;
+}
+
+void MigrationAttempt::on_save(const CopierResult& result) {
+  if (result.end == CopierResult::End::kDone) {
+    saved_.push_back(saving_.server);
+    show_save({}, {});
+  } else {
+    show_save(saving_.address, result.text.empty() ? "" : saving_.address + " " + result.text);
+  }
+  last_round_ = base::Duration::max();
+  // The replicas may have changed meanwhile, and each must have the keys before it saves.
+  if (state_ == MigrationState::kCleaning)
+    steps_.insert(steps_.begin(), {CopierStep::kAwaitReplicas, CopierStep::kSave});
+}
+
+void MigrationAttempt::show_save(const std::string& address, std::string problem) {
+  progress_.saving = is_version_4_ ? address : "";
+  if (problem.empty() && save_problem_.empty()) return;
+  progress_.problem = save_problem_ = std::move(problem).substr(0, cluster::kMaxTextBytes);
 }
 
 CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap& map,
@@ -194,6 +300,12 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   CopierTask task{.step = step, .epoch = epoch_, .is_paused = state_ == MigrationState::kPaused};
   if (step == CopierStep::kAwaitProxies) {
     task.timeout = std::min(std::max<base::Duration>(kProxyGrace, max_pause_ / 5), max_pause_ / 2);
+  }
+  if (step == CopierStep::kAwaitReplicas) list_savers(map);
+  if (step == CopierStep::kSave) {
+    saving_ = *next_saver();
+    task.target = saving_.server;
+    task.timeout = kSaveWait;
   }
   for (auto& [node, used] : servers_) {
     if (step == CopierStep::kConnect) task.servers[node] = used.server.backend;
@@ -213,7 +325,8 @@ cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant no
   proposal_ = proposal;
   cluster::SetMigrationState change{pool_, epoch_, state_, session_};
   switch (proposal) {
-    case Proposal::kClaim: break;
+    case Proposal::kClaim:
+    case Proposal::kNoteLoss: break;
     case Proposal::kNoteCopies: change.has_copies = true; break;
     case Proposal::kPause:
       paused_at_ = now;
@@ -244,11 +357,20 @@ void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) 
     return;
   }
   if (result.end == kFailed || result.end == kImpossible) return fail(result.text);
-  for (const auto& [node, run_id] : result.run_ids) servers_.at(node).server.run_id = run_id;
+  for (const auto& [node, run_id] : result.run_ids) {
+    servers_.at(node).server.run_id = run_id;
+    const auto written = result.epochs.find(node);
+    written_epochs_[node] = written == result.epochs.end() ? 0 : written->second;
+  }
+  if (step == CopierStep::kSave) return on_save(result);
   if (step == CopierStep::kCopyChanges) return on_round(result, now);
-  if (step == CopierStep::kAwaitReplicas) lagging_replica_ = result.end == kDone ? "" : result.text;
+  const bool deletes = state_ == MigrationState::kCleaning || state_ == MigrationState::kCancelling;
+  if (step == CopierStep::kAwaitReplicas) {
+    lagging_replica_ = result.end == kDone ? "" : result.text;
+    if (deletes) progress_.problem = save_problem_;
+  }
   if (result.end == kDone) return;
-  if (state_ == MigrationState::kCleaning || state_ == MigrationState::kCancelling) {
+  if (deletes) {
     progress_.problem = result.text;
     steps_.insert(steps_.begin(), {Wait{kBetweenRounds}, step});
   } else if (state_ != MigrationState::kPaused || proposal_) {
@@ -267,7 +389,7 @@ void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
   const bool shrinks = length < std::exchange(last_round_, length) / 2;
   const bool is_slow = length >= max_pause_ / 2;
   slow_rounds_ = is_slow || !lagging_replica_.empty() ? slow_rounds_ + 1 : 0;
-  if (slow_rounds_ == 0 && failed_pauses_ < kTriesBeforeProblem) progress_.problem.clear();
+  if (slow_rounds_ == 0 && failed_pauses_ < kTriesBeforeProblem) progress_.problem = save_problem_;
   if (slow_rounds_ >= kTriesBeforeProblem && !shrinks) {
     progress_.problem =
         is_slow ? fmt::format(
@@ -276,9 +398,12 @@ void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
                       base::format_duration(max_pause_), base::format_duration(length), result.text)
                 : lagging_replica_;
   }
-  if (now < next_pause_ || !lagging_replica_.empty()) {
+  if (weak_target_) progress_.problem = weak_target_->substr(0, cluster::kMaxTextBytes);
+  if (now < next_pause_ || !lagging_replica_.empty() || weak_target_) {
     steps_ = {Wait{kBetweenRounds}};
     last_round_ = base::Duration::max();
+  } else if (next_saver() != nullptr) {
+    steps_ = {CopierStep::kSave};
   } else if (!is_slow && (length < kShortRound || !shrinks)) {
     plan_pause();
   }
@@ -301,6 +426,7 @@ void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant n
       if (state_ == MigrationState::kCopying) ++progress_.attempts;
       break;
     case Proposal::kNoteCopies:
+    case Proposal::kNoteLoss:
     case Proposal::kConfirm: break;
     case Proposal::kPause:
       state_ = MigrationState::kPaused;

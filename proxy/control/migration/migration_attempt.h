@@ -3,8 +3,11 @@
 // MigrationRunner.
 //
 //   copying   connect · claim · fence runners · empty the targets · feed · copy all · rounds …
-//   paused    raise the fence · await or kill proxies · last round · await replicas · cut over
-//   cleaning  connect · claim · fence runners · wait · delete · await replicas · confirm · end
+//             between the rounds, the targets save
+//   paused    raise the fence · await or kill proxies · last round · write the epoch ·
+//             await replicas · cut over
+//   cleaning  connect · claim · fence runners · the targets save · confirm · wait · delete ·
+//             await replicas · confirm · end
 //
 // One task and one proposal may be under way together, because a pause ends at its limit even if a
 // server hangs.
@@ -16,6 +19,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "consensus/group/output.h"
 #include "proxy/control/migration/copier_task.h"
@@ -61,12 +65,17 @@ class MigrationAttempt {
     kCutOver,
     kCancel,
     kConfirm,
+    kNoteLoss,
     kEnd
   };
   struct Wait {
     base::Duration length;
   };
   using Step = std::variant<CopierStep, Proposal, Wait>;
+  struct Saver {
+    cluster::ShardServer server;
+    std::string address;
+  };
 
   void plan_copy(const cluster::Migration& migration);
   void plan_cleanup(const cluster::Pool& pool);
@@ -74,6 +83,20 @@ class MigrationAttempt {
   /// Returns why the servers that the attempt uses are not those of the map any more, or nullopt.
   std::optional<std::string> change_of_servers(const cluster::ClusterMap& map,
                                                const cluster::Pool& pool) const;
+  /// Returns the targets that may lack migrated keys, after the cutover.
+  std::vector<std::string> lost_nodes(const cluster::Pool& pool) const;
+  /// Ends the attempt. Returns the proposal that records the loss, unless the map has that record.
+  Output stop_cleanup(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                      std::vector<std::string> lost);
+  /// Returns why the targets are not good enough for a cutover, or nullopt.
+  std::optional<std::string> weak_target(const cluster::ClusterMap& map,
+                                         const cluster::Pool& pool) const;
+  void list_savers(const cluster::ClusterMap& map);
+  /// Returns the server that must save next, or nullptr.
+  const Saver* next_saver() const;
+  void on_save(const CopierResult& result);
+  /// Shows in the progress which save the attempt waits for. Both may be empty.
+  void show_save(const std::string& address, std::string problem);
   CopierTask task_for(CopierStep step, const cluster::ClusterMap& map, base::Instant now);
   cluster::Change change_for(Proposal proposal, base::Instant now);
   void on_round(const CopierResult& result, base::Instant now);
@@ -87,8 +110,10 @@ class MigrationAttempt {
   cluster::MigrationProgress& progress_;
   cluster::MigrationState state_;
   uint64_t epoch_;
+  bool is_version_4_ = false;  // or a later one
   base::Duration max_pause_{};
   std::map<size_t, cluster::MigrationServer> servers_;  // by node
+  std::map<size_t, uint64_t> written_epochs_;           // by node
 
   std::deque<Step> steps_;
   std::optional<CopierStep> task_;
@@ -106,6 +131,13 @@ class MigrationAttempt {
   uint32_t slow_rounds_ = 0;
   uint32_t failed_pauses_ = 0;
   std::string lagging_replica_;  // why the last wait for replicas has failed
+  std::optional<std::string> weak_target_;
+
+  std::vector<Saver> savers_;  // the targets, and their replicas of the last wait for replicas
+  std::vector<cluster::ShardServer> saved_;
+  Saver saving_{};  // of the last task that saves
+  std::string save_problem_;
+  bool skips_saves_ = false;
 };
 
 }  // namespace quorate::control

@@ -28,8 +28,7 @@ admin::MigrationReply reply_with_progress(uint64_t id,
           .pause_ms = progress.pause_ms,
           .attempts = progress.attempts,
           .pauses = progress.pauses,
-          .problem = base::Problem::of_any_release(progress.problem).text,
-          .saving = progress.saving};
+          .problem = base::Problem::of_any_release(progress.problem).text};
 }
 
 /// Returns the address of each node that `ring` has, and `without` lacks.
@@ -56,8 +55,10 @@ std::optional<admin::MigrationReply> running_migration(const cluster::ClusterMap
   admin::MigrationReply reply = reply_with_progress(
       migration.id, common::OpenEnum<admin::MigrationStatus>(to_string(migration.state)),
       migration.progress);
-  if (const auto runner = map.sessions.find(migration.runner); runner != map.sessions.end())
+  if (const auto runner = map.sessions.find(migration.runner); runner != map.sessions.end()) {
     reply.runner = runner->second.name;
+    reply.saving = migration.progress.saving;
+  }
   reply.max_pause_ms = migration.max_pause_ms;
   cluster::MigrationRing before = ring_of(map, pool);
   cluster::MigrationRing after = migration.other;

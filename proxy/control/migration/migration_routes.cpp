@@ -1,6 +1,7 @@
 #include "proxy/control/migration/migration_routes.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <map>
 
@@ -103,6 +104,29 @@ bool MigrationRoutes::is_copy_at(std::string_view key, size_t node) const {
   const auto route = route_of(key);
   if (!route) return cluster::mutated(cluster::MigrationMutation::kDeleteStayingKeys);
   return route->copy == node;
+}
+
+std::optional<std::string> loss_of_persistence(const MigrationRoutes& routes,
+                                               std::span<const NodePersistence> nodes) {
+  const auto text_of = [](const NodePersistence& node) {
+    constexpr auto kWords =
+        std::to_array({"unknown", "no persistence", "snapshots", "a log that is not synced",
+                       "appendfsync everysec", "appendfsync always"});
+    return node.address + " (" + kWords.at(static_cast<size_t>(node.persistence)) + ")";
+  };
+  const NodePersistence* most = nullptr;  // of the sources
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (routes.nodes()[i].is_owner && (most == nullptr || nodes[i].persistence > most->persistence))
+      most = &nodes[i];
+  }
+  for (size_t i = 0; most != nullptr && i < nodes.size(); ++i) {
+    const cluster::Persistence own = nodes[i].persistence;
+    if (routes.nodes()[i].gets_copies && own != cluster::Persistence::kUnknown &&
+        own < most->persistence) {
+      return "the target " + text_of(nodes[i]) + " persists less than the source " + text_of(*most);
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace quorate::control

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -58,5 +59,17 @@ class MigrationRoutes {
   Ring other_;
   bool has_shards_;
 };
+
+/// What a node keeps on disk: the most that one of its servers keeps.
+struct NodePersistence {
+  std::string address{};  ///< of its primary
+  cluster::Persistence persistence{};
+};
+
+/// Returns a sentence that names a target which persists less than a source, or nullopt. A node
+/// whose persistence is unknown does not count. REQUIRES: `nodes` has an entry for each node of
+/// `routes`, and these routes are from before the cutover.
+std::optional<std::string> loss_of_persistence(const MigrationRoutes& routes,
+                                               std::span<const NodePersistence> nodes);
 
 }  // namespace quorate::control

@@ -112,6 +112,7 @@ void MigrationRunner::end_attempt(base::Instant now, Output& output) {
   known_epoch_ = attempt_->epoch();
   const auto& failure = attempt_->failure();
   has_failed_ = failure.has_value();
+  progress_.saving.clear();
   const bool had_copier = std::exchange(has_copier_, false);
   output.ends_copier = output.ends_copier || had_copier;
   if (failure) {
@@ -151,6 +152,7 @@ void MigrationRunner::begin_attempt(const Input& input) {
     std::string problem = std::move(progress_.problem);
     progress_ = agreed;
     progress_.problem = std::move(problem);
+    progress_.saving.clear();
   }
   counted_ = {};
   has_failed_ = false;

@@ -29,7 +29,6 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kNoSaveBeforePause, "no_save_before_pause", "the targets do not save before the pause"},
     {kNoSaveBeforeCleanup, "no_save_before_cleanup", "the targets do not save after the cutover"},
     {kSaveOnlyPrimaries, "save_only_primaries", "the replicas of the targets do not save"},
-    {kSaveBeforeReplicas, "save_before_replicas", "a replica saves before it has the keys"},
     {kAnyCutoverEpoch, "any_cutover_epoch", "a file from an earlier pause counts as complete"},
     {kHideLoss, "hide_loss", "a target that has lost migrated keys leaves no record"},
 });

@@ -53,6 +53,14 @@ void Copier::start(control::CopierTask task,
         requests_.push_back({Command::kPrimaryOffset, servers_.at(node)});
       }
       break;
+    case CopierStep::kWriteEpoch:
+      for (const auto& [node, server] : servers_) {
+        if (routes_.nodes()[node].gets_copies) requests_.push_back({Command::kWriteEpoch, server});
+      }
+      break;
+    case CopierStep::kSave:
+      requests_.push_back({Command::kInfo, version_.server_of(task_.target.backend)});
+      break;
     case CopierStep::kRemoveGuards: break;
     default: plan_keys();
   }
@@ -136,7 +144,9 @@ Duration Copier::execute(const Request& request, Connection& connection) {
   switch (request.command) {
     case Command::kConnect:
       for (const auto& [node, server] : servers_) {
-        if (server == request.server) result_.run_ids[node] = process.run_id;
+        if (server != request.server) continue;
+        result_.run_ids[node] = process.run_id;
+        result_.epochs[node] = process.data[kEpochKey];
       }
       break;
     case Command::kListCopiers:
@@ -178,7 +188,36 @@ Duration Copier::execute(const Request& request, Connection& connection) {
           process.offset < request.value)
         return poll_again(request, "a replica lags");
       break;
+    case Command::kInfo:
+    case Command::kSave: return execute_save(request, process);
     default: execute_on_key(request, process);
+  }
+  return {};
+}
+
+Duration Copier::execute_save(const Request& request, Process& process) {
+  using enum redis::SaveBarrier::Action;
+  const Request info{Command::kInfo, request.server};
+  if (request.command == Command::kSave) {
+    if (site_.servers.forbid_saves()) {
+      barrier_->on_reply("NOPERM");
+    } else if (site_.servers.save(process)) {
+      ++site_.scheduler.counts[kSaves];
+      barrier_->on_reply(std::nullopt);
+    } else {
+      barrier_->on_reply("ERR Background save already in progress");
+    }
+    requests_.push_front(info);
+    return 4 * site_.scheduler.latency();
+  }
+  if (std::exchange(saver_, task_.target) != task_.target || !barrier_)
+    barrier_.emplace(process.disk->persistence(), saver_.run_id);
+  const std::string text = "run_id:" + process.run_id + "\r\n" + process.disk->info();
+  switch (barrier_->on_info(redis::Info(text), site_.scheduler.now())) {
+    case kWait: return poll_again(info, barrier_->problem().value_or(""));
+    case kSend: requests_.push_front({Command::kSave, request.server}); break;
+    case kDone: barrier_.reset(); break;
+    case kRestarted: finish(End::kNotYet, "has restarted"); break;
   }
   return {};
 }
@@ -188,9 +227,8 @@ void Copier::execute_on_key(const Request& request, Process& process) {
   const Value value = process.data[key];
   if (request.command == Command::kPing) {
     if (version_.is_in(cluster::MigrationState::kCleaning) &&
-        process.lineage != version_.at_pause[process.group()] &&
         connections_[requests_.front().server]->process.data[key] != 0) {
-      throw Violation{"a source deletes " + key_name(key) + " after its target has lost its data"};
+      check_cleanup(key, process);
     }
   } else if (request.command == Command::kFindOrphan) {
     if (value == 0) return;
@@ -203,6 +241,8 @@ void Copier::execute_on_key(const Request& request, Process& process) {
     finish(End::kFailed, "READONLY");
   } else if (request.command == Command::kRaiseFence) {
     site_.servers.write(process, kFenceKey, std::max(process.data[kFenceKey], task_.epoch));
+  } else if (request.command == Command::kWriteEpoch) {
+    site_.servers.write(process, kEpochKey, std::max(process.data[kEpochKey], task_.epoch));
   } else if (request.value != 0 && site_.scheduler.now() < process.full_until) {
     finish(End::kImpossible, kOutOfMemory);
   } else if (request.command == Command::kWrite) {
@@ -217,10 +257,21 @@ void Copier::execute_on_key(const Request& request, Process& process) {
   }
 }
 
-Duration Copier::poll_again(const Request& request, const char* why) {
+void Copier::check_cleanup(size_t key, const Process& target) {
+  if (target.lineage != version_.at_pause[target.group()]) {
+    if (site_.oracle.is_lost(key))
+      throw Violation{"a source deletes " + key_name(key) + " after its target has lost its data"};
+    ++site_.scheduler.counts[kCleanupsAfterRestart];
+  }
+  const std::optional<cluster::Migration>& migration = site_.latest().pool().migration;
+  if (migration && migration->id == version_.pool().migration->id && !migration->skips_saves)
+    site_.oracle.on_source_gone(key);
+}
+
+Duration Copier::poll_again(const Request& request, std::string why) {
   const Duration left = deadline_ - site_.scheduler.now();
   if (left <= Duration{}) {
-    finish(End::kNotYet, why);
+    finish(End::kNotYet, std::move(why));
     return {};
   }
   requests_.push_front(request);

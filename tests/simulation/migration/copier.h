@@ -5,9 +5,11 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "backends/redis/save_barrier.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/migration/migration_routes.h"
 #include "tests/simulation/migration/site.h"
@@ -36,6 +38,9 @@ class Copier {
     kTrack,
     kTakeChanges,
     kRaiseFence,
+    kWriteEpoch,
+    kInfo,
+    kSave,
     kPrimaryOffset,
     kReplicaOffset,
     kPing,
@@ -63,8 +68,11 @@ class Copier {
   void arrive();
   /// Returns the time before the next request.
   Duration execute(const Request& request, Connection& connection);
+  Duration execute_save(const Request& request, Process& process);
   void execute_on_key(const Request& request, Process& process);
-  Duration poll_again(const Request& request, const char* why);
+  /// The source is about to delete its copy.
+  void check_cleanup(size_t key, const Process& target);
+  Duration poll_again(const Request& request, std::string why);
   void finish(control::CopierResult::End end, std::string text);
   const Route& route_of(size_t key) const;
 
@@ -80,6 +88,8 @@ class Copier {
   std::vector<size_t> replicas_;
   std::array<Connection*, kServers> connections_{};
   std::vector<uint64_t> listed_;
+  cluster::ShardServer saver_;
+  std::optional<redis::SaveBarrier> barrier_;
 
   control::CopierTask task_;
   Instant deadline_{};

@@ -111,6 +111,7 @@ bool Leader::fill_replica(cluster::Shard shard, size_t group) {
     return false;
   } else {
     replica.stage = ReplicaStage::kInSync;
+    if (has_files(process.disk->persistence())) process.disk->replace(process.data);
   }
   site_.commit(cluster::SetShard{kPool, std::move(shard)});
   return true;

@@ -36,8 +36,11 @@ void World::strike() {
       scheduler_.one_in(3) ? proxy.freeze(end) : proxy.cut_off(end);
       if (scheduler_.one_in(2)) proxy.reset_connections();
       return;
-    case Fault::kKillServer: return kill_server(process, end);
+    case Fault::kKillServer:
+      return kill_server(process, end, static_cast<Servers::Start>(scheduler_.below(3)));
+    case Fault::kPowerFailure: return fail_power(end);
     case Fault::kHinderServer:
+      if (scheduler_.one_in(4)) process.fails_saves_until = end;
       (scheduler_.one_in(4) ? process.full_until : process.frozen_until) = end;
       return;
     case Fault::kLoseChanges:
@@ -53,6 +56,17 @@ void World::strike() {
     case Fault::kFailOver:
     case Fault::kLag: return disturb_shard(fault, weak_group_, end);
   }
+}
+
+void World::strike_after_cutover() {
+  if (std::ranges::count(kinds_, Fault::kPowerFailure) == 0 || scheduler_.one_in(2)) return;
+  ++faults_;
+  const Duration delay = scheduler_.some_time() / 4;
+  const Instant end = scheduler_.now() + delay + scheduler_.some_time();
+  calm_from_ = std::max(calm_from_, end);
+  scheduler_.after(delay, [this, end] {
+    if (is_cleaning_) fail_power(end);
+  });
 }
 
 /// Returns the runner, if there is one.
@@ -82,19 +96,31 @@ void World::disturb_voter(Fault fault, Instant end) {
   });
 }
 
-void World::kill_server(Process& process, Instant end) {
+void World::kill_server(Process& process, Instant end, Servers::Start start) {
   if (!process.is_alive()) return;
   scheduler_.say("s%zu is killed", process.server);
   site_.servers.kill(process);
   leader_.repair(process.group(), scheduler_.some_time());
-  scheduler_.at(end, [this, server = process.server] {
+  scheduler_.at(end, [this, start, server = process.server] {
     ++scheduler_.counts[kRestarts];
-    const bool keeps_data = scheduler_.one_in(3);
-    scheduler_.say("s%zu restarts %s", server, keeps_data ? "with its data" : "empty");
-    Process& restarted = site_.servers.restart(server, keeps_data);
+    constexpr std::array kWords{"with its data", "empty", "from its files"};
+    scheduler_.say("s%zu restarts %s", server, kWords[static_cast<size_t>(start)]);
+    Process& restarted = site_.servers.restart(server, start);
+    if (start == Servers::Start::kFromFiles) site_.oracle.on_load(restarted);
     if (!site_.has_replicas()) site_.oracle.on_new_primary(restarted);
     leader_.repair(restarted.group(), scheduler_.latency());
   });
+}
+
+void World::fail_power(Instant end) {
+  ++scheduler_.counts[kPowerFailures];
+  const auto some_start = [&] { return std::min(end, scheduler_.now() + scheduler_.some_time()); };
+  for (size_t server = 0; server < kServers; server += site_.has_replicas() ? 1U : 2U) {
+    kill_server(site_.servers[server], some_start(), Servers::Start::kFromFiles);
+    site_.servers[server].disk->on_power_failure();
+  }
+  for (Proxy& proxy : proxies_) proxy.freeze(some_start());
+  for (Voter& voter : voters_) voter.kill(some_start());
 }
 
 void World::disturb_shard(Fault fault, size_t group, Instant end) {

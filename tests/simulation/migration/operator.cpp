@@ -148,8 +148,10 @@ void Operator::read_status() {
   scheduler_.say("status: %s", migration->progress.problem.c_str());
   if (migration->max_pause_ms != cluster::kDefaultMaxPauseMs) {
     set_max_pause(cluster::kDefaultMaxPauseMs);
-  } else if (migration->state == cluster::MigrationState::kCleaning &&
-             site_.oracle.has_new_primary()) {
+  } else if (!migration->progress.saving.empty() && site_.servers.forbid_saves()) {
+    ++scheduler_.counts[kSkippedSaves];
+    site_.commit(cluster::UpdateMigration{.pool = kPool, .id = migration->id, .skips_saves = true});
+  } else if (!migration->lost_nodes.empty()) {  // without that record, the cleanup must end
     ++scheduler_.counts[kStoppedCleanups];
     cancel(true);
   }

@@ -33,13 +33,20 @@ enum Count : uint8_t {
   kStoppedCleanups,
   kFailovers,
   kRestarts,
+  kSaves,
+  kSkippedSaves,
+  kPowerFailures,
+  kCleanupsAfterRestart,
   kCounts
 };
 inline constexpr std::array<std::string_view, kCounts> kCountNames = {
-    "commands",  "replica_reads", "refused_handshakes", "killed_proxies",    "killed_copiers",
-    "copies",    "kept_orphans",  "unknown_proposals",  "refused_proposals", "resumes",
-    "cutovers",  "replacements",  "migrations_back",    "cancellations",     "stopped_cleanups",
-    "failovers", "restarts"};
+    "commands",        "replica_reads",     "refused_handshakes",
+    "killed_proxies",  "killed_copiers",    "copies",
+    "kept_orphans",    "unknown_proposals", "refused_proposals",
+    "resumes",         "cutovers",          "replacements",
+    "migrations_back", "cancellations",     "stopped_cleanups",
+    "failovers",       "restarts",          "saves",
+    "skipped_saves",   "power_failures",    "cleanups_after_restart"};
 
 class Scheduler : public kit::EventQueue {
  public:

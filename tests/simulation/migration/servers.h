@@ -1,10 +1,11 @@
-// Servers: models of Redis with data, named connections, CLIENT TRACKING and replication.
+// Servers: models of Redis with data, files, named connections, CLIENT TRACKING and replication.
 //
 // A group is two servers that can form a shard. Group g has the servers 2g and 2g + 1; a pool
 // without replicas uses only the first.
 //
 // The fence survives a restart and a flush here. A real server is without it until the leader
-// writes it again, which is a documented limit.
+// writes it again, which is a documented limit. The files of a replica are up to date when it
+// joins, and when it comes in sync: the shard's steps are not the subject here.
 #pragma once
 
 #include <array>
@@ -14,12 +15,14 @@
 #include <string>
 #include <vector>
 
+#include "tests/simulation/kit/disk.h"
 #include "tests/simulation/migration/scheduler.h"
 
 namespace quorate::migration_simulation {
 
 inline constexpr size_t kKeys = 8;
 inline constexpr size_t kFenceKey = kKeys;
+inline constexpr size_t kEpochKey = kKeys + 1;  ///< see CopierStep::kWriteEpoch
 inline constexpr size_t kGroups = 4;
 inline constexpr size_t kServers = 2 * kGroups;
 
@@ -27,6 +30,8 @@ inline constexpr const char* kOutOfMemory = "OOM";
 
 /// Each write of a client has a value of its own. 0 is a missing key.
 using Value = uint64_t;
+using Data = std::array<Value, kEpochKey + 1>;
+using Disk = kit::Disk<Data>;
 
 std::string key_name(size_t key);
 /// Returns the address of a server, and the reverse.
@@ -57,11 +62,13 @@ struct Connection {
 struct Process {
   size_t server = 0;
   std::string run_id{};
-  std::array<Value, kKeys + 1> data{};
-  uint64_t lineage = 0;  ///< names the empty start from which the data descends
+  Disk* disk = nullptr;
+  Data data{};
+  uint64_t lineage = 0;  ///< names the last start at which the data may have lost something
   Instant died = base::kNever;
   Instant frozen_until{};
-  Instant full_until{};                    ///< it refuses copies
+  Instant full_until{};  ///< it refuses copies
+  Instant fails_saves_until{};
   std::vector<Connection*> connections{};  ///< the open ones
   std::vector<Write> stream{};             ///< what it has executed as a primary
 
@@ -95,11 +102,19 @@ class Servers {
   /// Makes `replica` a replica of `primary`, by a full resync.
   static void resync(Process& replica, Process& primary);
   void kill(Process& process);
-  Process& restart(size_t server, bool keeps_data);
+  /// kWhole is the start after a clean shutdown, and kEmpty the start with a new disk.
+  enum class Start : uint8_t { kWhole, kEmpty, kFromFiles };
+  Process& restart(size_t server, Start start);
+  /// Lets the process begin a save, unless one runs already. Returns false then.
+  bool save(Process& process);
+  /// Returns true if the servers refuse BGSAVE and BGREWRITEAOF.
+  bool forbid_saves() const { return forbid_saves_; }
 
  private:
   Scheduler& scheduler_;
   const Duration lag_;
+  const bool forbid_saves_;
+  std::array<Disk, kServers> disks_;
   std::deque<Process> processes_;
   std::deque<Connection> connections_;
   std::array<Process*, kServers> latest_{};

@@ -75,17 +75,27 @@ group::Outcome Site::commit(const cluster::Change& change) {
 void Site::judge(const Version& before, const cluster::Change& change) {
   Version& now = versions_.back();
   const bool was_paused = before.is_in(MigrationState::kPaused);
+  if (!before.pool().migration && now.pool().migration) oracle.on_begin();
+  if (before.pool().migration && now.pool().migration &&
+      now.pool().migration->lost_nodes != before.pool().migration->lost_nodes &&
+      !oracle.has_new_primary()) {
+    throw Violation{"a loss is recorded, but no target has restarted"};
+  }
   if (!was_paused && now.is_in(MigrationState::kPaused)) {
     now.at_pause = oracle.lineages();
     oracle.on_pause();
   } else if (was_paused && now.is_in(MigrationState::kCleaning)) {
     ++scheduler.counts[kCutovers];
-    oracle.on_cutover(now.owners, now.at_pause, replicas_in_sync());
+    oracle.on_cutover(now.owners, now.at_pause, replicas_in_sync(),
+                      now.pool().migration->skips_saves);
   } else if (was_paused && now.is_in(MigrationState::kCopying)) {
     ++scheduler.counts[kResumes];
   }
   const auto* end = std::get_if<cluster::EndMigration>(&change);
   if (end != nullptr && !end->progress.problem.empty()) oracle.allow_orphans();
+  for (size_t key = 0; key < kKeys && end != nullptr && !before.pool().migration->skips_saves;
+       ++key)
+    oracle.on_source_gone(key);
   if (now.pool().orphans == before.pool().orphans) return;
   const auto* cancel = std::get_if<cluster::CancelMigration>(&change);
   if (cancel == nullptr || !cancel->force) throw Violation{"the map reports orphaned keys"};
@@ -108,6 +118,8 @@ std::vector<Process*> Site::replicas_in_sync() {
 
 void Site::check() {
   oracle.check_owners();
+  for (size_t group = 0; group < kGroups; ++group) oracle.check_files(oracle.primary_of(group));
+  for (const Process* replica : replicas_in_sync()) oracle.check_files(*replica);
   if (latest().pool().migration) return;
   for (size_t group = 0; group < kGroups; ++group) oracle.check_no_copies(oracle.primary_of(group));
   for (const Process* replica : replicas_in_sync()) oracle.check_no_copies(*replica);

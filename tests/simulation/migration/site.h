@@ -51,7 +51,8 @@ class Site {
   group::Outcome commit(const cluster::Change& change);
   /// Returns true if the committed map has the process as a replica that is in sync.
   bool is_in_sync(const Process& process) const;
-  /// Checks that the servers have the right values, and no copies unless a migration runs.
+  /// Checks that the servers have the right values and files, and no copies unless a migration
+  /// runs.
   void check();
 
   Scheduler& scheduler;

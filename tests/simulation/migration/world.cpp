@@ -1,6 +1,7 @@
 #include "tests/simulation/migration/world.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace quorate::migration_simulation {
 namespace {
@@ -82,6 +83,8 @@ void World::await_end() {
 
 void World::on_commit(const Version& version) {
   if (!version.is_in(cluster::MigrationState::kPaused)) unpaused_at_ = scheduler_.now();
+  const bool is_cleaning = version.is_in(cluster::MigrationState::kCleaning);
+  if (!std::exchange(is_cleaning_, is_cleaning) && is_cleaning) strike_after_cutover();
   for (Voter& voter : voters_) voter.on_commit(version);
   for (Proxy& proxy : proxies_) proxy.on_commit(version);
   on_step();
@@ -90,10 +93,18 @@ void World::on_commit(const Version& version) {
 void World::on_step() {
   const bool is_paused = site_.latest().is_in(cluster::MigrationState::kPaused);
   if (is_paused || scheduler_.one_in(steps_per_command_)) send_command();
+  if (scheduler_.one_in(8)) save_by_rules();
   if (faults_left_ == 0 || !scheduler_.one_in(is_paused ? steps_per_fault_ / 4 : steps_per_fault_))
     return;
   --faults_left_;
   scheduler_.after(scheduler_.latency(), [this] { strike(); });
+}
+
+void World::save_by_rules() {
+  Process& process = site_.servers[scheduler_.below(kServers)];
+  if (!process.is_alive() || !has_files(process.disk->persistence())) return;
+  site_.servers.replicate(process).disk->sync();
+  if (scheduler_.one_in(2)) site_.servers.save(process);
 }
 
 void World::send_command() {

@@ -34,6 +34,7 @@ class World {
     kKillServer,
     kHinderServer,
     kLoseChanges,
+    kPowerFailure,
     kOperator,
     kFailOver,  ///< from here on, they need replicas
     kHideReplica,
@@ -45,13 +46,19 @@ class World {
   void on_commit(const Version& version);
   void on_step();
   void send_command();
+  /// Some server saves by its own rules, or its kernel syncs.
+  void save_by_rules();
 
   // nemesis.cpp
   void choose_faults();
   void strike();
+  /// The runner mostly waits then, so the faults at its steps would seldom meet that time.
+  void strike_after_cutover();
   Voter& some_voter();
   void disturb_voter(Fault fault, Instant end);
-  void kill_server(Process& process, Instant end);
+  void kill_server(Process& process, Instant end, Servers::Start start);
+  /// Each process of the site ends, and starts again before `end`.
+  void fail_power(Instant end);
   void disturb_shard(Fault fault, size_t group, Instant end);
   /// A replica leaves. It comes back without the knowledge of the runner, and then lags.
   void hide_replica(size_t group, Instant end);
@@ -72,6 +79,7 @@ class World {
   size_t steps_per_fault_ = 0;
   size_t faults_ = 0;
   size_t weak_group_ = 0;  // gets most faults, so that they meet
+  bool is_cleaning_ = false;
   Instant calm_from_{};
   Instant unpaused_at_{};  // the last time without a pause
 };

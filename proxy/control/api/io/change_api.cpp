@@ -128,8 +128,12 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
   const MigrationSite site(map, pool, PlanBuilder(topology_.builder()).build(settings_, map),
                            std::make_shared<const MigrationRoutes>(map, pool), settings_,
                            facts_.memory.limit);
-  return [site, accepts_orphans = request.keeps_orphans || request.deletes_orphans] {
-    MigrationSurvey survey = survey_migration(site, accepts_orphans);
+  const MigrationConsent consent{
+      .accepts_orphans = request.keeps_orphans || request.deletes_orphans,
+      .is_forced = request.force,
+      .skips_saves = request.skips_saves};
+  return [site, consent] {
+    MigrationSurvey survey = survey_migration(site, consent);
     std::vector<ServerCheck::Failure> findings = {
         {.text = std::move(survey.refusal), .is_final = true}};
     for (std::string& line : survey.lines)

@@ -17,6 +17,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/control/migration/io/key_copier.h"
+#include "proxy/control/migration/io/target_saver.h"
 #include "proxy/control/migration/migration_runner.h"
 
 namespace quorate::control {
@@ -97,7 +98,9 @@ class Copier {
       } catch (const keys::RepeatedError& error) {
         on_result_(result_with(kFailed, error.problem()));
       } catch (const keys::Error& error) {
-        on_result_(result_with(kImpossible, error.problem()));
+        // A server refuses writes after a failed save. That ends with the next save that succeeds.
+        const bool may_pass = error.problem().text.ends_with("MISCONF");
+        on_result_(result_with(may_pass ? kFailed : kImpossible, error.problem()));
       } catch (const std::bad_alloc&) {
         on_result_({kFailed, "the runner has run out of memory"});
       }
@@ -143,6 +146,12 @@ class Copier {
       case CopierStep::kRaiseFence: fence_->raise(task.epoch); break;
       case CopierStep::kAwaitProxies: return fence_->await_proxies(task);
       case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;
+      case CopierStep::kWriteEpoch:
+        for (auto& [index, node] : nodes_) {
+          if (node.node().gets_copies) node.write_epoch(task.epoch);
+        }
+        break;
+      case CopierStep::kSave: return save(task);
       case CopierStep::kAwaitReplicas: return fence_->await_replicas(task, endpoint_of_replica);
       case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
       case CopierStep::kRemoveGuards: keys_->remove_guards(); break;
@@ -150,6 +159,18 @@ class Copier {
       case CopierStep::kConnect: ASSERT(false);
     }
     return {};
+  }
+
+  CopierResult save(const CopierTask& task) {
+    for (auto& [index, node] : nodes_) {
+      if (node.server().serial == task.target.backend) return saver_.save(task, node.keyspace());
+    }
+    try {
+      return saver_.save(task, fence_->replica(task.target.backend));
+    } catch (const keys::Error& error) {
+      // The next wait for the replicas connects again. A lost primary fails that task.
+      return {CopierResult::End::kNotYet, "has not saved: " + error.problem().text};
+    }
   }
 
   CopierResult connect(const CopierTask& task) {
@@ -166,6 +187,7 @@ class Copier {
       node.require_own_data();
       for (const auto& earlier : result.run_ids) node.require_other_than(nodes_.at(earlier.first));
       result.run_ids[index] = node.run_id();
+      result.epochs[index] = node.written_epoch();
     }
     keys_.emplace(site_, nodes_, retry_policy_, counts_);
     fence_.emplace(site_.pool->migration.fence_name, nodes_, retry_policy_,
@@ -202,6 +224,7 @@ class Copier {
   NodeConnections nodes_;
   std::optional<KeyCopier> keys_;
   std::optional<ProxyFence> fence_;
+  TargetSaver saver_{site_.config_command, [this] { keys_->listen(); }};
 
   std::jthread thread_;  // declared last, so that the thread is joined first
 };

@@ -15,6 +15,7 @@
 #include "proxy/client/keys/dumps.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/control/migration/io/target_saver.h"
 
 namespace quorate::control {
 
@@ -91,13 +92,14 @@ class Surveyor {
   explicit Surveyor(const MigrationSite& site)
       : site_(site), once_(std::nullopt, {.interruption = [] { return std::nullopt; }}) {}
 
-  MigrationSurvey run(bool accepts_orphans) {
+  MigrationSurvey run(MigrationConsent consent) {
     try {
       if (!site_.refusal.empty()) throw keys::Error(site_.refusal);
       connect();
       for (auto& [index, node] : nodes_) sample(index, node);
       tell_keys();
-      for (auto& [index, node] : nodes_) tell_server(index, node, accepts_orphans);
+      for (auto& [index, node] : nodes_) tell_server(index, node, consent.accepts_orphans);
+      tell_persistence(consent);
     } catch (const keys::Error& error) {
       refuse(error.what());
     }
@@ -224,6 +226,45 @@ class Surveyor {
                       "where the pool has a key of that name";
   }
 
+  NodePersistence persistence_of_node(size_t index, NodeConnection& node) {
+    NodePersistence most{node.server().label,
+                         persistence_at(node.keyspace(), site_.config_command)};
+    for (const auto& plan : site_.replicas[index]) {
+      try {
+        keys::Keyspace replica(endpoint_of_node(*plan, kSurveyTime), once_);
+        most.persistence =
+            std::max(most.persistence, persistence_at(replica, site_.config_command));
+      } catch (const keys::Error&) {
+        continue;  // it has no copy that the migration could count on
+      }
+    }
+    return most;
+  }
+
+  void tell_persistence(MigrationConsent consent) {
+    std::vector<NodePersistence> nodes(site_.servers.size());
+    bool saves = false;
+    for (auto& [index, node] : nodes_) {
+      nodes[index] = persistence_of_node(index, node);
+      if (!node.node().gets_copies || consent.skips_saves) continue;
+      saves = saves || cluster::has_files(nodes[index].persistence);
+      if (nodes[index].persistence != cluster::Persistence::kUnknown) continue;
+      survey_.lines.push_back(nodes[index].address +
+                              " does not answer CONFIG GET, so the migration may wait until "
+                              "somebody makes it save; --no-save does not wait");
+    }
+    if (saves) {
+      survey_.lines.emplace_back(
+          "the targets save one at a time, before the pause and before the sources delete their "
+          "copies");
+    }
+    const std::optional<std::string> weak = loss_of_persistence(*site_.routes, nodes);
+    if (!weak) return;
+    survey_.lines.push_back(*weak + ", so a power failure can lose more of the migrated keys");
+    if (!consent.is_forced && survey_.refusal.empty())
+      survey_.refusal = *weak + ". Change its settings; --force migrates the keys anyway";
+  }
+
   const MigrationSite& site_;
   keys::RetryPolicy once_;
   std::map<size_t, NodeConnection> nodes_;
@@ -236,8 +277,8 @@ class Surveyor {
 
 }  // namespace
 
-MigrationSurvey survey_migration(const MigrationSite& site, bool accepts_orphans) {
-  return Surveyor(site).run(accepts_orphans);
+MigrationSurvey survey_migration(const MigrationSite& site, MigrationConsent consent) {
+  return Surveyor(site).run(consent);
 }
 
 }  // namespace quorate::control

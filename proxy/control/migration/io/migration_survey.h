@@ -14,7 +14,13 @@ struct MigrationSurvey {
   std::string refusal;             ///< why the migration would not finish, or empty
 };
 
-/// `accepts_orphans`: the operator has said what happens to the keys that a target has already.
-MigrationSurvey survey_migration(const MigrationSite& site, bool accepts_orphans);
+/// What the operator has allowed.
+struct MigrationConsent {
+  bool accepts_orphans = false;  ///< it is known what happens to the keys that a target has already
+  bool is_forced = false;        ///< a target may persist less than a source
+  bool skips_saves = false;
+};
+
+MigrationSurvey survey_migration(const MigrationSite& site, MigrationConsent consent);
 
 }  // namespace quorate::control

@@ -8,10 +8,17 @@
 #include "backends/redis/command_names.h"
 #include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
+#include "consensus/base/text.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/client/keys/error.h"
 
 namespace quorate::control {
+
+namespace {
+
+constexpr const char* kCutoverSuffix = ":cutover";
+
+}  // namespace
 
 MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool& agreed,
                              const OrphanFinder::Plan& serving,
@@ -21,8 +28,11 @@ MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool
       pool(serving->pools[serving->pool_named(agreed.spec.name)->id]),
       max_memory(memory) {
   const auto own = std::ranges::find(settings.pools, pool->name, &config::PoolSettings::name);
-  if (own != settings.pools.end())
-    client_command = redis::CommandNames{own->rename_commands}("CLIENT");
+  if (own != settings.pools.end()) {
+    const redis::CommandNames names{own->rename_commands};
+    client_command = names("CLIENT");
+    config_command = names("CONFIG");
+  }
   const std::vector<OrphanFinder> finders = OrphanFinder::of_pool(pool->id, serving, serving, map);
   const auto finder_of = [&](const std::string& node) {
     return std::ranges::find(finders, cluster::server_of_node(map, agreed, node)->serial,
@@ -34,8 +44,19 @@ MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool
     refusal = "pool " + pool->name + " has two backends at " + one.address;
     return;
   }
-  for (const MigrationRoutes::Node& node : routes->nodes())
+  for (const MigrationRoutes::Node& node : routes->nodes()) {
     servers.push_back(*finder_of(node.name));
+    replicas.emplace_back();
+    for (const auto& plan : serving->backends) {
+      const auto known = plan == nullptr ? map.backends.end() : map.backends.find(plan->serial);
+      if (known != map.backends.end() && known->second.pool == agreed.serial &&
+          shard_name_of(known->second.spec) == node.name &&
+          known->second.state != cluster::BackendState::kEjected &&
+          plan->serial != servers.back().server().serial) {
+        replicas.back().push_back(plan);
+      }
+    }
+  }
   for (const cluster::MigrationNode& node : agreed.migration->other.nodes) {
     if (finder_of(node.name)->server().database == finder_of(node.holder)->server().database)
       continue;
@@ -115,6 +136,17 @@ void NodeConnection::require_other_than(const NodeConnection& other) const {
                       site_.servers[other.node_].covers(server().database);
   if (run_id_ != other.run_id_ || !shares) return;
   throw keys::Error(endpoint_.name + " and " + other.endpoint_.name + " are the same server");
+}
+
+void NodeConnection::write_epoch(uint64_t epoch) {
+  raise_migration_fence(keyspace_, site_.pool->migration.fence_name + kCutoverSuffix, epoch);
+}
+
+uint64_t NodeConnection::written_epoch() {
+  const wire::RespTree score =
+      keyspace_.ask(0, {"ZSCORE", std::string(redis::kMigrationFenceKey),
+                        site_.pool->migration.fence_name + kCutoverSuffix});
+  return base::parse_integer<uint64_t>(score.text).value_or(0);
 }
 
 std::optional<uint64_t> NodeConnection::room() {

@@ -27,8 +27,11 @@ struct MigrationSite {
   std::shared_ptr<const relay::PoolPlan> pool;
   /// For each node of the routes: its server, and the databases that the pool has there.
   std::vector<OrphanFinder> servers;
+  /// For each node of the routes: its other servers, unless they are ejected.
+  std::vector<std::vector<std::shared_ptr<const relay::BackendPlan>>> replicas;
   std::string refusal;  ///< why no key may be copied or deleted; `servers` is then incomplete
   std::string client_command = "CLIENT";
+  std::string config_command = "CONFIG";
   uint64_t max_memory;  ///< of this proxy, in bytes
 
   uint64_t max_key_bytes() const { return max_memory / 4; }
@@ -63,6 +66,11 @@ class NodeConnection {
   void require_own_data();
   /// Throws if both connections reach the same keys.
   void require_other_than(const NodeConnection& other) const;
+  /// See CopierStep::kWriteEpoch. The epoch is a member of the key of the fences, so it is copied,
+  /// saved and hidden with that key.
+  void write_epoch(uint64_t epoch);
+  /// Returns 0 if the server's data has none.
+  uint64_t written_epoch();
   /// Returns the bytes that the server can still take, or nullopt if it has no maxmemory.
   std::optional<uint64_t> room();
 

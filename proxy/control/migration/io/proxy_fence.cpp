@@ -97,6 +97,12 @@ CopierResult ProxyFence::await_replicas(const CopierTask& task, const EndpointOf
   return {};
 }
 
+keys::Keyspace& ProxyFence::replica(cluster::BackendSerial serial) {
+  const auto found = replicas_.find(serial);
+  if (found == replicas_.end()) throw keys::TransientError("the connection is lost");
+  return found->second;
+}
+
 void ProxyFence::kill_at_replicas(uint64_t epoch) {
   for (auto& [serial, replica] : replicas_) kill_older(replica, redis::kWorkerName, pool_, epoch);
 }

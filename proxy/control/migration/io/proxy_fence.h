@@ -36,6 +36,8 @@ class ProxyFence {
   void kill(std::string_view kind, uint64_t epoch);
   CopierResult await_replicas(const CopierTask& task, const EndpointOf& endpoint_of);
   void kill_at_replicas(uint64_t epoch);
+  /// Returns the connection that await_replicas() has made. Throws if there is none.
+  keys::Keyspace& replica(cluster::BackendSerial serial);
 
  private:
   /// Calls `is_done` until it returns true, or `deadline` has passed. Returns its last result.
