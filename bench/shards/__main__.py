@@ -4,9 +4,10 @@
     shards --build build --mode quick    a short round into BUILD/bench-results
     shards --build build cost failover   repeats these parts and keeps the other results
 
-The parts are instructions, commands, cost, latency, memory, failover, lost_all, lost_async,
-lost_sentinel and lost_cluster. Everything runs on loopback of this machine, with the harness of the
-integration tests, and ends with this program. The results are saved in BUILD/bench-shards.
+The parts are instructions, commands, cost, latency, memory, failover, min_copies, lost_all,
+lost_async, lost_sentinel and lost_cluster. Everything runs on loopback of this machine, with the
+harness of the integration tests, and ends with this program. The results are saved in
+BUILD/bench-shards.
 """
 import os
 import sys
@@ -35,6 +36,7 @@ def main():
         "latency": lambda: prices.latency(build, *(5, 1500) if full else (1, 100)),
         "memory": lambda: prices.memory(build, 100_000 if full else 5_000),
         "failover": lambda: kills.measure(*(100, 3) if full else (6, 1)),
+        "min_copies": lambda: kills.with_min_copies(50 if full else 5),
         "lost_all": lambda: lost.in_shards("all", 90 if full else 0),
         "lost_async": lambda: lost.in_shards("async", 90 if full else 0),
         "lost_sentinel": lambda: lost.with_sentinel(45 if full else 0),

@@ -24,12 +24,12 @@ class Killing(Stage, ShardsTest):
         return all(self.counting(member) >= {one.address for one in servers} for member in members)
 
 
-def in_shards(consistency, kills):
+def in_shards(consistency, kills, copies=2):
     """Returns the seconds of the slowest client, for each kill."""
     draw = random.Random(1)
     waits = []
     with stage(Killing) as on:
-        groups = on.shard_servers(SHARDS)
+        groups = on.shard_servers(SHARDS, copies)
         members = on.found_with_shards(groups, consistency, "abc")
         clients = [Sidecar(one.proxy.address()) for one in members]
         for number in range(40 * SHARDS):
@@ -52,3 +52,8 @@ def measure(kills, sentinel_kills):
     found = {mode: in_shards(mode, kills) for mode in ("all", "async")}
     found["Sentinel, down-after 400 ms"] = [max(run_sentinel(400, 2000)) for _ in range(sentinel_kills)]
     return found
+
+
+def with_min_copies(kills):
+    """Returns the seconds for shards of three servers, whose writes also wait for a second copy."""
+    return in_shards("all", kills, copies=3)

@@ -8,6 +8,7 @@ SAME = 1.02  # two counts differ by the timers that run meanwhile
 ALL_AGAINST_ASYNC = 1.3
 ALL_AGAINST_QUORUM = 0.5
 FAILOVER_SECONDS = 1.0
+MIN_COPIES_SECONDS = 1.5
 OUTCOMES = ("additions", "acknowledged", "refused", "unknown", "lost", "there though refused")
 
 
@@ -336,6 +337,19 @@ def _failover(_, it):
     ]
 
 
+def _min_copies(_, it):
+    waits = it.min_copies
+    return [
+        "As above, with `all` and shards of three servers. A write then needs two copies (`min_copies`), "
+        "so it also waits until the other replica has followed the new primary.",
+        "",
+        *table(
+            ("kills", "p50 ms", "worst ms"), [(len(waits), f"{1000 * middle(waits):.0f}", f"{1000 * max(waits):.0f}")]
+        ),
+        *target("at most 1.5 s", max(waits) <= MIN_COPIES_SECONDS, f"{1000 * max(waits):.0f} ms"),
+    ]
+
+
 SECTIONS = {
     "lost_all": ("Lost writes: `all`", _lost_all),
     "lost_async": ("Lost writes: `async`", _lost_async),
@@ -347,4 +361,5 @@ SECTIONS = {
     "latency": ("Latency of one client that waits for each answer", _latency),
     "memory": ("Memory of the servers for a key", _memory),
     "failover": ("From kill -9 of a primary to the next acknowledged write", _failover),
+    "min_copies": ("The same with three servers and `min_copies` of 2", _min_copies),
 }

@@ -5,6 +5,8 @@
 
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
+#include "consensus/failover/mark_judgment.h"
+#include "consensus/failover/promotion.h"
 
 namespace quorate::failover {
 namespace {
@@ -82,10 +84,46 @@ void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
   servers.propose(std::move(next));
 }
 
+/// Returns true if no voter reaches the primary, or if it no longer has the shard's data. The
+/// voters cannot eject it yet, because the shard has no replica to promote.
+bool has_primary_failed(const ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const PollStatus& poll_status = servers.poll_status(shard.primary.backend);
+  if (!poll_status.run_id.empty() && poll_status.run_id != shard.primary.run_id) return true;
+  if (const std::optional<ServerState>& seen = poll_status.seen) {
+    return seen->is_replica || seen->is_foreign ||
+           (!seen->is_loading && seen->view < shard.since && !shares_history(shard, *seen));
+  }
+  return poll_status.miss && !servers.answers_others(shard.primary.backend) &&
+         (poll_status.miss == Miss::kRefused ||
+          poll_status.silent_from <= servers.now() - kLongestAck);
+}
+
 }  // namespace
 
 void drop_replica(ShardServers& servers, cluster::BackendSerial backend) {
   servers.propose(without_replica(servers, backend));
+}
+
+bool reinstate_eligible(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  if (shard.eligible.empty() || !has_primary_failed(servers) ||
+      mutated(cluster::ShardMutation::kNeverReinstate)) {
+    return false;
+  }
+  for (const cluster::ShardServer& server : shard.eligible) {
+    const ServerState* seen = servers.seen(server.backend);
+    // A server that somebody has detached may have writes of its own.
+    if (seen == nullptr || !seen->is_replica || seen->replid != shard.replid) continue;
+    const cluster::ShardReplica replica{server, cluster::ReplicaStage::kInSync,
+                                        seen->settings.priority != 0};
+    if (!can_become_primary(servers, replica, *seen)) continue;
+    cluster::Shard next = without_replica(servers, server.backend);
+    next.replicas.push_back(replica);
+    servers.propose(std::move(next));
+    return true;
+  }
+  return false;
 }
 
 bool note_fitness(ShardServers& servers) {

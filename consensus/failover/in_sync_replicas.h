@@ -4,6 +4,10 @@
 // A replica whose link is down looks the same whether the link or the primary has died, and in the
 // second case it has the only copy. So a replica is dropped only if the primary has answered a poll
 // that began after the doubt.
+//
+// A replica that was dropped when fewer than min_copies copies remained has every acknowledged
+// write (Shard::eligible). If the primary then fails, that replica is in sync again, and is
+// promoted.
 #pragma once
 
 #include <map>
@@ -21,6 +25,10 @@ bool note_fitness(ShardServers& servers);
 
 /// Proposes the shard without the replica, in a new view.
 void drop_replica(ShardServers& servers, cluster::BackendSerial backend);
+
+/// Returns true if it has proposed. Puts an eligible replica back in sync when the primary is gone.
+/// That is safe at any time: a proxy that knows the new view waits for this replica again.
+bool reinstate_eligible(ShardServers& servers);
 
 class InSyncReplicas {
  public:

@@ -22,6 +22,7 @@ constexpr std::chrono::milliseconds kWhileLinking{20};
 constexpr std::chrono::seconds kLongestStandstill{10};
 constexpr std::chrono::seconds kLongestCatchUp{120};
 constexpr std::chrono::seconds kLinkIdleTime{1};
+constexpr std::chrono::milliseconds kBeforeYielding{500};
 constexpr std::chrono::seconds kFirstJoinPause{10};
 constexpr uint32_t kMaxDoublings = 6;
 constexpr std::chrono::seconds kFirstResyncPause{2};
@@ -200,7 +201,8 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     record.refusal = refusal_of(servers, backend, *seen).value_or("");
     const cluster::ManagedServer* known = shard.find_managed(backend);
     record.has_diverged = known != nullptr && known->has_diverged;
-    if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
+    if (!record.refusal.empty() || servers.now() < record.next_attempt) continue;
+    if (!may_begin && !may_go_first(servers, backend, *seen)) continue;
     if (const auto resyncs = resyncs_.find(backend);
         record.has_diverged && resyncs != resyncs_.end() &&
         servers.now() < resyncs->second.next_attempt()) {
@@ -221,12 +223,32 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   }
   if (first == cluster::BackendSerial{}) return;
   cluster::Shard next = shard;
+  if (!may_begin) {
+    records_[attempt_->server.backend].has_yielded = true;
+    std::erase_if(next.replicas, [](const cluster::ShardReplica& one) {
+      return one.stage == cluster::ReplicaStage::kJoining;
+    });
+  }
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = !refusal_for_promotion(*servers.seen(first))});
   begin_managing(servers, next, first, *servers.seen(first));
   if (needs_full_resync(servers, first, *servers.seen(first)))
     next.find_managed(first)->has_diverged = true;
   servers.propose(std::move(next));
+}
+
+bool ReplicaSync::may_go_first(const ShardServers& servers, cluster::BackendSerial backend,
+                               const ServerState& seen) const {
+  const cluster::Shard& shard = servers.shard();
+  if (!shard.lacks_copies() || !attempt_ ||
+      shard.find_replica(attempt_->server.backend) == nullptr ||
+      attempt_->linked_at != base::kNever || servers.now() - attempt_->began_at < kBeforeYielding) {
+    return false;
+  }
+  // Two servers that get no link must not take turns for ever, because neither would be reported.
+  const Record& record = records_.at(backend);
+  return seen.is_replica && !seen.is_syncing && !record.has_diverged &&
+         are_related(*servers.sound_primary(), seen) && (!record.has_yielded || seen.is_linked);
 }
 
 void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& replica,
@@ -361,7 +383,9 @@ void ReplicaSync::await_link(ShardServers& servers, Attempt& attempt, const Serv
 void ReplicaSync::count_acks(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
   const cluster::BackendSerial backend = attempt.server.backend;
   const cluster::BackendSerial primary = servers.shard().primary.backend;
-  if (attempt.acks >= kAcksInARow) {
+  // Below min_copies, writes wait for this replica anyway, so it cannot slow them down.
+  const bool is_needed = servers.shard().lacks_copies();
+  if (attempt.acks >= (is_needed ? 1 : kAcksInARow)) {
     cluster::Shard next = servers.shard();
     if (!mutated(cluster::ShardMutation::kAwaitInSameView))
       next.view = std::max(next.view, seen.view) + 1;
@@ -387,7 +411,8 @@ void ReplicaSync::count_acks(ShardServers& servers, Attempt& attempt, const Serv
     attempt.is_late = true;
     return servers.hurry(backend, kWhileAcking);
   }
-  const auto allowed = servers.now() - attempt.linked_at < kEaseAckAfter ? kQuickAck : kSlowAck;
+  const bool is_eased = is_needed || servers.now() - attempt.linked_at >= kEaseAckAfter;
+  const auto allowed = is_eased ? kSlowAck : kQuickAck;
   const bool is_quick =
       !attempt.is_late || servers.poll_status(backend).asked_at - attempt.marked_at <= allowed;
   attempt.acks = is_quick ? attempt.acks + 1 : 0;

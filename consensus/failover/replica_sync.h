@@ -11,6 +11,9 @@
 // SetReplicaPassword. A replica whose link has broken comes this way, too; Redis then resumes from
 // its backlog.
 //
+// Below min_copies, clients wait for the join. So a join that gets no link at once, as in a full
+// resync, yields to a replica that may need only a partial resync.
+//
 // A server that has diverged gets a full resync, and keeps its keys until the snapshot has arrived.
 // If it diverges again, each further resync waits twice as long.
 #pragma once
@@ -37,6 +40,7 @@ class ReplicaSync {
     uint32_t failures = 0;
     base::Instant next_attempt{};
     bool has_diverged = false;
+    bool has_yielded = false;  // since it was last in sync
   };
   /// The full resyncs of one process that has diverged. They outlast a join that succeeds.
   struct Resyncs {
@@ -67,6 +71,9 @@ class ReplicaSync {
   };
 
   void admit(ShardServers& servers, bool may_begin);
+  /// Returns true if `backend` should join in place of the server that is joining.
+  bool may_go_first(const ShardServers& servers, cluster::BackendSerial backend,
+                    const ServerState& seen) const;
   void pursue(ShardServers& servers, const cluster::ShardReplica& replica, Attempt& attempt);
   void connect(ShardServers& servers, Attempt& attempt, const ServerState& seen);
   /// Returns true if the next REPLICAOF brings a full resync, which empties the server only at its

@@ -37,7 +37,7 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
 }
 
 void ShardController::decide() {
-  if (propose_mark_key(servers_) || note_fitness(servers_)) return;
+  if (propose_mark_key(servers_) || note_fitness(servers_) || reinstate_eligible(servers_)) return;
   const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
   if (is_switchover) primary_term_.switchover.step(servers_);
   const bool has_replicas = cluster::has_shard_replicas(servers_.pool().spec.consistency);

@@ -305,9 +305,10 @@ struct PoolReply {
   uint64_t clients = 0;
   StatsReply stats{};
   PolicyCountsReply counts{};
-  std::string save{};           ///< the save that a step waits for, or empty
-  uint64_t ring_changes = 0;    ///< see cluster::Pool
-  std::string power_failure{};  ///< a sentence: what one would cost
+  std::string save{};                ///< the save that a step waits for, or empty
+  uint64_t ring_changes = 0;         ///< see cluster::Pool
+  std::string power_failure{};       ///< a sentence: what one would cost
+  std::vector<std::string> notes{};  ///< about settings that protect less than they seem to
 
   JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
               omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
@@ -315,7 +316,7 @@ struct PoolReply {
               only_if(settings.are_agreed(), settings), omit_empty(replication), omit_empty(shards),
               omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
               omit_empty(migration), omit_empty(last_migration), omit_empty(save),
-              omit_empty(power_failure), backends)
+              omit_empty(power_failure), omit_empty(notes), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

@@ -1,12 +1,15 @@
 // Changes that define a pool or add a backend, and settle_ring(), which follows every change of a
 // pool's backends. backend_changes.cpp takes backends out of service, and puts them back.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/mutation.h"
+#include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -281,10 +284,29 @@ Verdict check_address(const ClusterMap& map, const PoolSpec& pool, const std::st
   return std::nullopt;
 }
 
+/// Refuses a min_copies that some shard cannot reach.
+Verdict check_min_copies(const PoolSpec& spec, const std::vector<BackendSpec>& backends) {
+  if (!spec.has_keys_with(Consistency::kAll)) return std::nullopt;
+  std::map<std::string_view, size_t> servers;
+  for (const BackendSpec& backend : backends) ++servers[shard_name_of(backend)];
+  for (const auto& [name, count] : servers) {
+    if (count >= spec.min_copies) continue;
+    return refuse(RefusalKind::kFloor, "min_copies is " + std::to_string(spec.min_copies) +
+                                           ", but shard " + shown_shard_name(name) + " has " +
+                                           base::counted(count, "server") +
+                                           ", and would refuse all writes");
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Verdict advise(const ClusterMap& map, const DefinePool& change) {
   const Pool* pool = map.find_pool(change.spec.name);
+  const bool needs_more = pool == nullptr || change.spec.min_copies > pool->spec.min_copies ||
+                          !pool->spec.has_keys_with(Consistency::kAll);
+  if (Verdict refusal = check_min_copies(change.spec, change.backends); refusal && needs_more)
+    return refusal;
   for (const BackendSpec& spec : change.backends) {
     const Backend* known = pool == nullptr ? nullptr : map.find_backend(pool->serial, spec.name);
     const bool is_as_before = known != nullptr && known->spec.address == spec.address &&

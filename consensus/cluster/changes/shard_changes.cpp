@@ -64,7 +64,7 @@ void note_in_sync_set(const Shard& before, Shard& next) {
 
 uint32_t min_copies_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
                        size_t servers) {
-  if (map.cluster_version < 4 || pool.predates_min_copies ||
+  if (map.cluster_version < 4 || pool.predates_min_copies || pool.spec.is_becoming_none ||
       !pool.spec.has_keys_with(Consistency::kAll)) {
     return 1;
   }

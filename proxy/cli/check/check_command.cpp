@@ -1,5 +1,7 @@
 #include "proxy/cli/check/check_command.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <atomic>
 #include <map>
@@ -11,6 +13,7 @@
 #include <vector>
 
 #include "consensus/base/format.h"
+#include "consensus/failover/managed_servers.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
@@ -21,6 +24,7 @@
 #include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/persistence/power_failure_cost.h"
+#include "proxy/control/plan/seed.h"
 
 namespace quorate::cli {
 namespace {
@@ -65,6 +69,23 @@ void note_scripts(const config::Settings& settings, const CheckOptions& options,
                ? "Its call on another key fails."
                : "Another key is read and written on the wrong backend, without an error.")
        << " See the metric quorate_scripts_with_undeclared_keys_total.\n";
+  }
+}
+
+/// Writes a note for each pool whose min_copies depends on its age, which only the cluster knows.
+void note_min_copies(const config::Settings& settings, const CheckOptions& options,
+                     std::ostream& to) {
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (pool.min_copies != 0 ||
+        !control::seed_of(pool, settings.cluster).spec.has_keys_with(config::Consistency::kAll)) {
+      continue;
+    }
+    std::map<std::string_view, size_t> servers;
+    const auto is_third = [&](const auto& backend) { return ++servers[backend.shard_name()] == 3; };
+    if (std::ranges::none_of(pool.backends, is_third)) continue;
+    to << options.file << ": note: [pool." << pool.name
+       << "] does not set min_copies. So its shards of three or more servers need 2 copies for a "
+          "write; but a pool from release 0.3.0 keeps 1, and quorate status then warns of that.\n";
   }
 }
 
@@ -148,6 +169,27 @@ Inspection inspect(const BackendCheck& check) {
   return found;
 }
 
+/// Notes that the cluster lowers the server's min-replicas-to-write, unless min_copies replaces it.
+void note_min_replicas(BackendCheck& check, size_t servers) {
+  const config::PoolSettings& pool = *check.pool;
+  const failover::ServerState& seen = *check.found.shard.seen;
+  const uint32_t replicas = seen.settings.limits.min_replicas;
+  const bool waits = pool.consistency == config::Consistency::kAll;
+  const uint32_t by_default = servers >= 3 ? 2 : 1;
+  const uint32_t copies = !waits ? 1 : pool.min_copies != 0 ? pool.min_copies : by_default;
+  const bool is_clusters_own =
+      failover::refuses_writes(seen) || (pool.bounded_loss && replicas == 1);
+  if (!has_shard_replicas(pool.consistency) || replicas < copies || is_clusters_own ||
+      seen.settings.limits.max_lag_s == 0) {
+    return;
+  }
+  check.found.note += fmt::format(
+      "{}has min-replicas-to-write {}, but its shard goes on with fewer replicas: to stop writes "
+      "then, use {}min_copies = {}",
+      check.found.note.empty() ? "" : "; it ", replicas, waits ? "" : "consistency \"all\" and ",
+      replicas + 1);
+}
+
 void compare_shards(std::vector<BackendCheck>& checks) {
   std::map<std::pair<std::string_view, std::string_view>, std::vector<Inspection*>> shards;
   for (BackendCheck& check : checks) {
@@ -155,6 +197,10 @@ void compare_shards(std::vector<BackendCheck>& checks) {
     shards[{check.pool->name, check.backend.shard_name()}].push_back(&check.found);
   }
   for (const auto& [name, servers] : shards) compare_servers_of_shard(servers);
+  for (BackendCheck& check : checks) {
+    if (!check.found.shard.seen) continue;
+    note_min_replicas(check, shards.at({check.pool->name, check.backend.shard_name()}).size());
+  }
 }
 
 // Inspects several backends at a time, so that their timeouts overlap.
@@ -257,6 +303,7 @@ int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err)
   if (options.print) out << config::to_toml(settings);
   // Programs read the output of --print and --online.
   if (!options.print) note_scripts(settings, options, options.online ? err : out);
+  if (!options.print) note_min_copies(settings, options, options.online ? err : out);
   if (options.online) return check_online(settings, options, out, err);
   if (!options.print) out << options.file << ": " << verdict(settings) << "\n";
   return kExitOk;

@@ -64,6 +64,7 @@ drill::FleetPool pool_of(const admin::PoolReply& reply) {
     pool.backends.push_back(backend_of(backend));
     pool.backends.back().is_faulty = pool.is_byzantine() && !backend.damage.empty();
   }
+  for (const auto& shard : reply.shards) pool.min_copies[shard.primary] = shard.min_copies;
   for (const auto& rule : reply.prefixes) {
     pool.prefixes.push_back({rule.prefix, rule.pool, rule.consistency});
   }

@@ -179,6 +179,7 @@ std::string replicas_text(const admin::ShardReply& shard) {
 std::string shard_note(const admin::ShardReply& shard) {
   if (!shard.failover_target.empty()) return shard.failover_target + " is being promoted";
   if (shard.copies == 0) return "does not serve";
+  if (shard.lacks_copies) return fmt::format("refuses writes: min_copies is {}", shard.min_copies);
   if (shard.only_one_copy) return "only one copy";
   return shard.fencing ? "fences proxies with an old map" : "-";
 }

@@ -244,6 +244,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_listed_prefixes(status, out);
   write_counts_tables(status, out);
   write_memory(status.memory, out);
+  for (const admin::PoolReply& pool : status.pools) write_warnings(pool.notes, err);
   write_replica_warnings(status, err);
   write_version_note(cluster.cluster_version, cluster.version_waits_for, err);
   write_differences(status, err);

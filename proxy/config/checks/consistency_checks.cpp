@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/config/address.h"
 #include "proxy/config/checks/table_checks.h"
@@ -49,6 +50,11 @@ void check_quorum_backends(const PoolSettings& pool, const TableFindings& table)
 }
 
 /// Checks the servers of one shard, given by their indexes in `pool.backends`.
+bool waits_for_replicas(const PoolSettings& pool) {
+  return pool.consistency == Consistency::kAll ||
+         std::ranges::count(pool.rules, Consistency::kAll, &RuleSettings::consistency) > 0;
+}
+
 void check_shard(const PoolSettings& pool, const TableFindings& table,
                  const std::vector<size_t>& servers) {
   const BackendSettings& first = pool.backends[servers.front()];
@@ -62,6 +68,11 @@ void check_shard(const PoolSettings& pool, const TableFindings& table,
         .warning("address",
                  "this shard has one server, and so one copy of its keys; give it a replica: "
                  "backends = [[PRIMARY, REPLICA], …]");
+  }
+  if (servers.size() < pool.min_copies && waits_for_replicas(pool)) {
+    table.backend(servers.front())
+        .error("address", "min_copies is " + std::to_string(pool.min_copies) +
+                              ", but this shard has " + base::counted(servers.size(), "server"));
   }
   for (const size_t i : servers) {
     const BackendSettings& one = pool.backends[i];
@@ -148,6 +159,9 @@ void check_consistency(const PoolSettings& pool, Scope scope, const TableFinding
   check_mac_key(pool, scope, table);
   if (pool.bounded_loss && pool.consistency != Consistency::kAsync) {
     table.error("bounded_loss", "bounded_loss: needs consistency \"async\"");
+  }
+  if (pool.min_copies != 0 && !waits_for_replicas(pool) && table.are_valid({"min_copies"})) {
+    table.warning("min_copies", "min_copies has no effect without consistency \"all\"");
   }
   if (pool.hash == HashKind::kRedisCluster && !pool.is_quorum()) {
     table.error("hash", R"(hash "redis-cluster" needs consistency "quorum")");

@@ -384,6 +384,10 @@ class Planner {
         spec.consistency >= pool.spec.consistency) {
       command_.awaits.fenced_pool = spec.name;
     }
+    if (spec.min_copies > 1 && spec.min_copies >= pool.spec.min_copies &&
+        request_.numbers.contains("min_copies") && spec.has_keys_with(cluster::Consistency::kAll)) {
+      command_.awaits.fenced_pool = spec.name;
+    }
     const std::string differences = describe_rule_changes(pool.spec, spec);
     if (differences.empty()) {
       command_.text = "pool " + spec.name + " already has these settings";

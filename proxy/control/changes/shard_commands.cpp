@@ -51,11 +51,22 @@ class ShardPlanner {
   OrMessage<OperatorCommand> change(const std::string& verb, const Backend& server) {
     const Shard& shard = *cluster::shard_of(map_, server);
     if (verb == "eject") return finish(eject(shard, server));
-    if (verb == "drain") return finish(drain(shard, server));
+    if (verb == "drain") {
+      const bool stops_writes = !request_.force && is_needed_for_writes(shard, server);
+      return finish(stops_writes ? PlanError(refusal_for_copies(shard)) : drain(shard, server));
+    }
     if (verb == "weight") return finish(set_weight(shard, server));
     if (verb == "replace") return finish(replace(shard, server));
     const bool is_alone = cluster::servers_of(map_, pool_, shard).size() == 1;
-    return finish(request_.whole_shard || is_alone ? remove_shard(shard) : remove(shard, server));
+    if (request_.whole_shard || is_alone) return finish(remove_shard(shard));
+    const size_t left = cluster::servers_of(map_, pool_, shard).size() - 1;
+    // By default, a shard that becomes a pair needs only one copy.
+    const bool needs_fewer = pool_.spec.min_copies == 0 && shard.min_copies > 1 && left == 2;
+    if (needs_fewer) tell("the shard is then a pair, and also acknowledges writes with one copy");
+    const bool stops_writes =
+        are_too_few(left) || (!needs_fewer && is_needed_for_writes(shard, server));
+    return finish(stops_writes && !request_.force ? PlanError(refusal_for_copies(shard))
+                                                  : remove(shard, server));
   }
 
   OrMessage<OperatorCommand> recover() {
@@ -121,14 +132,28 @@ class ShardPlanner {
     }
   }
 
-  void note_copies_without(const Shard& shard, const Backend& server) {
-    const auto is_in_sync = [&](const cluster::ShardReplica& replica) {
-      return replica.stage == cluster::ReplicaStage::kInSync;
-    };
+  static bool is_copy(const Shard& shard, const Backend& server) {
     const cluster::ShardReplica* replica = shard.find_replica(server.serial);
-    const bool is_copy =
-        server.serial == shard.primary.backend || (replica != nullptr && is_in_sync(*replica));
-    if (is_copy && std::ranges::count_if(shard.replicas, is_in_sync) == 1) {
+    return server.serial == shard.primary.backend ||
+           (replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync);
+  }
+  static bool is_needed_for_writes(const Shard& shard, const Backend& server) {
+    return shard.min_copies > 1 && shard.copies_in_sync() == shard.min_copies &&
+           is_copy(shard, server);
+  }
+  static std::string refusal_for_copies(const Shard& shard) {
+    return fmt::format(
+        "shard {} would refuse writes, because it needs {} copies in sync: add a server first, "
+        "lower min_copies with quorate pool set, or give --force",
+        shown_shard_name(shard.name), shard.min_copies);
+  }
+  /// Returns true if a shard with so many servers could never reach the pool's min_copies.
+  bool are_too_few(size_t servers) const {
+    return pool_.spec.has_keys_with(cluster::Consistency::kAll) && servers < pool_.spec.min_copies;
+  }
+
+  void note_copies_without(const Shard& shard, const Backend& server) {
+    if (is_copy(shard, server) && shard.copies_in_sync() == 2) {
       tell("shard " + shown_shard_name(shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
@@ -187,6 +212,10 @@ class ShardPlanner {
       const std::string shown = shown_shard_name(name);
       return "shard " + shown + " has this name on the ring: give --shard " + shown +
              " to add the server to it, or another --name for a new shard";
+    }
+    if (are_too_few(1 + request_.shard_replicas.size())) {
+      return fmt::format("min_copies is {}, so a new shard needs as many servers",
+                         pool_.spec.min_copies);
     }
     command_.text = fmt::format("add shard {} to {}", shown_shard_name(name), pool_.spec.name);
     if (!migrates_keys(request_, map_, pool_))
@@ -254,6 +283,7 @@ class ShardPlanner {
     PlanError problem =
         add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
     note_copies_without(shard, server);
+    if (is_needed_for_writes(shard, server)) tell("the shard then refuses writes (min_copies)");
     if (server.serial != shard.primary.backend) return problem;
     if (cluster::has_failover_target(map_, shard)) {
       tell(

@@ -190,6 +190,8 @@ std::optional<std::string> MigrationAttempt::change_of_servers(const cluster::Cl
     if (has_replicas && (!shard->is_open() || shard->primary.run_id.empty())) {
       return "the cluster has not opened the shard of " + address + " yet";
     }
+    if (has_replicas && shard->lacks_copies())
+      return "the shard of " + address + " has fewer copies in sync than min_copies";
     if (used.server.run_id.empty()) continue;
     if (has_replicas && !used.server.run_id.starts_with(shard->primary.run_id))
       return address + " has restarted";

@@ -19,6 +19,8 @@ struct ShardStats {
   uint32_t view;
   uint32_t copies;
   bool lacks_copy;
+  uint32_t min_copies;
+  bool refuses_writes;
 };
 struct ServerStats {
   std::string_view role;
@@ -64,6 +66,11 @@ void render_shards(MetricsPage& page, const Labelled<ShardStats>& shards) {
   render_details(page, "quorate_shard_only_one_copy",
                  "1 if a shard of a pool with replicas has exactly one server left.", shards,
                  [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
+  render_family(page, "quorate_shard_min_copies", "The copies in sync that a write needs.", shards,
+                [](const auto& shard) { return shard.min_copies; });
+  render_details(page, "quorate_shard_below_min_copies",
+                 "1 while the shard refuses writes, because too few copies are in sync.", shards,
+                 [](const auto& shard) { return shard.refuses_writes ? 1 : 0; });
 }
 
 void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
@@ -101,8 +108,9 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
     pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.spec.name)), &pool.losses);
     for (const cluster::Shard& shard : pool.shards) {
       const uint32_t copies = copies_of(map, failing, shard);
-      shards.push_back(
-          {labels_of(pool, shard), {shard.view, copies, has_only_one_copy(pool, copies)}});
+      shards.push_back({labels_of(pool, shard),
+                        {shard.view, copies, has_only_one_copy(pool, copies), shard.min_copies,
+                         shard.lacks_copies()}});
     }
   }
   if (pools.empty()) return {};

@@ -20,7 +20,9 @@ bool is_out(const cluster::ClusterMap& map, const Failing& failing,
 std::string copies_warning(const cluster::ClusterMap& map, const Failing& failing,
                            const cluster::Shard& shard) {
   const std::string& primary = map.backends.at(shard.primary.backend).spec.address;
-  if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
+  if (!is_out(map, failing, shard.primary))
+    return "has only one copy, on " + primary +
+           (shard.lacks_copies() ? ", and refuses writes" : "");
   return copies_of(map, failing, shard) == 0 || !has_failover_target(map, shard)
              ? "does not serve: it waits for its primary " + primary +
                    ", because no replica can be promoted"
@@ -79,6 +81,37 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
           backend.join_refusal.warning}) {
       if (text.empty()) continue;
       lines.push_back(fmt::format("pool {}: {}: {}", pool.spec.name, backend.spec.address, text));
+    }
+  }
+  return lines;
+}
+
+std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
+                                         const cluster::Pool& pool) {
+  if (!has_shard_replicas(pool.spec.consistency)) return {};
+  const bool waits = pool.spec.consistency == cluster::Consistency::kAll;
+  const std::string& name = pool.spec.name;
+  std::vector<std::string> lines;
+  const auto has_three = [](const cluster::Shard& shard) { return shard.managed.size() >= 3; };
+  if (pool.predates_min_copies && std::ranges::any_of(pool.shards, has_three)) {
+    lines.push_back(fmt::format(
+        "pool {} is older than min_copies, so its shards acknowledge writes with one copy: set "
+        "min_copies to 2, or to 1 to keep that, and run quorate apply",
+        name));
+  }
+  for (const cluster::Shard& shard : pool.shards) {
+    for (const cluster::ManagedServer& one : shard.managed) {
+      const auto server = map.backends.find(one.server.backend);
+      if (server == map.backends.end() || server->second.state == cluster::BackendState::kRemoved ||
+          one.own.max_lag_s == 0 || one.own.min_replicas < (waits ? shard.min_copies : 1)) {
+        continue;
+      }
+      lines.push_back(fmt::format(
+          "pool {}: {} has min-replicas-to-write {}, but its shard goes on with fewer replicas: "
+          "to stop writes then, use {}min_copies = {}",
+          name, one.address, one.own.min_replicas, waits ? "" : "consistency \"all\" and ",
+          one.own.min_replicas + 1));
+      return lines;
     }
   }
   return lines;

@@ -38,6 +38,9 @@ std::optional<std::string> join_refusal_text(const cluster::JoinRefusal& join_re
 /// Returns a line for each shard that lacks a second copy, and for each server with a refusal.
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
                                         const cluster::Pool& pool, uint64_t unix_seconds);
+/// Returns a line if the pool keeps the min_copies of 1 from before cluster version 4, and one if
+/// it acknowledges writes that a server's own min-replicas-to-write would refuse.
+std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map, const cluster::Pool& pool);
 /// Returns the pool's lines of /readyz?verbose; none for a pool without replicas.
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds);

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -51,6 +52,7 @@ struct FleetPool {
   std::vector<FleetBackend> backends;
   std::vector<KeyGroup> groups;  ///< empty if the ring was not read
   std::vector<FleetPrefix> prefixes;
+  std::map<std::string, uint64_t> min_copies{};  ///< of each shard, by the address of its primary
 
   bool is_byzantine() const { return consistency == "byzantine"; }
   /// Returns true if a quorum of a key's servers decides.

@@ -244,8 +244,12 @@ class ServerHit {
   void lose_shard_servers() {
     double failing_over = 0;
     double unserved = 0;
+    double unwritable = 0;
     for (const KeyGroup& group : pool_.groups) {
       const std::string& primary = group.holders.front();
+      const auto needed = pool_.min_copies.find(primary);
+      if (is_hit(group) && needed != pool_.min_copies.end() && copies_left(group) < needed->second)
+        unwritable += group.share;
       if (!is_hit(group) || is_left(primary)) continue;
       (has_failover_target(group) ? failing_over : unserved) += group.share;
     }
@@ -256,6 +260,12 @@ class ServerHit {
       impact_.expected = fmt::format("{} get errors: {}", share_of_keys(unserved), why);
       impact_.refusal = fmt::format("{} would have no server: {}", share_of_keys(unserved), why);
       if (is_real()) impact_.hypothesis.lost_writes.reset();
+      expect_outage_in(impact_);
+    } else if (unwritable > 0) {
+      impact_.refusal =
+          fmt::format("{} would take no writes: fewer copies than min_copies are left",
+                      share_of_keys(unwritable));
+      impact_.expected = fmt::format("writes of {} are refused", share_of_keys(unwritable));
       expect_outage_in(impact_);
     } else if (failing_over == 0) {
       lose_shard_replicas();

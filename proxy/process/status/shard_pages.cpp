@@ -80,6 +80,7 @@ void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) co
   }
   reply.failovers = std::move(failovers);
   reply.warnings = control::shard_warnings(map, failing, pool, unix_seconds);
+  reply.notes = control::notes_on_copies(map, pool);
 }
 
 void ShardPages::describe(const cluster::Backend& backend, admin::BackendReply& reply) const {

@@ -57,6 +57,7 @@ std::vector<simulation::BackendSpec> ShardWords::read(const std::vector<std::str
       shard.has_failover_target = shard.has_failover_target || !server.ejected;
       shard.is_switching_over = shard.is_switching_over || role == '>';
     }
+    shard.lacks_copies = 1 + pool.replicas[place].size() < min_copies;
     if (std::exchange(leaders_[place], primary.run_id) != primary.run_id) {
       shard.since = ++shard.view;
       ++pool.epoch;

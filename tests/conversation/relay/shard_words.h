@@ -27,6 +27,8 @@ class ShardWords {
   std::vector<simulation::BackendSpec> read(const std::vector<std::string_view>& words,
                                             relay::PoolPlan& pool);
 
+  uint32_t min_copies = 1;  ///< the option min_copies= of the line
+
  private:
   std::vector<std::string> leaders_;  // by shard: the run_id of the last primary
 };

@@ -195,6 +195,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.connections = number();
   else if (name == "sequence")
     has_sequence_ = value == "yes";
+  else if (name == "min_copies")
+    shard_words_.min_copies = number();
   else if (name == "user_connections")
     settings_.limits.user_connections = number();
   else if (name == "side_connections")

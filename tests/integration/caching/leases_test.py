@@ -127,7 +127,7 @@ class ThePromiseHolds(LeasesTest):
 
     @slow
     def test_across_a_switchover_and_a_failover(self):
-        (servers,) = self.shard_servers(copies=3)
+        (servers,) = self.shard_servers(copies=4)
         a, b = self.found_with_shards([servers], "all", "ab", **LEASES)
         one, other = self.client(a.proxy.address()), self.client(b.proxy.address())
         self.check_leases(a.proxy.address(), b.proxy.address(), servers)

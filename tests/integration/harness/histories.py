@@ -15,7 +15,7 @@ from harness.linearizable import UNKNOWN, GaveUp, Operation, explain
 from harness.resp import Error, Resp
 from harness.threads import Background
 
-CERTAINLY_NOT = (b"TRYAGAIN", b"CLUSTERDOWN", b"LOADING")
+CERTAINLY_NOT = (b"TRYAGAIN", b"CLUSTERDOWN", b"LOADING", b"NOREPLICAS")
 
 
 class Client(Background):

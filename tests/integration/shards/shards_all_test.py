@@ -272,7 +272,7 @@ class WithTheGroup(AllTest):
 
     @slow
     def test_histories_through_three_proxies_are_linearizable_while_primaries_are_killed(self):
-        (servers,) = self.shard_servers(copies=3)
+        (servers,) = self.shard_servers(copies=4)
         members = self.found_with_shards([servers], names="abc")
         record = Record(
             [member.proxy.address() for member in members],

@@ -72,9 +72,9 @@ class Failing(FaultsTest):
         self.assert_filled(replica)
 
     @slow
-    def test_two_replicas_survive_two_primaries(self):
+    def test_two_replicas_survive_two_primaries_if_one_copy_is_enough(self):
         (servers,) = shards = self.shard_servers(copies=3)
-        (member,) = self.found_with_shards(shards)
+        (member,) = self.found_with_shards(shards, min_copies=1)
         adder = self.adder(member)
         for _ in range(2):
             primary = self.primary_of(member, servers)

@@ -474,7 +474,7 @@ class Copies(HintsTest):
         self.fill(member.proxy)
         for replica in replicas:
             replica.kill()
-        incident = self.hint(member.proxy, "min_copies:p", "if it is lost for good")
+        incident = self.hint(member.proxy, "min_copies:p", "lost for good")
         self.assertEqual(member.proxy.get("/readyz")[0], 200)
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")

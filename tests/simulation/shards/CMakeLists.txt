@@ -8,6 +8,8 @@ target_link_libraries(shards_simulation PRIVATE quorate_relay)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds} ${FEW_SEEDS})
 add_test(NAME simulation/shards/modes
          COMMAND shards_simulation --mix modes --seeds ${seeds} --allow-zero)
+add_test(NAME simulation/shards/copies
+         COMMAND shards_simulation --mix copies --seeds ${seeds} --allow-zero)
 add_test(NAME simulation/shards/tampering
          COMMAND shards_simulation --mix tampering --seeds ${tampered} --allow-zero)
 add_test(NAME simulation/shards/power

@@ -41,6 +41,7 @@ int main(int argc, char** argv) {
     if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
     if (value == mix_of_deadly_requests().name) chosen = &mix_of_deadly_requests();
     if (value == mix_of_power_failures().name) chosen = &mix_of_power_failures();
+    if (value == mix_of_copies().name) chosen = &mix_of_copies();
     if (chosen->name != value) return false;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;

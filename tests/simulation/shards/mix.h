@@ -56,8 +56,9 @@ enum class Fault : uint8_t {
   kKeepBreakingReplicas,
   kForgeMark,
   kOutliveSnapshot,
-  kPowerFailure,  ///< all servers and proxies; the servers boot in any order, with their files
-  kRecover,       ///< after a failover the group goes back to the map before it
+  kOutliveReplicas,  ///< the primary loses its replicas for 2 s, and then dies
+  kPowerFailure,     ///< all servers and proxies; the servers boot in any order, with their files
+  kRecover,          ///< after a failover the group goes back to the map before it
 };
 
 inline const char* to_string(Fault fault) {
@@ -106,6 +107,7 @@ inline const char* to_string(Fault fault) {
                                         "keep breaking replicas",
                                         "forge mark",
                                         "outlive snapshot",
+                                        "outlive replicas",
                                         "power failure",
                                         "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
@@ -221,6 +223,18 @@ inline const Mix& mix_of_power_failures() {
   static const Mix mix = {"power",
                           {kPowerFailure, kPowerFailure, kPowerFailure, kSave, kBreakLink, kCutLink,
                            kKillPrimary, kEjectPrimary, kDrain, kKillLeader}};
+  return mix;
+}
+
+/// Shards fall below their min_copies. Only `--mix` chooses this mix.
+inline const Mix& mix_of_copies() {
+  using enum Fault;
+  static const Mix mix = {
+      "copies",
+      {kOutliveReplicas, kOutliveReplicas, kCutLink, kCutLink, kBreakLink, kKill, kKillPrimary,
+       kEjectPrimary, kFreeze, kDrain, kReplace, kDeafenProxy, kLoseLink, kDeposeLeader},
+      2,
+      4};
   return mix;
 }
 

@@ -57,6 +57,7 @@ void World::strike(Fault fault) {
       for (Server* one : site_.servers) one->deny_client_list(until + 3s);
       return site_.oracle.excuse_doubles();
     case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
+    case Fault::kOutliveReplicas: return outlive_replicas();
     case Fault::kKillUnseen: return kill_unseen(server);
     case Fault::kKillFailoverTarget: return kill_failover_target();
     case Fault::kGiveUpPrimary: return give_up_primary(server);
@@ -255,6 +256,26 @@ void World::kill_unseen(Server& server) {
   faults_end_ = std::max(faults_end_, scheduler_.now() + 1s);
   strike_server(Fault::kFreeze, site_.primary(), scheduler_.now() + 1s);
   strike_server(Fault::kKill, server, scheduler_.now() + 100ms);
+}
+
+void World::outlive_replicas() {
+  // Only a shard that was healthy must fail over. In half of the cases, other faults still last.
+  const bool is_calm = scheduler_.one_in(2);
+  if (is_calm) repair();
+  const cluster::Shard before = shard_in(site_.map);
+  faults_end_ = std::max(faults_end_, scheduler_.now() + 4s);
+  for (size_t i = 0; i < server_count_; ++i) {
+    if (site_.servers[i] != &site_.primary()) site_.servers[i]->cut(scheduler_.now() + 3s);
+  }
+  scheduler_.run_for(2s);
+  strike_server(Fault::kKillPrimary, site_.primary(), scheduler_.now() + 1500ms);
+  if (!is_calm || before.min_copies < 2) return;
+  scheduler_.run_for(1200ms);
+  if (shard_in(site_.map).since == before.since)
+    scheduler_.violate("a shard waits for its primary, although a replica has all writes");
+  if (!pool_in(site_.map).losses.records.empty() &&
+      pool_in(site_.map).losses.records.back().findings.stage != cluster::LossStage::kHarmless)
+    scheduler_.violate("trouble on one host is recorded as a loss");
 }
 
 void World::kill_failover_target() {

@@ -14,6 +14,11 @@ void Oracle::judge_reply(uint32_t since, const Elements& before, const Elements&
   shown_ |= reply;
 }
 
+void Oracle::judge_early_read(uint32_t since, const Elements& before, const Elements& reply) {
+  if (has_guarantee_ && since >= judged_from_ && !includes(reply, before & shown_))
+    scheduler_.violate("a read below min_copies lacks what was acknowledged before it began");
+}
+
 void Oracle::judge_emptying(const Server& server, const Server& source) {
   if (&server == protected_ && server.elements()[kForeignKeys]) {
     scheduler_.violate("a join has deleted a stranger's keys");

@@ -3,9 +3,12 @@
 // Each reply shows the whole set of the server that made it. The replies are linearizable if they
 // form one chain of growing sets, and each one has all that was shown before its command began.
 //
-// The guarantee holds while the map's primary, or a replica that is in sync, is the living process
-// that the map names. After a moment without such a server it holds again from the next primary
-// term on. While it holds, no write is applied twice.
+// Below min_copies, a read may also show writes that are lost later, and may be old if its proxy's
+// map has a former primary term.
+//
+// The guarantee holds while the map's primary, or a replica that is in sync or eligible, is the
+// living process that the map names. After a moment without such a server it holds again from the
+// next primary term on. While it holds, no write is applied twice.
 //
 // In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
 // end, or the record of a loss admits that it may be lost. A record admits what the new primary
@@ -30,6 +33,8 @@ class Oracle {
   const Elements& shown() const { return shown_; }
   /// `since` names the primary term under which the command was sent.
   void judge_reply(uint32_t since, const Elements& before, const Elements& reply);
+  /// The same for a read below min_copies, in the present primary term.
+  void judge_early_read(uint32_t since, const Elements& before, const Elements& reply);
   void judge_emptying(const Server& server, const Server& source);
   void judge_primary(const Server& primary);
 

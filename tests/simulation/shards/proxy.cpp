@@ -51,7 +51,7 @@ void Proxy::adopt(const Map& map) {
   const auto before =
       std::exchange(check_, mark_check_of(*map, map->backends.at(shard.primary.backend)));
   const relay::AckTracker::Config config{cluster::number(shard.primary.backend), shard.view,
-                                         shard.since, awaited};
+                                         shard.since, awaited, shard.lacks_copies()};
   const bool is_new_term = tracker_.adopt(config);
   sequence_.adopt(shard.sequence_since != 0, shard.view, shard.since);
   markers_.adopt(config, is_new_term, !shard.primary.run_id.empty());
@@ -242,7 +242,10 @@ void Proxy::settle() {
   for (Command& command : std::exchange(in_doubt_, {})) {
     command.place.round = command.reply ? command.round : 0;
     const relay::Applied outcome = markers_.outcome_of(command.place);
-    if (outcome == relay::Applied::kYes && command.reply) {
+    if (outcome == relay::Applied::kYes && command.reply && is_held(command.element)) {
+      tracker_.await(command.round = tracker_.next());
+      commands_.push_back(command);
+    } else if (outcome == relay::Applied::kYes && command.reply) {
       scheduler_.count(kSettledReplies);
       answer(command);
     } else if (outcome == relay::Applied::kNo || !command.element) {
@@ -269,7 +272,7 @@ void Proxy::check_not_applied(size_t element) {
 }
 
 void Proxy::resend(const Command& command, Instant deadline) {
-  if (!can_send()) {
+  if (is_held(command.element) || !can_send()) {
     if (scheduler_.now() < deadline)
       scheduler_.after(50ms, [=, this] { resend(command, deadline); });
     return;
@@ -290,13 +293,13 @@ bool Proxy::can_send() {
 }
 
 void Proxy::begin(std::optional<size_t> element) {
-  if (commands_.size() < kMaxCommands && can_send())
+  if (commands_.size() < kMaxCommands && !is_held(element) && can_send())
     send(element, scheduler_.now(), site_.oracle.shown());
 }
 
 void Proxy::begin_deadly(std::optional<size_t> element, const Harm& harm) {
   // A known limit: behind a server's long silence, no request is suspect.
-  if (oldest_sent_at() > scheduler_.now() - 20ms && can_send())
+  if (oldest_sent_at() > scheduler_.now() - 20ms && !is_held(element) && can_send())
     send(element, scheduler_.now(), site_.oracle.shown(), harm);
 }
 
@@ -405,8 +408,13 @@ void Proxy::answer(const Command& command) {
   scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
                  command.element ? "write" : "read", command.element.value_or(0),
                  command.reply->count(), shard_in(plan_).index);
-  site_.oracle.judge_reply(command.since, command.before, *command.reply);
+  if (!tracker_.holds_writes()) {
+    site_.oracle.judge_reply(command.since, command.before, *command.reply);
+  } else if (command.since == shard_in(site_.map).since) {
+    site_.oracle.judge_early_read(command.since, command.before, *command.reply);
+  }
   if (command.element) {
+    site_.check_copies(plan_, *command.element);
     last_written_ = std::max(last_written_, command.began);
     site_.oracle.note_acknowledged(*command.element);
   }
@@ -414,6 +422,7 @@ void Proxy::answer(const Command& command) {
 
 void Proxy::release() {
   std::erase_if(commands_, [&](const Command& command) {
+    if (command.reply && is_held(command.element)) return false;
     if (!command.reply && !command.is_lost) return false;
     if (command.round > sequence_.limit(tracker_.released())) return false;
     if (command.reply && command.element)

@@ -85,6 +85,8 @@ class Proxy {
   bool dial();
   void subscribe_later();
   void on_reply(uint64_t number, std::optional<Elements> reply);
+  /// Returns true for a write while the plan has fewer copies than min_copies.
+  bool is_held(std::optional<size_t> element) const { return element && tracker_.holds_writes(); }
   bool can_send();
   void send(std::optional<size_t> element, Instant began, const Elements& before,
             const Harm& harm = {});

@@ -34,6 +34,9 @@ std::string text_of(const Map& map) {
     text += ", " + replica.server.run_id + " " + to_string(replica.stage);
     if (replica.server.backend == shard.failover_target) text += " as failover target";
   }
+  for (const cluster::ShardServer& server : shard.eligible)
+    text += ", " + server.run_id + " eligible";
+  text += "; min_copies " + std::to_string(shard.min_copies);
   if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kUp) continue;
@@ -182,6 +185,23 @@ void Site::check_positions(const Server& server) {
   }
 }
 
+void Site::check_copies(const Map& plan, size_t element) {
+  const cluster::Shard& shard = shard_in(plan);
+  // After another change of the map, a resync may have replaced a server's data.
+  const auto has_it = [&](const cluster::ShardServer& named) {
+    const Server& server = server_of(plan, named.backend);
+    return server.elements()[element] || shard_in(map).index != shard.index ||
+           server.run_id() != named.run_id || server.process() == 0 || server.is_spoiled() ||
+           server.has_diverged() || !oracle.has_guarantee();
+  };
+  uint32_t copies = has_it(shard.primary) ? 1 : 0;
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    if (replica.stage == ReplicaStage::kInSync && has_it(replica.server)) ++copies;
+  }
+  if (copies < shard.min_copies)
+    scheduler.violate("a write is acknowledged with fewer copies than min_copies");
+}
+
 void Site::review() {
   const cluster::Shard& shard = shard_in(map);
   for (const Server* server : servers) check_positions(*server);
@@ -205,7 +225,8 @@ void Site::review() {
   // that.
   const bool lacks_mark =
       shard.is_fencing && primary().is_replica() && primary().view() < shard.since;
-  oracle.note_cover((is_whole(shard.primary) && !follows_stranger && !lacks_mark) || has_copy,
+  oracle.note_cover((is_whole(shard.primary) && !follows_stranger && !lacks_mark) || has_copy ||
+                        std::ranges::any_of(shard.eligible, is_whole),
                     shard.since, primary());
 }
 

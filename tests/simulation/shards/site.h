@@ -42,6 +42,8 @@ class Site {
   void recover(const Map& earlier);
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
+  /// A proxy with this `plan` acknowledges a write.
+  void check_copies(const Map& plan, size_t element);
   void note_written(const Server& server, size_t element);
   /// A proxy with the plan `shard` acknowledges a write, and takes `position` for its last one.
   void note_position(size_t element, cluster::WritePosition position, const cluster::Shard& shard);

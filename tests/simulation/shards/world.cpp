@@ -47,6 +47,10 @@ World::World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion clust
   set_up_servers();
   spec_.name = "p";
   spec_.bounded_loss = scheduler.one_in(4);
+  // Half of these pools keep the default.
+  const bool has_choice = server_count_ > 2 || &mix == &mix_of_copies();
+  if (cluster_version >= 4 && has_choice && scheduler.one_in(2))
+    spec_.min_copies = static_cast<uint32_t>(1 + scheduler.below(server_count_));
   define_pool(Consistency::kAll);
   if (std::ranges::count(mix.faults, Fault::kForgeMark) != 0) tampering_client_.emplace(site_);
   for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);

@@ -55,6 +55,7 @@ class World {
   void drain(const Server& server, Instant until, bool replaces);
   void ambush_joiner(Server& server);
   void kill_unseen(Server& server);
+  void outlive_replicas();
   void send_deadly_request(Proxy& proxy);
   void hide_resync(Server& server, Proxy& proxy);
   void kill_failover_target();
