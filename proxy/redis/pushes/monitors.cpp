@@ -31,6 +31,8 @@ constexpr std::string_view kOwnWords[] = {
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",
+    "\"EVAL\" \"redis.call('DEL','~q:none') return redis.call('INCR','~q:seq')\"",
+    "\"DEL\" \"~q:none\"",
     "\"SETRANGE\" \"~q:probe\"",
     "\"EXISTS\" \"~q:probe\"",
 };

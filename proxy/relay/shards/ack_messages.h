@@ -18,6 +18,11 @@ inline constexpr uint16_t kRoundOpcode = 0;
 inline constexpr uint16_t kViewOpcode = 1;
 inline constexpr uint16_t kMarkerOpcode = 2;
 inline constexpr uint16_t kSequenceOpcode = 3;
+inline constexpr uint16_t kSequenceScriptOpcode = 4;
+
+/// A full server still takes deletes and pops, but refuses INCR unless a script has begun to write.
+inline constexpr std::string_view kIncrementWhenFull =
+    "redis.call('DEL','~q:none') return redis.call('INCR','~q:seq')";
 
 struct AckMessage {
   uint64_t round = 0;

@@ -202,11 +202,18 @@ void ShardAcks::hold(Link& link, Session& session, const link::ReplyPiece& piece
 }
 
 void ShardAcks::on_answer(const Link* link, const Pending& pending, std::string_view reply) {
-  if (pending.opcode != kViewOpcode && pending.opcode != kSequenceOpcode) return;
+  const bool is_number =
+      pending.opcode == kSequenceOpcode || pending.opcode == kSequenceScriptOpcode;
+  if (pending.opcode != kViewOpcode && !is_number) return;
   // The request has only the lower half of the round's number.
   const Round round = tracker_.next() - (static_cast<uint32_t>(tracker_.next()) - pending.slot);
-  if (pending.opcode == kSequenceOpcode) {
-    if (link != nullptr) sequence_.on_number(round, number_in_reply(reply));
+  if (is_number) {
+    // Without an answer, the tracker asks for another round.
+    if (pending.opcode == kSequenceOpcode && reply.starts_with("-OOM ")) {
+      is_primary_full_ = true;
+    } else if (link != nullptr) {
+      sequence_.on_number(round, number_in_reply(reply));
+    }
     return;
   }
   if (link != nullptr && link == ack_link_) ack_link_round_ = std::max(ack_link_round_, round + 1);
@@ -366,7 +373,11 @@ void ShardAcks::send_round() {
   if (deletes || increments) {
     select_first_database(link);
     if (deletes) send(link, {"DEL", cluster::kSequenceKey}, kRoundOpcode, round);
-    if (increments) send(link, {"INCR", cluster::kSequenceKey}, kSequenceOpcode, round);
+    if (increments && std::exchange(is_primary_full_, false)) {
+      send(link, {"EVAL", kIncrementWhenFull, "0"}, kSequenceScriptOpcode, round);
+    } else if (increments) {
+      send(link, {"INCR", cluster::kSequenceKey}, kSequenceOpcode, round);
+    }
   }
   if (!awaited_.empty()) publish(link, round, std::exchange(link.redis.needs_end_marker, false));
   if (!deletes && !increments) select_first_database(link);

@@ -146,6 +146,7 @@ class ShardAcks {
   // These two carry out a SequenceTracker::Next.
   bool needs_round_ = false;
   bool deletes_sequence_ = false;
+  bool is_primary_full_ = false;  // it has refused the last INCR with -OOM
   std::string scratch_;
   std::string message_;
 };

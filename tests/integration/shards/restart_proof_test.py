@@ -195,14 +195,24 @@ class Number(SequenceTest):
             self.assertEqual(client.ask_all([("RANDOMKEY",), ("SCAN", 0)]), [None, [b"0", []]])
 
     @slow
-    def test_a_full_server_takes_a_delete_and_the_number_begins_again_in_a_new_view(self):
+    def test_a_full_server_counts_a_delete(self):
         self.found_pool(SNAPSHOTS, copies=1)
         (primary,) = self.servers
-        view = view_at(primary)
+        before = sequence_at(primary)
         ask(primary, "CONFIG", "SET", "maxmemory", 1)
         with Resp(self.first.proxy.address()) as client:
             self.assertEqual(client.ask("DEL", "k1"), 1)
-        wait_until(lambda: view_at(primary) > view and sequence_at(primary) == FIRST, "a new number")
+        self.assertGreater(sequence_at(primary), before)
+
+    @slow
+    def test_a_broken_number_fails_no_write_and_begins_again_in_a_new_view(self):
+        self.found_pool(SNAPSHOTS, copies=1)
+        (primary,) = self.servers
+        view = view_at(primary)
+        ask(primary, "SET", SEQUENCE, "no number")
+        with Resp(self.first.proxy.address()) as client:
+            self.assertEqual(client.ask("SET", "k1", 2), b"OK")
+        wait_until(lambda: view_at(primary) > view and sequence_at(primary) >= FIRST, "a new number")
 
     @slow
     def test_only_servers_with_files_have_the_number(self):

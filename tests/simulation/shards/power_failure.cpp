@@ -36,6 +36,16 @@ void World::fail_power() {
   for (Server* server : in_sync) {
     if (server != late) durable |= server->saved_elements() & served;
   }
+  // Nothing orders the append-only files of a view in which the sequence number was lost.
+  uint32_t newest_view = 0;
+  for (const Server* server : in_sync) {
+    if (server != late) newest_view = std::max(newest_view, server->saved_view());
+  }
+  const auto is_uncounted = [&](const Server* one) {
+    return one->uncounted_view() != 0 && one->uncounted_view() >= newest_view;
+  };
+  const bool has_order = std::ranges::none_of(site_.servers, is_uncounted);
+  if (!has_order) durable.reset();
   for (size_t i = 0; i < server_count_; ++i) {
     Server* server = site_.servers[i];
     if (server != late)
@@ -47,7 +57,7 @@ void World::fail_power() {
   if (!includes(site_.primary().elements(), durable))
     return scheduler_.violate("after a power failure an older file has won");
   if (late == nullptr) {
-    for (Duration left = 30s; was_healthy && flaw() != nullptr; left -= 50ms) {
+    for (Duration left = 30s; was_healthy && has_order && flaw() != nullptr; left -= 50ms) {
       if (left <= 0s) return scheduler_.violate("an older file keeps a server from joining");
       scheduler_.run_for(50ms);
     }

@@ -87,8 +87,12 @@ bool Server::takes_writes() const {
 }
 
 std::optional<uint64_t> Server::increment() {
-  // A full server refuses INCR, and may have taken the write before it.
-  if (!takes_writes() || (is_full_ && scheduler_.one_in(50))) return std::nullopt;
+  // A server may take the write and refuse INCR, for example if a script has spoiled the key.
+  if (!takes_writes() || (is_full_ && scheduler_.one_in(50))) {
+    if (appends_) uncounted_view_ = view();
+    return std::nullopt;
+  }
+  if (appends_ && data_.sequence < cluster::kFirstSequence) uncounted_view_ = view();
   execute({.kind = Entry::kSetSequence, .value = 0, .sequence = data_.sequence + 1});
   return data_.sequence;
 }

@@ -90,6 +90,9 @@ class Server {
   const Elements& saved_elements() const { return file_.elements; }
   /// Returns the value of the key, which may be too low to count; 0 if there is no key.
   uint64_t sequence() const { return data_.sequence; }
+  /// Returns the last view in which the append-only file has got a write without a usable number.
+  uint32_t uncounted_view() const { return uncounted_view_; }
+  uint32_t saved_view() const { return file_.mark.view; }
   uint32_t view() const { return data_.mark.view; }
   std::optional<cluster::DataMark> mark() const;
   const Mark& stored_mark() const { return data_.mark; }
@@ -253,6 +256,7 @@ class Server {
   bool has_backlog_ = false;    // a primary takes a new replication id when it gets one
   uint64_t touches_ = 0;
   uint32_t written_view_ = 0;  // the last one that a command has written in this process
+  uint32_t uncounted_view_ = 0;
   bool is_spoiled_ = false;
   bool has_started_with_forgery_ = false;
   uint64_t full_resyncs_ = 0;
