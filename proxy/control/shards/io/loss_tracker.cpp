@@ -129,10 +129,7 @@ LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const clu
                           (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
   const uint64_t keys = has_restarted ? successor->loaded_keys : successor->keys;
-  // The view, the fence of migrations, and the sequence number.
-  const cluster::Shard* shard = pool.find_shard(loss.shard);
-  const uint64_t own_keys = (pool.migration_fence != 0 ? 2 : 1) +
-                            (shard != nullptr && shard->sequence_since != 0 ? 1 : 0);
+  const uint64_t own_keys = pool.migration_fence != 0 ? 2 : 1;  // the view, and that fence
   if (!has_copied) progress_.estimate_keys(loss.former, keys, own_keys, findings);
   // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
   if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
