@@ -62,11 +62,13 @@ groups:
 
       - alert: QuorateWritesLost
         expr: |
-          max by (job, pool) (quorate_lost_writes_total + quorate_lost_writes_estimated)
+          max by (job, pool) (quorate_unacknowledged_losses) > 0
+            or max by (job, pool) (quorate_lost_writes_total + quorate_lost_writes_estimated)
             - max by (job, pool) (quorate_lost_writes_total offset 15m + quorate_lost_writes_estimated offset 15m) > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'A failover in pool {{ $labels.pool }} has lost about {{ $value }} writes'
+          summary: 'Pool {{ $labels.pool }} has lost writes, or may have'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
 
       - alert: QuorateDecodeErrors

@@ -34,6 +34,7 @@ class Backup {
         progress_(command.progress),
         retry_policy_(command.retry_policy),
         pool_(open_pool(options_, retry_policy_)) {
+    require_replaceable(options_.file, pool_);
     // Without QUORATE RAW, the read of a key that has just gone would take a lease.
     pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty();
     begin_archive();
@@ -44,7 +45,10 @@ class Backup {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
-    require_same_policies(pool_, find_pool(options_));
+    const PoolAccess after = find_pool(options_);
+    require_same_ring(pool_, after);
+    require_same_policies(pool_, after);
+    require_replaceable(options_.file, after);
     const uint64_t count = read_back(archive_->finish());
     // A mistyped pattern must not replace a good backup with an empty one.
     if (count == 0 && options_.pattern.glob)
@@ -58,6 +62,9 @@ class Backup {
         base::format_date_ms(ended_ms + 999));
     for (const auto& [why, left_out] : left_out_) {
       report += fmt::format("left out: {} {}\n", keys_text(left_out), why);
+    }
+    if (after.unacknowledged_loss != 0) {
+      report += "the pool has an unacknowledged loss, so keep the older backups\n";
     }
     if (plaintext_ != 0) {
       report += fmt::format("the file has the plaintext of {} under encrypt_prefixes\n",

@@ -122,6 +122,8 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     if (is_primary(pool, backend)) access.primaries[address] = backend.state;
   }
   access.failovers = pool.failovers ? pool.failovers->count : 0;
+  access.unacknowledged_loss = pool.failovers ? pool.failovers->unacknowledged : 0;
+  access.ring_changes = pool.ring_changes;
   access.policies = pool.policies.value_or(admin::PoliciesReply());
   access.has_rollout = !status.cluster.is_alone() && !pool.discovery;
   for (const auto& rule : access.rules) access.policies_by_pool[rule.second] = {};

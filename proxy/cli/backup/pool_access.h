@@ -38,6 +38,8 @@ struct PoolAccess {
   /// The state of each server that has keys of its own, by address. Empty for a quorum pool.
   std::map<std::string, common::OpenEnum<admin::BackendStatus>> primaries;
   uint64_t failovers = 0;
+  uint64_t unacknowledged_loss = 0;  ///< the number of the newest one
+  uint64_t ring_changes = 0;
 
   admin::PoliciesReply policies;
   bool has_rollout = false;  ///< the policies are those of a cluster, and not of the proxy's file

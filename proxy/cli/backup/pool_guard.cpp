@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <thread>
 
 #include "backends/codec/value_codec.h"
@@ -114,6 +116,21 @@ void require_no_lost_writes(const PoolAccess& before, const Options& options,
   require_same_backends(before, options, retry_policy);
   if (!has_failed_over(before, find_pool(options))) return;
   throw Error("pool " + before.name + " has failed over meanwhile, so writes may be lost");
+}
+
+void require_same_ring(const PoolAccess& before, const PoolAccess& after) {
+  if (before.ring_changes == after.ring_changes && before.rules == after.rules) return;
+  throw Error("the ring or the rules of pool " + before.name +
+              " have changed meanwhile, so keys may be missing; run the command again");
+}
+
+void require_replaceable(const std::string& file, const PoolAccess& pool) {
+  std::error_code error;
+  if (pool.unacknowledged_loss == 0 || (!std::filesystem::exists(file, error) && !error)) return;
+  throw Error(
+      fmt::format("pool {} has an unacknowledged loss, and {} may have the lost keys: name a new "
+                  "file, or see `quorate status` first",
+                  pool.name, file));
 }
 
 void require_same_policies(const PoolAccess& before, const PoolAccess& after) {

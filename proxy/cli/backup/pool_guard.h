@@ -27,6 +27,13 @@ void require_same_backends(const PoolAccess& before, const Options& options,
 void require_no_lost_writes(const PoolAccess& before, const Options& options,
                             const RetryPolicy& retry_policy);
 
+/// Throws if keys have got other owners, so that a listing may have missed them.
+void require_same_ring(const PoolAccess& before, const PoolAccess& after);
+
+/// Throws if `file` exists while the pool has an unacknowledged loss: the file may have the only
+/// copy of the lost keys.
+void require_replaceable(const std::string& file, const PoolAccess& pool);
+
 /// Throws if the pool's prefixes, their stages or its encryption keys have changed.
 void require_same_policies(const PoolAccess& before, const PoolAccess& after);
 

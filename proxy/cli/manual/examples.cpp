@@ -91,6 +91,8 @@ constexpr Example kExamples[] = {
      "Keep five copies of each key, so that two servers may fail."},
     {"quorate pool recover --pool sessions --without 10.0.1.1:6379 10.0.1.2:6379",
      "Serve again from the remaining copies, after two servers are lost for good."},
+    {"quorate pool acknowledge 3 --pool orders",
+     "End the incident of loss 3, after the missing keys were restored or given up."},
     {"quorate pool adopt --pool sessions",
      "Accept the data that the pool's servers have now."},
     {"quorate pool release --pool sessions",

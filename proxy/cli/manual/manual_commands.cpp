@@ -43,7 +43,7 @@ std::vector<CommandGroup> command_groups() {
         "pool set", "pool replicas", "pool rule", "pool rollout", "pool reencrypt", "pool remove"}},
       {"Recovery",
        {"backup", "restore", "drill", "script", "debug", "backend eject", "pool unpause",
-        "pool recover", "pool adopt", "member recover"}},
+        "pool recover", "pool acknowledge", "pool adopt", "member recover"}},
       {"Other", {"health", "completion", "version"}},
   };
 }

@@ -320,6 +320,9 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   recover->add_option("--without", change.request.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");
+  auto* acknowledge = add("acknowledge", "end the incident of a loss, and of all older ones");
+  add_number_setting(*acknowledge, "loss", "loss", "the number that `quorate status` shows", change)
+      ->required();
   add("adopt", "use the data of servers that have swapped addresses,\nor whose cluster is lost");
   auto* release = add(
       "release", "give the servers back as plain primaries with replicas,\nand stop managing them");

@@ -239,7 +239,7 @@ void write_shards(const admin::StatusReply& status, std::ostream& out) {
     }
     if (!pool.failovers) continue;
     for (const admin::FailoverReply& one : pool.failovers->newest) {
-      failovers.add({pool.name, std::to_string(one.number), failover_date(one), one.shard,
+      failovers.add({pool.name, std::to_string(one.number), failover_date(one), cell_of(one.shard),
                      one.cause, cell_of(one.from), cell_of(one.to), cell_of(one.lost)});
     }
   }

@@ -17,6 +17,7 @@
 #include "proxy/control/changes/consequences.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/planners.h"
+#include "proxy/control/loss_report.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/relay/shared/busy_script_list.h"
 
@@ -93,6 +94,7 @@ class Planner {
     if (what == "pool replicas") return in_pool(&Planner::set_replicas);
     if (what == "pool set") return in_pool(&Planner::set_rules);
     if (what == "pool recover") return in_pool(&Planner::recover);
+    if (what == "pool acknowledge") return in_pool(&Planner::acknowledge_losses);
     if (what == "pool adopt") return in_pool(&Planner::adopt);
     if (what == "pool remove") return in_pool(&Planner::remove_pool);
     if (what == "pool reencrypt") return in_pool(&Planner::note_rewritten);
@@ -244,6 +246,22 @@ class Planner {
     if (pool.orphans.since != 0)
       command_.steps.emplace_back(
           cluster::Change(cluster::NoteOrphans{pool.serial, pool.orphans.since}));
+    return std::nullopt;
+  }
+
+  PlanError acknowledge_losses(const cluster::Pool& pool) {
+    const uint64_t number = request_.number_or("loss", 0);
+    if (auto problem = add_step(cluster::AcknowledgeLosses{pool.serial, number})) return problem;
+    command_.consequences = unacknowledged_loss_lines(pool, number);
+    if (command_.consequences.empty()) {
+      command_.steps.clear();
+      command_.text =
+          fmt::format("pool {} has no unacknowledged loss up to number {}", pool.spec.name, number);
+    }
+    if (const uint64_t newest = newest_unacknowledged_loss(map_, pool); newest > number) {
+      command_.consequences.push_back(
+          fmt::format("loss {} is newer, and stays an incident", newest));
+    }
     return std::nullopt;
   }
 

@@ -204,6 +204,7 @@ void BackendTracker::on_plan(const cluster::ClusterMap& map, const relay::Servin
     entry.agreed_run_id = backend->run_id;
     entry.needs_same_process = pool.protocol == cluster::Protocol::kRedis &&
                                (pool.is_quorum() || pool.has_shard_replicas());
+    if (is_new) condition.is_unchecked = !is_live && entry.needs_same_process;
     set_assignment(entry, assignment, is_live, now_ms, batch);
     settle(entry, now_ms, batch);
   }
@@ -314,6 +315,7 @@ void BackendTracker::settle(Entry& entry, uint64_t now_ms, EventBatch& batch) {
   BackendCondition& condition = entry.condition;
   condition.has_new_run_id = entry.needs_same_process && !entry.agreed_run_id.empty() &&
                              !entry.agreed_run_id.starts_with(entry.run_id);
+  if (!entry.run_id.empty() || entry.answers >= kAnswersForIdentity) condition.is_unchecked = false;
   if (!std::exchange(entry.was_unusable, condition.is_unusable()))
     condition.unusable_since_ms = now_ms;
   const bool may_have_restarted =

@@ -47,6 +47,8 @@ struct BackendCondition {
   std::string refusal;  ///< why the server is not admitted, or is not filled
   /// True if the server has restarted, and the map still names its former process.
   bool has_new_run_id = false;
+  /// True from the start of this proxy until its checks can tell whether the server has restarted.
+  bool is_unchecked = false;
   /// True if the server is foreign, or is the first of a new shard that the leader cannot open.
   bool is_refused = false;
   std::string_view resync_blocker;  ///< why no slot is copied to it, or ""; a string literal

@@ -537,6 +537,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     const cluster::Pool* agreed = situation.map.find_pool(pool->name);
     if (agreed == nullptr) continue;
     if (auto found = assess_migration(situation, *agreed)) findings.push_back(std::move(*found));
+    if (auto found = assess_losses(situation, *agreed)) findings.push_back(std::move(*found));
     if (auto found = assess_orphans(situation, *agreed)) findings.push_back(std::move(*found));
   }
   for (const auto& pool : situation.plan.pools) {

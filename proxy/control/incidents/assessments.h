@@ -8,6 +8,9 @@
 
 namespace quorate::control {
 
+// loss_assessment.cpp
+std::optional<Finding> assess_losses(const Situation& situation, const cluster::Pool& pool);
+
 // policy_assessment.cpp
 /// Appends the pool's findings.
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,

@@ -38,7 +38,8 @@ bool is_explained(const group::IncidentSummary& theirs, const std::vector<Findin
   return std::ranges::any_of(findings, [&](const Finding& one) {
     const Incident& own = one.incident;
     if (one.is_covered || own.pool != theirs.pool) return false;
-    if (own.kind == IncidentKind::kDrift) return own.what == theirs.what;
+    if (own.kind == IncidentKind::kDrift || own.kind == IncidentKind::kLoss)
+      return own.what == theirs.what;
     return own.pool.empty() ? own.kind == IncidentKind::kNoLeader && theirs.what == kHasNoLeader
                             : own.severity == Severity::kDown || !theirs.is_down;
   });

@@ -76,6 +76,7 @@ void PoolAssessment::run() {
   assess_marks();
   assess_other_backends();
   assess_failed_commands();
+  assess_unchecked_backends();
 }
 
 /// Returns false if this proxy knows no server of the pool.
@@ -527,6 +528,21 @@ void PoolAssessment::assess_failed_commands() {
   incident.drill = streak->drill;
   incident.advice = "look for a slow or failing backend, and for slow commands";
   incident.command = "quorate top" + situation_.pool_options(pool_.name);
+}
+
+/// After a power failure, the map of a proxy that has just started still says that all is well.
+void PoolAssessment::assess_unchecked_backends() {
+  const auto is_unchecked = [](const auto& one) {
+    return one.second->is_unchecked && one.second->in_use;
+  };
+  const auto is_told = [this](const Finding& one) { return one.incident.pool == pool_.name; };
+  if (std::ranges::none_of(backends_, is_unchecked) || std::ranges::any_of(findings_, is_told))
+    return;
+  Finding& finding =
+      add(IncidentKind::kSilent, Severity::kDegraded, "waits for the first health checks");
+  finding.certainty = Certainty::kPassing;
+  finding.incident.why = "this proxy has just started, and a server may have restarted, too";
+  finding.incident.advice = "wait for two probe intervals";
 }
 
 Causes PoolAssessment::causes_of(const Ids& ids) const {

@@ -45,6 +45,7 @@ class PoolAssessment {
   void assess_marks();
   void assess_other_backends();
   void assess_failed_commands();
+  void assess_unchecked_backends();
 
   bool is_unusable(cluster::BackendId id) const;
   bool is_copy(cluster::BackendSerial serial) const;

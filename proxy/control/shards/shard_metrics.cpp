@@ -103,9 +103,12 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
   };
   Labelled<const cluster::Losses*> pools;
   Labelled<ShardStats> shards;
+  Labelled<uint64_t> unacknowledged;
   for (const auto& [serial, pool] : map.pools) {
+    if (pool.shards.empty() && !pool.spec.is_quorum() && pool.losses.count == 0) continue;
+    unacknowledged.emplace_back(pool_label(pool.spec.name), count_unacknowledged_losses(map, pool));
     if (pool.shards.empty()) continue;
-    pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.spec.name)), &pool.losses);
+    pools.emplace_back(pool_label(pool.spec.name), &pool.losses);
     for (const cluster::Shard& shard : pool.shards) {
       const uint32_t copies = copies_of(map, failing, shard);
       shards.push_back({labels_of(pool, shard),
@@ -113,7 +116,12 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
                          shard.lacks_copies()}});
     }
   }
-  if (pools.empty()) return {};
+  if (unacknowledged.empty()) return {};
+  MetricsPage page(is_compact);
+  render_family(page, "quorate_unacknowledged_losses",
+                "Losses or possible losses that no operator has acknowledged.", unacknowledged,
+                [](uint64_t count) { return count; });
+  if (pools.empty()) return page.take();
   Labelled<ServerStats> servers;
   for (const auto& [serial, backend] : map.backends) {
     const cluster::Shard* shard = shard_of(map, backend);
@@ -123,7 +131,6 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
                      escaped(backend.spec.address)),
          {role_in(*shard, serial), progress.lag_of(*shard, serial), &backend.join_refusal}});
   }
-  MetricsPage page(is_compact);
   render_losses(page, pools);
   render_shards(page, shards);
   render_servers(page, servers);

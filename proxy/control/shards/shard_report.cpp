@@ -130,48 +130,6 @@ std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const F
   return lines;
 }
 
-const char* cause_text(cluster::LossCause cause) {
-  switch (cause) {
-    case cluster::LossCause::kTakeover: return "takeover";
-    case cluster::LossCause::kRestart: return "restart";
-    case cluster::LossCause::kGivenUp: return "given up";
-    case cluster::LossCause::kDemotion: return "demotion";
-    case cluster::LossCause::kRejoin: return "rejoin";
-    case cluster::LossCause::kLostQuorum: return "lost quorum";
-    case cluster::LossCause::kMigration: return "migration";
-    case cluster::LossCause::kMemberRecovery: return "member recover";
-  }
-  return "?";
-}
-
-std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
-  const cluster::LossFindings& found = loss.findings;
-  if (found.stage == cluster::LossStage::kNew) return "not known yet";
-  if (found.stage == cluster::LossStage::kHarmless) {
-    return pool.spec.protocol == cluster::Protocol::kMemcached
-               ? "the items that the new primary lacks are misses"
-               : "no acknowledged write";
-  }
-  std::string text = "an unknown amount";
-  if (found.has_size || found.writes != 0) {
-    text = fmt::format(
-        "{}{} ({})",
-        found.stage == cluster::LossStage::kCounted ? ""
-        : found.has_size                            ? "about "
-                                                    : "an unknown amount, at least about ",
-        found.keys > 0 ? base::counted(found.keys, "key") : base::counted(found.writes, "write"),
-        base::counted(found.bytes, "byte"));
-  }
-  if (found.stage == cluster::LossStage::kUnread) {
-    text += "; counted if the former primary answers again without a restart";
-  }
-  if (!found.file.empty()) {
-    text += fmt::format("; kept in {}/{} in the data_dir of member {}", kLostFolder, found.file,
-                        found.member);
-  }
-  return found.remark.empty() ? text : text + "; " + found.remark;
-}
-
 relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
                               const ProgressTable& progress, uint64_t unix_seconds) {
   relay::ShardFacts facts;

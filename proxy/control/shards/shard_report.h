@@ -6,17 +6,14 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/control/loss_report.h"
 #include "proxy/control/shards/progress_table.h"
 #include "proxy/relay/shared/shard_facts.h"
 
 namespace quorate::control {
-
-/// The folder of the files with lost writes, within a member's data_dir.
-inline constexpr std::string_view kLostFolder = "lost";
 
 /// The backends whose health checks fail at this proxy. The map does not show them all, because
 /// min_up keeps the last server of a pool from being ejected.
@@ -45,15 +42,10 @@ std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map, const c
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds);
 
-/// Returns "takeover", "restart", "given up", "demotion" or "rejoin".
-const char* cause_text(cluster::LossCause cause);
-/// Returns what a failover has lost, such as "about 120 writes (5400 bytes)".
-std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss);
-
 relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
                               const ProgressTable& progress, uint64_t unix_seconds);
 
-/// Returns the metrics of all shards, or "" if no pool has shards.
+/// Returns the metrics of all shards and losses.
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
                                  const ProgressTable& progress, bool is_compact);
 

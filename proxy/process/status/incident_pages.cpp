@@ -63,13 +63,14 @@ admin::IncidentsReply IncidentPages::list(bool shows_client_data) const {
 }
 
 bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
-  // A shard that has only one server is healthy with it. Failed or slow commands, orphaned keys,
-  // decode errors, rollouts, leases and the near cache say nothing about copies.
+  // A shard that has only one server is healthy with it. Failed or slow commands, losses, orphaned
+  // keys, decode errors, rollouts, leases and the near cache say nothing about copies.
   return backends.is_healthy(pool.id) &&
          std::ranges::all_of(incidents.active, [&pool](const control::Incident& one) {
            return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
                   one.kind == control::IncidentKind::kCommandsFail ||
                   one.kind == control::IncidentKind::kSlow ||
+                  one.kind == control::IncidentKind::kLoss ||
                   one.kind == control::IncidentKind::kOrphans ||
                   one.kind == control::IncidentKind::kDecodeErrors ||
                   one.kind == control::IncidentKind::kEncryptionNotApplied ||

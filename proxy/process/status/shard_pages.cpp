@@ -53,6 +53,10 @@ admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Lo
                              .stage = found.stage,
                              .lost = control::loss_text(pool, loss),
                              .keys = found.keys};
+  reply.keys_before = found.bounds.keys_before;
+  reply.keys_after = found.bounds.keys_after;
+  if (found.bounds.since != 0) reply.since = found.bounds.since;
+  if (found.bounds.until != 0) reply.until = found.bounds.until;
   if (found.unix_seconds != 0) reply.time = found.unix_seconds;
   if (found.has_size) {
     reply.writes = found.writes;
@@ -68,15 +72,19 @@ admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Lo
 }  // namespace
 
 void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) const {
-  if (pool.shards.empty()) return;
+  reply.ring_changes = pool.ring_changes;
+  if (pool.shards.empty() && pool.losses.count == 0) return;
   for (const cluster::Shard& shard : pool.shards) {
     reply.shards.push_back(shard_reply(*this, pool, shard));
   }
   admin::FailoversReply failovers{.count = pool.losses.count,
                                   .counted_writes = pool.losses.counted_writes,
-                                  .estimated_writes = pool.losses.estimated_writes};
+                                  .estimated_writes = pool.losses.estimated_writes,
+                                  .unacknowledged = newest_unacknowledged_loss(map, pool)};
   for (const cluster::Loss& loss : pool.losses.records) {
     failovers.newest.push_back(failover_reply(pool, loss));
+    failovers.newest.back().unacknowledged =
+        failovers.unacknowledged != 0 && pool.losses.is_unacknowledged(loss);
   }
   reply.failovers = std::move(failovers);
   reply.warnings = control::shard_warnings(map, failing, pool, unix_seconds);

@@ -15,7 +15,7 @@ struct ShardPages {
   const control::ProgressTable& progress;
   uint64_t unix_seconds;
 
-  /// Sets the shards, the failovers and the warnings of a pool that has shards.
+  /// Sets the shards, the failovers and the warnings of a pool that has shards or losses.
   void describe(const cluster::Pool& pool, admin::PoolReply& reply) const;
   /// Sets the shard, the role, the lag and the refusal of a server of a shard.
   void describe(const cluster::Backend& backend, admin::BackendReply& reply) const;

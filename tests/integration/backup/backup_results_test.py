@@ -1,14 +1,11 @@
 """`backup`, `restore` and `import redis` take --match, and exit with 0 only if the target has what they report."""
 
-import http.server
-import itertools
 import os
-import threading
 import time
 
 import harness
 from backup.backups import LATER, BackupTest, fill, must, picture
-from harness import HOST, QUORATE, connect, run, slow, wait_until
+from harness import connect, slow, wait_until
 from shards.losses import LossesTest
 
 
@@ -16,25 +13,6 @@ class ResultsTest(BackupTest):
     def setUp(self):
         super().setUp()
         self.file = self.path("backup.zst")
-
-    def interrupted(self, proxy, fault, *words, request=2):
-        """Runs a command, and calls fault() at its n-th request for the status. In a restore or an import, the second
-        one follows the last write. In a pool with shards, the third one follows the comparison."""
-        numbers = itertools.count(1)
-
-        class Tunnel(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                if next(numbers) == request:
-                    fault()
-                body = proxy.get(self.path)[1].encode()
-                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-
-        with http.server.HTTPServer((HOST, 0), Tunnel) as tunnel:
-            threading.Thread(target=tunnel.serve_forever, args=[0.01]).start()
-            try:
-                return run(QUORATE, *words, "--admin", f"{HOST}:{tunnel.server_port}")
-            finally:
-                tunnel.shutdown()
 
     def saved(self, commands, **how):
         """Saves the keys of `commands`, and deletes them. Returns the proxy, and a client of its server."""

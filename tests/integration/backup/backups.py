@@ -1,8 +1,11 @@
 """Helpers for the tests of backup, restore and import: keys of every kind, and a picture of them."""
 
+import http.server
+import itertools
+import threading
 import time
 
-from harness import QUORATE, effort, run
+from harness import HOST, QUORATE, effort, run
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
 
@@ -112,6 +115,25 @@ class BackupTest(ShardsTest):
 
     def cli(self, proxy, *words, **variables):
         return run(QUORATE, *words, "--admin", proxy.admin, env={**self.env, **variables})
+
+    def interrupted(self, proxy, fault, *words, request=2):
+        """Runs a command, and calls fault() at its n-th request for the status. In a restore or an import, the second
+        one follows the last write. In a pool with shards, the third one follows the comparison."""
+        numbers = itertools.count(1)
+
+        class Tunnel(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                if next(numbers) == request:
+                    fault()
+                body = proxy.get(self.path)[1].encode()
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+        with http.server.HTTPServer((HOST, 0), Tunnel) as tunnel:
+            threading.Thread(target=tunnel.serve_forever, args=[0.01]).start()
+            try:
+                return run(QUORATE, *words, "--admin", f"{HOST}:{tunnel.server_port}")
+            finally:
+                tunnel.shutdown()
 
     def refused(self, done, *texts):
         self.assertEqual(done.returncode, 1, done.stdout + done.stderr)

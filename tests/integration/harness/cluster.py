@@ -238,6 +238,17 @@ class ClusterTest(Test):
 
         wait_until(voters, f"the voters to be {names}")
 
+    def acknowledge_loss(self, member, pool="p"):
+        """Waits for the incident of a loss, and ends it. Returns the incident."""
+
+        def found():
+            active = member.proxy.status()["incidents"]["active"]
+            return next((one for one in active if one["id"] == f"loss:{pool}" and one.get("command")), None)
+
+        incident = wait_until(found, "the incident of a loss", 40)
+        self.ok(member.cli("pool", "acknowledge", incident["command"].split()[3], "-p", pool, "--yes"))
+        return incident
+
     def ok(self, done):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout

@@ -150,7 +150,7 @@ class Fencing(LossesTest):
         self.found_and_cut()
         self.writer.stop()
         self.primary.freeze()  # the same as a primary that only the outdated proxy reaches
-        self.assertIn("an unknown amount", self.failover(self.member, "unread")["lost"])
+        self.assertRegex(self.failover(self.member, "unread")["lost"], "^possibly some of the writes from .* on;")
 
     @slow
     def test_writes_that_bypass_quorate_during_a_drain_are_read_back_before_the_join(self):

@@ -106,8 +106,8 @@ class ReplicaSoftware(FaultsTest):
         self.wait_for_refusal(member, replica, "has skipped replicated commands")
         self.assertIsNone(self.stage(member, replica))
         primary.start()  # with the snapshot of the full resync, which lacks the command, too
-        (loss,) = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")
-        self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
+        (loss,) = wait_until(lambda: [one for one in self.losses(member) if one["time"]], "a record")
+        self.assertRegex(loss["lost"], "^possibly some .* afterwards; .* failed to apply")
 
     @slow
     def test_an_upgrade_from_7_0_to_8_8_in_the_order_of_the_guide_loses_nothing(self):

@@ -126,8 +126,10 @@ class Replicas(TamperingTest):
 
     def assert_goes_on_with_the_keys(self, member, servers):
         self.assertEqual(self.through(member, "DBSIZE"), 100)
-        (loss,) = member.proxy.status()["pools"][0]["failovers"]["newest"]
-        self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
+        (loss,) = wait_until(
+            lambda: [one for one in member.proxy.status()["pools"][0]["failovers"]["newest"] if one["time"]], "a record"
+        )
+        self.assertRegex(loss["lost"], "^possibly some .* afterwards; .* failed to apply")
         self.wait_for_copies(member, [servers])
         for server in servers:
             self.assert_filled(server)

@@ -107,7 +107,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
             exp_annotations:
-              summary: 'A failover in pool p has lost about 7 writes'
+              summary: 'Pool p has lost writes, or may have'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
+
+  # An incident alerts until it is acknowledged, also without an earlier sample and without a size.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_unacknowledged_losses{job="quorate",instance="a:9180",pool="p"}', values: 1x59 0x10}
+    alert_rule_test:
+      - {alertname: QuorateWritesLost, eval_time: 61m, exp_alerts: []}
+      - alertname: QuorateWritesLost
+        eval_time: 59m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p has lost writes, or may have'
               runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
 
   - interval: 1m

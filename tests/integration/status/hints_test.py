@@ -489,7 +489,9 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "unavailable:p", "give up the primary's data")
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
+        self.obey(self.hint(member.proxy, "loss:p", "restore what is missing"), "--yes")
 
+    @covers("loss")
     def test_a_lost_replica_for_which_an_empty_primary_waits_is_given_up(self):
         ((primary, replica),) = shards = self.shard_servers(options=("--save", "3600 1"))
         (member,) = self.found_with_shards(shards, "all")
@@ -502,6 +504,7 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "unavailable:p", "go on with the newest data")
         self.ok(self.follow({"command": incident["command"].replace("--dry-run", "--yes")}))
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
+        self.obey(self.hint(member.proxy, "loss:p", "restore what is missing"), "--yes")
         incident = self.hint(member.proxy, "one_copy:p", "if it is lost for good")
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         self.wait_until_well(member.proxy)

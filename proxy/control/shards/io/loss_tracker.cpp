@@ -36,6 +36,26 @@ cluster::LossFindings estimate_stands(cluster::LossFindings findings, std::strin
   return findings;
 }
 
+/// Returns how many keys of the shard's servers belong to quorate: the view, a migration's fence,
+/// and the sequence number of a shard with files.
+uint64_t own_keys_of(const cluster::Pool& pool, const cluster::Loss& loss) {
+  const cluster::Shard* shard = pool.find_shard(loss.shard);
+  const bool has_ack_rounds = pool.spec.consistency == cluster::Consistency::kAll ||
+                              std::ranges::count(pool.spec.prefixes, cluster::Consistency::kAll,
+                                                 &cluster::PrefixRule::consistency) != 0;
+  // Shard::sequence_since is 0 at a restart, so it cannot tell this.
+  const bool has_sequence =
+      has_ack_rounds && shard != nullptr &&
+      std::ranges::any_of(shard->managed, &cluster::ManagedServer::is_persistent);
+  return 1 + (pool.migration_fence != 0 ? 1 : 0) + (has_sequence ? 1 : 0);
+}
+
+/// Returns false for a record that tells of no change of a primary.
+bool has_former_primary(const cluster::Loss& loss) {
+  return !loss.former.run_id.empty() && loss.successor != cluster::BackendSerial{} &&
+         loss.cause != cluster::LossCause::kRejoin;
+}
+
 }  // namespace
 
 void LossTracker::on_not_leading() {
@@ -58,6 +78,7 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
       measurements_.insert(earlier.extract(key));
       Measurement& measurement =
           measurements_.try_emplace(key, Measurement{now, now}).first->second;
+      note_successor_keys(loss, measurement);
       if (now < measurement.next_proposal ||
           awaits_proof(topology_.map(), loss, now - measurement.began)) {
         continue;
@@ -69,7 +90,7 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
               ? estimate(pool, loss, measurement, !membership.unreached_members().empty(), now)
           : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, measurement)
                                                           : known;
-      if (!findings) continue;
+      if (!findings || !add_bounds(pool, loss, measurement, now, *findings)) continue;
       if (findings->unix_seconds == 0) findings->unix_seconds = unix_seconds;
       if (!findings->file.empty()) findings->member = membership.member_status().member;
       measurement.next_proposal = now + kLossRetryPause;
@@ -112,10 +133,19 @@ void LossTracker::collect_reading(base::Instant now) {
   }
 }
 
+/// Clients write to the new primary while the record waits for its proof, so the first poll counts.
+void LossTracker::note_successor_keys(const cluster::Loss& loss, Measurement& measurement) const {
+  const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
+  if (measurement.successor_keys || successor == nullptr || successor->is_loading) return;
+  measurement.successor_keys =
+      loss.cause == cluster::LossCause::kRestart ? successor->loaded_keys : successor->keys;
+}
+
 /// Returns nullopt while the new primary has not said how much it has.
 LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const cluster::Loss& loss,
                                             const Measurement& measurement, bool is_proxy_away,
                                             base::Instant now) const {
+  if (!has_former_primary(loss)) return estimate_stands(loss.findings, loss.findings.remark);
   const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
   if (successor == nullptr || !successor->is_primary || successor->is_loading) {
     if (now - measurement.began < kWaitForSuccessor) return std::nullopt;
@@ -128,8 +158,8 @@ LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const clu
   const bool has_copied = progress_.estimate_tail(loss.former, findings) ||
                           (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
-  const uint64_t keys = has_restarted ? successor->loaded_keys : successor->keys;
-  const uint64_t own_keys = pool.migration_fence != 0 ? 2 : 1;  // the view, and that fence
+  const uint64_t keys = measurement.successor_keys.value_or(successor->keys);
+  const uint64_t own_keys = own_keys_of(pool, loss);
   if (!has_copied) progress_.estimate_keys(loss.former, keys, own_keys, findings);
   // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
   if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
@@ -138,8 +168,26 @@ LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const clu
                                          ? "the primary has restarted with the data of its disk"
                                          : "the primary has restarted without its data");
   }
-  if (!has_copied) return estimate_stands(findings, "the new primary had no copy of the former");
+  if (!has_copied) return estimate_stands(findings, "the new primary was not in sync");
   return findings;
+}
+
+/// Returns false while the new primary has not said how much it has.
+bool LossTracker::add_bounds(const cluster::Pool& pool, const cluster::Loss& loss,
+                             const Measurement& measurement, base::Instant now,
+                             cluster::LossFindings& findings) const {
+  if (topology_.map().cluster_version < 4 || findings.is_nothing_lost() ||
+      !has_former_primary(loss))
+    return true;
+  findings.bounds.until = history_.end_of(loss.former);
+  if (loss.findings.unix_seconds != 0) return true;  // clients have written since
+  const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
+  if (successor == nullptr || successor->is_loading)
+    return now - measurement.began >= kWaitForSuccessor;
+  history_.note_bounds(loss, *successor, measurement.successor_keys.value_or(successor->keys),
+                       own_keys_of(pool, loss), findings);
+  findings.remark.resize(std::min(findings.remark.size(), cluster::kMaxNameBytes));
+  return true;
 }
 
 /// Returns nullopt while the former primary is silent, or is being read.

@@ -19,6 +19,7 @@
 #include "proxy/config/settings.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/shards/io/read_back.h"
+#include "proxy/control/shards/progress_history.h"
 #include "proxy/control/shards/progress_table.h"
 #include "proxy/member/membership.h"
 
@@ -28,8 +29,8 @@ class LossTracker {
  public:
   /// All arguments must outlive the tracker.
   LossTracker(const config::Settings& settings, const Topology& topology,
-              const ProgressTable& progress)
-      : settings_(settings), topology_(topology), progress_(progress) {}
+              const ProgressTable& progress, const ProgressHistory& history)
+      : settings_(settings), topology_(topology), progress_(progress), history_(history) {}
 
   /// REQUIRES: this member leads.
   void on_tick(member::Membership& membership, base::Instant now, uint64_t unix_seconds);
@@ -48,12 +49,17 @@ class LossTracker {
     base::Instant next_proposal{};
     uint32_t interruptions = 0;
     std::optional<ReadBack> result{};
+    std::optional<uint64_t> successor_keys{};  ///< those with which the new primary has begun
   };
   using Findings = std::optional<cluster::LossFindings>;
 
   void collect_reading(base::Instant now);
+  void note_successor_keys(const cluster::Loss& loss, Measurement& measurement) const;
   Findings estimate(const cluster::Pool& pool, const cluster::Loss& loss,
                     const Measurement& measurement, bool is_proxy_away, base::Instant now) const;
+  bool add_bounds(const cluster::Pool& pool, const cluster::Loss& loss,
+                  const Measurement& measurement, base::Instant now,
+                  cluster::LossFindings& findings) const;
   Findings count(const cluster::Pool& pool, const cluster::Loss& loss,
                  const Measurement& measurement);
   cluster::LossFindings conclude(const cluster::Pool& pool, const cluster::Loss& loss,
@@ -62,6 +68,7 @@ class LossTracker {
   const config::Settings& settings_;
   const Topology& topology_;
   const ProgressTable& progress_;
+  const ProgressHistory& history_;
   std::map<Key, Measurement> measurements_;
   Key being_read_{};
   std::future<ReadBack> reading_;

@@ -5,7 +5,11 @@
 
 #include "consensus/base/error.h"
 #include "consensus/base/pacing.h"
+#include "proxy/common/atomic_file.h"
+#include "proxy/common/background.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/config/substitution.h"
 
 namespace quorate::control {
 
@@ -17,8 +21,23 @@ constexpr base::Duration kIdleWatchTimeout = std::chrono::minutes(1);
 constexpr base::Duration kWatchDialPause = std::chrono::milliseconds(250);
 /// Keeps a proxy below 500 polls a second.
 constexpr base::Duration kTimeForOnePoll = std::chrono::milliseconds(2);
+constexpr base::Duration kHistoryWritePause = std::chrono::seconds(5);
+constexpr base::Duration kHistoryTimePerServer = std::chrono::milliseconds(20);
+constexpr size_t kMaxHistoryBytes = size_t{64} << 20;
+
+uint64_t calendar_ms() {
+  return static_cast<uint64_t>(
+      std::chrono::floor<std::chrono::milliseconds>(common::wall_now()).count());
+}
 
 }  // namespace
+
+void ProgressWatch::keep_history_in(const std::string& data_dir) {
+  history_file_ = data_dir + "/progress";
+  if (const auto bytes = config::read_file(history_file_, kMaxHistoryBytes)) {
+    history_ = ProgressHistory::decode(bytes.value());
+  }
+}
 
 void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, base::Instant now) {
   if (now - last_round_ < base::paced(interval, watched_.size(), kTimeForOnePoll)) return;
@@ -39,9 +58,29 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     if (watched.address != address) async_client_.end(watched.connection);
     poll(*server, watched, now);
     watched.address = address;
+    watched.persistence = agreed->second.persistence;
   }
   for (const auto& [serial, gone] : left) async_client_.end(gone.connection);
   table_.keep_only(topology.map());
+  history_.keep_only(topology.map());
+  if (history_.server_count() != 0 && now >= next_write_) write_history(now);
+}
+
+void ProgressWatch::write_history(base::Instant now) {
+  using Problem = std::optional<std::string>;
+  next_write_ = base::kNever;
+  common::run_in_background<Problem>(
+      loop_,
+      [file = history_file_, history = history_] {
+        return common::write_atomically(file, history.encode(), 0600, common::Durability::kContent);
+      },
+      [this, now](const Problem& problem) {
+        next_write_ =
+            now + base::paced(kHistoryWritePause, history_.server_count(), kHistoryTimePerServer);
+        if (!std::exchange(has_write_failed_, problem.has_value()) && problem) {
+          common::log_warn("file cannot be written", {{"file", history_file_}, {"why", *problem}});
+        }
+      });
 }
 
 void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, base::Instant now) {
@@ -56,15 +95,19 @@ void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, bas
   }
   if (std::exchange(watched.is_asked, true)) return;
   async_client_.set_timeout(watched.connection, kWatchTimeout);
-  async_client_.ask(watched.connection, redis::kAskProgress, 2,
-                    [this, serial, now](const client::AsyncClient::Replies& replies) {
-                      Watched& answered = watched_.at(serial);
-                      answered.is_asked = false;
-                      async_client_.set_timeout(answered.connection, kIdleWatchTimeout);
-                      redis::ServerProgress progress =
-                          redis::read_progress(replies[0] + replies[1]);
-                      if (!progress.run_id.empty()) table_.saw(serial, std::move(progress), now);
-                    });
+  async_client_.ask(
+      watched.connection, redis::kAskProgress, 2,
+      [this, serial, now, asked_ms = calendar_ms()](const client::AsyncClient::Replies& replies) {
+        Watched& answered = watched_.at(serial);
+        answered.is_asked = false;
+        async_client_.set_timeout(answered.connection, kIdleWatchTimeout);
+        redis::ServerProgress progress = redis::read_progress(replies[0] + replies[1]);
+        if (progress.run_id.empty()) return;
+        if (!history_file_.empty()) {
+          history_.saw(serial, answered.persistence, progress, asked_ms, calendar_ms());
+        }
+        table_.saw(serial, std::move(progress), now);
+      });
 }
 
 }  // namespace quorate::control

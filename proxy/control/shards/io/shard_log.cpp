@@ -45,9 +45,10 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
 
 void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_first_news) {
   const bool is_rejoin = loss.cause == cluster::LossCause::kRejoin;
-  common::log_warn(!is_first_news ? "loss settled"
-                   : is_rejoin    ? "writes outside the shard"
-                                  : "failover",
+  common::log_warn(!is_first_news               ? "loss settled"
+                   : is_rejoin                  ? "writes outside the shard"
+                   : loss.former.run_id.empty() ? "loss"
+                                                : "failover",
                    {{"pool", pool.spec.name},
                     {"shard", cluster::shown_shard_name(loss.shard)},
                     {"number", loss.number},
@@ -81,7 +82,6 @@ bool was_logged(const cluster::ClusterMap& before, const cluster::Backend& backe
 void log_shard_changes(const cluster::ClusterMap* before, const cluster::ClusterMap& map) {
   const cluster::Pool new_pool{};
   for (const auto& [serial, pool] : map.pools) {
-    if (pool.shards.empty()) continue;
     if (before != nullptr) {
       const cluster::Pool& was =
           before->pools.contains(serial) ? before->pools.at(serial) : new_pool;
@@ -91,6 +91,7 @@ void log_shard_changes(const cluster::ClusterMap* before, const cluster::Cluster
       }
       log_losses(was, pool);
     }
+    if (pool.shards.empty()) continue;
     for (const auto& [number, backend] : map.backends) {
       if (backend.pool != serial || backend.join_refusal.text.empty()) continue;
       if (before != nullptr && was_logged(*before, backend)) continue;

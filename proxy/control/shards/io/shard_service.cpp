@@ -27,6 +27,7 @@ constexpr size_t kJoinRefusalBytes = 1024;
 }  // namespace
 
 void ShardService::set_membership(member::Membership& membership) {
+  if (!settings_.cluster.data_dir.empty()) progress_.keep_history_in(settings_.cluster.data_dir);
   redis_.emplace(loop_, buffer_, settings_, membership);
   forgeries_.emplace(loop_, buffer_, settings_, topology_, membership);
 }

@@ -63,7 +63,7 @@ class ShardService final : public Component, ShardServiceDependencies {
 
   relay::ProcessFacts& facts_;
   ProgressWatch progress_{loop_, buffer_};
-  LossTracker losses_{settings_, topology_, progress_.table()};
+  LossTracker losses_{settings_, topology_, progress_.table(), progress_.history()};
   std::optional<FailoverDriver> redis_;    ///< set with the membership
   std::optional<ForgeryWatch> forgeries_;  ///< likewise
   CacheFailoverDriver memcached_{loop_, buffer_, topology_};

@@ -7,8 +7,9 @@ namespace {
 
 /// A pool "cache" whose one shard has the primary a and the replica b, which is in sync.
 struct Pair {
-  explicit Pair(Consistency consistency, const std::vector<PrefixRule>& prefixes = {}) {
-    done(map, RaiseVersion{3});
+  explicit Pair(Consistency consistency, const std::vector<PrefixRule>& prefixes = {},
+                ClusterVersion version = 3) {
+    done(map, RaiseVersion{version});
     done(map, DefinePool{{.name = "cache", .consistency = consistency, .prefixes = prefixes},
                          {{.name = "a", .address = "a:1"},
                           {.name = "b", .address = "b:1", .shard = "a"}}});
@@ -30,6 +31,11 @@ struct Pair {
     next.failover_target = is_failover_target ? named(map, replica) : BackendSerial{};
     done(map, SetShard{pool().serial, next});
   }
+  void restart(const std::string& run_id) {
+    lead({pool().shards.front().primary.backend, run_id});
+    done(map, note(LossStage::kEstimated, 0));
+  }
+  uint64_t incident() const { return newest_unacknowledged_loss(map, pool()); }
   NoteLoss note(LossStage stage, uint64_t writes) const {
     return {pool().serial, losses().count, {.stage = stage, .unix_seconds = 1, .writes = writes}};
   }
@@ -124,6 +130,66 @@ TEST_CASE("the records are bounded, and one that waits for its server goes last"
   CHECK(pair.losses().count == 41);
   CHECK(pair.losses().estimated_writes == 80);
   CHECK(has_unread_writes(pair.pool(), pair.server("a")));
+}
+
+TEST_CASE("a takeover is no incident, and a shard that goes on from its files is one") {
+  for (const Consistency mode : {Consistency::kAsync, Consistency::kAll}) {
+    Pair pair(mode, {}, 4);
+    pair.lead(pair.server("b"));
+    CHECK(pair.incident() == 0);
+    pair.lead({named(pair.map, "b"), "restarted"});
+    CHECK(pair.incident() == 2);
+  }
+}
+
+TEST_CASE(
+    "a takeover before the fence is an incident for keys that wait, until it is counted as "
+    "nothing") {
+  Pair pair(Consistency::kAsync, {{"money:", Consistency::kAll}}, 4);
+  Shard next = pair.pool().shards.front();
+  next.is_fencing = true;
+  done(pair.map, SetShard{pair.pool().serial, next});
+  pair.lead(pair.server("b"));
+  CHECK(pair.incident() == 1);
+  done(pair.map, pair.note(LossStage::kCounted, 0));
+  CHECK(pair.incident() == 0);
+}
+
+TEST_CASE("an acknowledgement ends no newer loss, and none that is still to come") {
+  Pair pair(Consistency::kAll, {}, 4);
+  pair.restart("1");
+  pair.restart("2");
+  CHECK(refused(pair.map, AcknowledgeLosses{pair.pool().serial, 3}) == RefusalKind::kNotFound);
+  done(pair.map, AcknowledgeLosses{pair.pool().serial, 1});
+  CHECK(pair.incident() == 2);
+  done(pair.map, AcknowledgeLosses{pair.pool().serial, 2});
+  done(pair.map, AcknowledgeLosses{pair.pool().serial, 1});
+  CHECK(pair.incident() == 0);
+}
+
+TEST_CASE("an incident outlives its record") {
+  Pair pair(Consistency::kAll, {}, 4);
+  pair.restart("0");
+  for (size_t turn = 1; turn <= kLossesKept; ++turn) {
+    pair.lead({named(pair.map, "a"), std::to_string(turn)});
+    done(pair.map, pair.note(LossStage::kCounted, 0));
+  }
+  CHECK(pair.losses().records.front().number == 2);
+  CHECK(pair.incident() == 1);
+  CHECK(decode_map(encode(pair.map)).value() == pair.map);
+  done(pair.map, AcknowledgeLosses{pair.pool().serial, 1});
+  CHECK(pair.incident() == 0);
+}
+
+TEST_CASE("losses before cluster version 4 are no incidents, also after the raise") {
+  Pair pair(Consistency::kAll);
+  for (size_t turn = 0; turn <= kLossesKept; ++turn) pair.restart(std::to_string(turn));
+  CHECK(pair.incident() == 0);
+  CHECK(decode_map(encode(pair.map)).value() == pair.map);
+  done(pair.map, RaiseVersion{4});
+  CHECK(pair.incident() == 0);
+  pair.restart("later");
+  CHECK(pair.incident() == kLossesKept + 2);
 }
 
 }  // namespace

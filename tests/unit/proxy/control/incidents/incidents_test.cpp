@@ -3,6 +3,7 @@
 #include <string>
 
 #include "consensus/cluster/shard_name.h"
+#include "proxy/control/loss_report.h"
 #include "proxy/control/phrases.h"
 #include "proxy/control/timeline/timeline.h"
 #include "proxy/control/timeline/written_keys.h"
@@ -49,6 +50,32 @@ void pair_up(IncidentScene& scene, cluster::Consistency consistency) {
          .replicas = {{{IncidentScene::serial(number + 1), "b"}, cluster::ReplicaStage::kInSync}}});
   }
   scene.adopt(false);
+}
+
+TEST_CASE(
+    "a loss is told at once, also without a shard, and counts once the leader has examined it") {
+  IncidentScene scene(3);
+  cluster::Pool& pool = scene.map.pools.begin()->second;
+  pool.losses = {.records = {{.number = 1, .cause = cluster::LossCause::kRestart}}, .count = 1};
+  CHECK(scene.incident().what == "may have lost writes");
+  CHECK(count_unacknowledged_losses(scene.map, pool) == 0);
+  CHECK(scene.log().empty());
+  scene.change(cluster::NoteLoss{pool.serial, 1, {.stage = cluster::LossStage::kEstimated}});
+  CHECK(scene.incident().severity == Severity::kDegraded);
+  CHECK(scene.incident().why == "loss 1 (restart): an unknown amount");
+  CHECK(scene.incident().command == "quorate pool acknowledge 1 -p p");
+  CHECK(count_unacknowledged_losses(scene.map, pool) == 1);
+  scene.change(cluster::AcknowledgeLosses{pool.serial, 1});
+  CHECK(scene.incidents().active.empty());
+}
+
+TEST_CASE("a proxy that starts does not say that all is well before it knows the processes") {
+  IncidentScene scene(2);
+  scene.tracker = {};
+  pair_up(scene, cluster::Consistency::kAll);
+  CHECK(scene.incident().what == "waits for the first health checks");
+  for (const int number : {1, 2, 1, 2}) scene.check(number, CheckResult::End::kAnswered);
+  CHECK(scene.incidents().active.empty());
 }
 
 TEST_CASE("the incident list of an outage has one line at its beginning, and one at its end") {
