@@ -2,10 +2,12 @@
 
 #include <chrono>
 #include <ostream>
+#include <sstream>
 
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/upgrade/outcome.h"
 
@@ -31,11 +33,24 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
   err << reply.diagnostics;
   for (const auto& change : reply.changes) out << change << "\n";
   if (reply.changes.empty()) err << "no changes\n";
+  const auto why = options.dry_run && !options.allows_hidden_keys
+                       ? control::refusal_for_hidden_keys(reply.changes)
+                       : std::nullopt;
+  if (why) err << "warning: " << *why << "\n";
   if (options.dry_run) err << "dry run: nothing was changed\n";
   return kExitOk;
 }
 
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
+  // The new process takes any file. The running one knows which keys that would hide, unless it
+  // cannot read the file.
+  std::ostringstream ignored;
+  if (const auto reload = ask_for_reload({.admin = options.admin, .dry_run = true}, ignored)) {
+    if (const auto why = control::refusal_for_hidden_keys(reload.value().changes)) {
+      err << "quorate: nothing was changed, because " << *why << "\n";
+      return kExitFailed;
+    }
+  }
   const std::string timeout_ms = std::to_string(options.timeout / std::chrono::milliseconds(1));
   const AdminAnswer answer =
       admin_post(options.admin, "/api/v1/upgrade", timeout_ms, options.timeout + kAnswerTimeout);

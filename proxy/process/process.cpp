@@ -146,7 +146,7 @@ Process::Process(RunOptions options)
                  admin_port_, membership_, service_, state_transfer_, takeover_},
                 &loop_, upgrader_upcalls()),
       reloader_({options_.config_file, phase_, settings_, facts_, topology_, queries_, sockets_,
-                 listeners_, admin_port_, service_, upgrader_},
+                 listeners_, admin_port_, service_, upgrader_, late_checker_},
                 mailbox_,
                 {.apply_settings =
                      [this](config::Settings next, std::map<std::string, std::string> refused) {
@@ -217,6 +217,7 @@ void Process::list_components() {
   components_.add(fault_distributor_);
   components_.add(incident_tracker_);  // knows a backend before its first probe
   components_.add(health_checker_);
+  components_.add(late_checker_);
   components_.add(readiness_);
   components_.add(shards_);  // shards_ and service_ show the incidents of the same tick
   components_.add(migrations_);
@@ -469,6 +470,8 @@ void Process::check_new_pools() {
   const bool may_have_served = !settings_.cluster.grouped();
   for (const auto& [pool, verdict] :
        control::check_first_starts(settings_, started, may_have_served)) {
+    late_checker_.watch(pool, verdict.unchecked);
+    if (verdict.text.empty()) continue;
     if (verdict.refuses && !options_.allows_hidden_keys) {
       refused[pool] = verdict.text;
     } else {
@@ -476,6 +479,7 @@ void Process::check_new_pools() {
       pools_with_orphans_.push_back(pool);
     }
   }
+  late_checker_.watch_unseen_servers();
   topology_.set_refused_pools(std::move(refused));
 }
 

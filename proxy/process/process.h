@@ -162,6 +162,7 @@ class Process {
   Upgrader upgrader_;
   ReadinessTracker readiness_{{phase_, settings_, topology_, incident_tracker_, pages_, upgrader_},
                               [this] { publish_plan(); }};
+  control::LateChecker late_checker_{settings_, topology_, health_checker_.health()};
   Reloader reloader_;
   Signals signals_;
   control::StagesFile stages_file_{

@@ -76,6 +76,7 @@ FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings
                                 bool allows_hidden_keys) {
   FirstStarts result;
   for (const auto& [pool, verdict] : files.first_starts) {
+    if (verdict.text.empty()) continue;
     if (!verdict.refuses || allows_hidden_keys) {
       result.warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
       continue;
@@ -226,6 +227,10 @@ admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadR
 
   auto why = control::refusal_for_reload(settings_, wanted, topology_.map());
   if (!why) why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
+  std::vector<std::string> lines;
+  if (!why) lines = control::reload_lines(settings_, wanted, topology_.map());
+  if (!why && !flags.allows_hidden_keys && !is_dry_run)
+    why = control::refusal_for_hidden_keys(lines);
   if (auto upgrading = upgrader_.refusal_for_changes()) why = std::move(*upgrading);
   if (phase_ != control::Phase::kServing) why = "this process is stopping";
   if (!topology_.registry().has_room_for(next)) {
@@ -240,7 +245,7 @@ admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadR
   if (!why) why = listeners_.prepare(next, facts_.workers, is_dry_run);
   if (!why) why = admin_port_.prepare(next.admin, is_dry_run);
   outcome.ok = !why;
-  if (outcome.ok) outcome.changes = control::reload_lines(settings_, wanted, topology_.map());
+  if (outcome.ok) outcome.changes = std::move(lines);
   if (!outcome.ok || is_dry_run) {
     listeners_.abandon();
     admin_port_.abandon();
@@ -259,6 +264,8 @@ admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadR
   upcalls_.apply_settings(std::move(next), std::move(first_starts.refused_pools));
   admin_port_.commit();
   set_sources(files.sources);
+  for (const auto& [pool, verdict] : files.first_starts)
+    late_checker_.watch(pool, verdict.unchecked);
   outcome.diagnostics += cluster_warnings(settings_, topology_.map(), topology_.refused_pools());
   upcalls_.renew_ready_file();
   common::log_info("reloaded", {{"changes", outcome.changes.size()}});

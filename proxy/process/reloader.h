@@ -17,6 +17,7 @@
 #include "proxy/admin/command_replies.h"
 #include "proxy/admin/replies.h"
 #include "proxy/control/inspection/io/first_start.h"
+#include "proxy/control/inspection/io/late_checker.h"
 #include "proxy/control/io/component.h"
 #include "proxy/process/admin_port.h"
 #include "proxy/process/file_thread.h"
@@ -48,6 +49,7 @@ struct ReloaderDependencies {
   AdminPort& admin_port_;
   ServiceManager& service_;
   Upgrader& upgrader_;
+  control::LateChecker& late_checker_;
 };
 
 class Reloader final : public control::Component, ReloaderDependencies {

@@ -20,7 +20,7 @@ LAYERS = """
 # The same for the subfolders of proxy/control. The files at its top come before all of them.
 CONTROL_LAYERS = """
     io timeline plan faults metrics fleet deletes orphans persistence migration rollout changes apply release
-    scripts discovery inspection health quorum shards incidents api
+    scripts discovery health inspection quorum shards incidents api
 """.split()
 
 # These folders do I/O, and so does every folder with the name io. All other code is pure.

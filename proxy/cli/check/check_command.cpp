@@ -272,6 +272,7 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   table.write(options.table ? OutputForm::kTable : OutputForm::kLines, out);
   if (!std::ranges::all_of(checks, &Inspection::ok, &BackendCheck::found)) return kExitFailed;
   for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
+    if (found.text.empty()) continue;
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
   }
   for (const config::PoolSettings& pool : settings.pools) {

@@ -22,6 +22,7 @@ namespace quorate::control {
 
 namespace {
 
+constexpr const char* kAfterRenaming = "  (when quorate apply changes its name)";
 /// The agreed keys that have no row in agreed_settings().
 constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backends",
                                      "compress",    "encrypt",  "lease", "near_cache"};
@@ -112,7 +113,7 @@ void add_database_lines(const config::PoolSettings& old, const config::PoolSetti
                       pool.secrets.contains(server.name) ? "(secret)" : server.name, was, is);
       const auto is_the_same = [&line](const std::string& one) { return one.starts_with(line); };
       if (was == is || std::ranges::any_of(lines, is_the_same)) continue;
-      lines.push_back(line + (node.is_renamed ? "  (when quorate apply changes its name)" : ""));
+      lines.push_back(line + (node.is_renamed ? kAfterRenaming : ""));
     }
   }
 }
@@ -169,6 +170,23 @@ void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolici
 }
 
 }  // namespace
+
+bool redirects_pool(const std::string& line) {
+  const std::string path = line.substr(0, line.find(": "));
+  return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
+         std::ranges::any_of(std::array{"].db", ".discovery", ".sentinel_name", ".resolve"},
+                             [&](const char* key) { return path.ends_with(key); });
+}
+
+std::optional<std::string> refusal_for_hidden_keys(const std::vector<std::string>& lines) {
+  for (const std::string& line : lines) {
+    if (!redirects_pool(line) || line.ends_with(kAfterRenaming)) continue;
+    return "clients would not find their keys after this change: " +
+           line.substr(0, line.find("  (")) +
+           ". Correct the file; quorate reload --allow-hidden-keys applies it anyway";
+  }
+  return std::nullopt;
+}
 
 std::string rewrite_line(const std::string& pool) {
   return "pool." + pool +

@@ -18,6 +18,12 @@ std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
                                       const cluster::ClusterMap& map);
 
+/// Returns true if the line makes a pool look for its keys in another place, by a setting that only
+/// the file keeps. No count of orphaned keys finds the old ones.
+bool redirects_pool(const std::string& line);
+/// Returns why a reload with these lines needs --allow-hidden-keys, or nullopt.
+std::optional<std::string> refusal_for_hidden_keys(const std::vector<std::string>& lines);
+
 /// Returns the line of a reload that is safe only if the values of the pool were rewritten.
 std::string rewrite_line(const std::string& pool);
 /// Returns why a pool whose key policies no cluster keeps cannot get those of `wanted`, or nullopt.

@@ -16,6 +16,7 @@ namespace quorate::control {
 struct KeySample {
   config::BackendSettings server;
   std::set<uint32_t> foreign_databases{};  ///< those of other backends at the same address
+  bool is_silent = false;                  ///< the server has not listed its keys
   bool refuses_login = false;
   bool has_mark = false;            ///< a cluster has marked the server's data
   bool is_replica = false;          ///< of any server
@@ -29,6 +30,7 @@ struct KeySample {
 struct FirstStartVerdict {
   std::string text{};  ///< empty if no key would be hidden
   bool refuses = false;
+  std::set<std::string> unchecked{};  ///< the backends that were silent
 };
 
 /// Returns an empty sample for each server of the pool whose keys tell something, or none if no key
@@ -38,7 +40,7 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
 
 /// A cache whose ring changes with each ejection only gets a warning. So does a pool that
 /// `may_have_served`, unless the ring looks for several keys at an empty server, and no server fits
-/// the ring. Otherwise a Redis that refuses the login stops the pool too: no later check follows.
+/// the ring. Otherwise a Redis that refuses the login stops the pool too.
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
 

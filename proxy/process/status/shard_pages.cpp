@@ -77,6 +77,7 @@ void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) co
   for (const cluster::Shard& shard : pool.shards) {
     reply.shards.push_back(shard_reply(*this, pool, shard));
   }
+  if (pool.spec.is_becoming_none) reply.none_waits_for = refusal_for_none(map, pool).value_or("");
   admin::FailoversReply failovers{.count = pool.losses.count,
                                   .counted_writes = pool.losses.counted_writes,
                                   .estimated_writes = pool.losses.estimated_writes,

@@ -146,6 +146,17 @@ class InCluster(ApplyTest):
         self.applied(member, "--allow-hidden-keys")
         self.assertEqual(self.found_keys(member.proxy), len(KEYS))
 
+    def test_a_reload_or_an_upgrade_changes_no_database_unasked(self):
+        member, server = self.one_server()
+        self.edit([member], backends=[{"address": server.address, "db": 3}])
+        self.assertIn("warning: clients would not find", member.proxy.reload("--dry-run").stderr)
+        for done in member.proxy.reload(), member.cli("upgrade"):
+            self.assertNotEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, r"\.db: 0 -> 3.*--allow-hidden-keys")
+        self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+        self.ok(member.proxy.reload("--allow-hidden-keys"))
+        self.assertEqual(self.found_keys(member.proxy), 0)
+
     def test_a_backend_that_has_left_the_file_keeps_its_database(self):
         address = self.redis().address
         entries = [{"address": address, "name": "a"}, {"address": address, "name": "b", "db": 1}]
@@ -337,6 +348,15 @@ class FirstStart(ApplyTest):
         store(one, first=("SELECT", 3))
         store(other, [], first=("FLUSHALL",))
         self.assertGreater(self.found_keys(self.quorate_with(proxy.config)), 0)
+
+    def test_a_server_that_was_silent_is_checked_when_it_answers(self):
+        full, empty = self.redis(), self.redis()
+        store(full)
+        full.freeze()
+        (member,) = self.found("a", {"backends": [full.address, empty.address]})
+        full.thaw()
+        wait_until(lambda: member.proxy.events("pool hides keys"), "the warning")
+        wait_until(lambda: re.search(r"has \d+ orphaned keys", member.cli("status").stdout), "the incident")
 
     def test_a_wrong_password_does_not_let_a_pool_start_unchecked(self):
         servers = [self.redis("--requirepass", "word") for _ in range(2)]

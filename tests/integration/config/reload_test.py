@@ -117,13 +117,13 @@ class Alone(harness.Test):
         self.write_file()
         return run(QUORATE, "reload", "--admin", self.proxy.admin, *options, env=self.env)
 
-    def reload(self, **pools):
+    def reload(self, flags=b"", **pools):
         """Returns the lines of changes. A pool that is None is removed."""
         self.pools = {name: pool for name, pool in {**self.pools, **pools}.items() if pool is not None}
         self.write_file()
         request = urllib.request.Request(
             f"http://{self.proxy.admin}/api/v1/reload",
-            data=b"",
+            data=flags,
             headers={"Authorization": f"Bearer {self.proxy.token()}"},
         )
         with urllib.request.urlopen(request, timeout=30 * TIME_FACTOR) as page:
@@ -378,7 +378,7 @@ class Alone(harness.Test):
             wait_until(lambda: client.ask("SET", "k", "main") == b"OK", "the primary to be found")
             self.reload(found=pool)  # the servers that were found stay in use
             self.assertEqual(client.ask("GET", "k"), b"main")
-        self.reload(found={**pool, "sentinel_password": "one", "sentinel_name": "other"})
+        self.reload(b"allow-hidden-keys", found={**pool, "sentinel_password": "one", "sentinel_name": "other"})
         with Resp(pool["listen"]) as client:
             wait_until(lambda: client.ask("GET", "k") is None, "the other primary to be found")
         self.reload(found=None)

@@ -99,7 +99,7 @@ class Dns(ClusterTest):
 
         def reload(text):
             self.write(proxy.config, text)
-            self.ok(proxy.reload())
+            self.ok(proxy.reload("--allow-hidden-keys"))
 
         every = one.replace('"one"', '"all"')
         reload(every)

@@ -368,9 +368,9 @@ class Quorate(Child):
         written = f'event="{what}"' if " " in what else f"event={what}"
         return [line for line in self.log().splitlines() if written in line]
 
-    def reload(self):
+    def reload(self, *options):
         """Returns the result of running `quorate reload`."""
-        return run(QUORATE, "reload", "--admin", self.admin, env=self.env)
+        return run(QUORATE, "reload", "--admin", self.admin, *options, env=self.env)
 
     def end(self, number=signal.SIGTERM):
         """Returns the exit code after stopping the proxy with the signal `number`."""

@@ -59,6 +59,7 @@ void sample_redis(KeySample& sample) {
   const wire::RespTree reply = server.ask({"INFO"});
   const redis::Info info(reply.text);
   const ServerFacts facts = facts_in(info);
+  sample.is_silent = !server.ok() || facts.is_loading || reply.text.starts_with("BUSY");
   if (reply.is_bulk && facts.keys == 0) {
     sample.is_empty = !facts.is_loading;
     return;
@@ -70,6 +71,7 @@ void sample_redis(KeySample& sample) {
   if (!select_database(server, sample.server.db)) return;
   sample_database(server, sample, kSampledKeys);
   sample.keys_of_own_database = sample.keys.size();
+  if (!server.ok() && sample.keys.empty()) sample.is_silent = true;
   if (sample.server.db != 0) return;  // clients cannot select another database then
   for (const auto& [database, size] : info.databases()) {
     if (database != 0 && database < kMaxSampledDatabases &&
@@ -85,6 +87,7 @@ void sample_memcached(KeySample& sample) {
   memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
   server.send(request);
   const std::string reply = server.receive();
+  sample.is_silent = !server.ok();
   sample.has_mark = reply.starts_with("VALUE ");
   if (reply != "END\r\n") return;
   const auto refusal = keys::dump_keys(
@@ -136,6 +139,7 @@ class PoolSampling {
  public:
   PoolSampling(const config::PoolSettings& pool, const std::vector<KeySample>& servers)
       : pool_(pool) {
+    for (const KeySample& one : servers) unchecked_.insert(one.server.name);
     std::map<std::string, std::vector<KeySample>> nodes;
     for (const KeySample& one : servers) nodes[one.server.shard_name()].push_back(one);
     for (auto& entry : nodes) {
@@ -149,6 +153,8 @@ class PoolSampling {
   }
 
   const config::PoolSettings& pool() const { return pool_; }
+  /// Returns the backends that collect() has not heard.
+  const std::set<std::string>& unchecked() const { return unchecked_; }
 
   /// Leaves a thread behind if DNS or a slow server blocks it. Must be called once.
   std::vector<KeySample> collect(std::chrono::steady_clock::time_point deadline) {
@@ -159,13 +165,17 @@ class PoolSampling {
         continue;
       }
       threads_[i].join();
-      for (KeySample& one : results_[i].get()) samples.push_back(std::move(one));
+      for (KeySample& one : results_[i].get()) {
+        if (!one.is_silent) unchecked_.erase(one.server.name);
+        samples.push_back(std::move(one));
+      }
     }
     return samples;
   }
 
  private:
   const config::PoolSettings& pool_;
+  std::set<std::string> unchecked_;
   std::vector<std::future<std::vector<KeySample>>> results_;
   std::vector<std::thread> threads_;
 };
@@ -183,19 +193,36 @@ std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settin
   const auto judge_running = [&] {
     for (PoolSampling& one : running) {
       const std::vector<KeySample> samples = one.collect(deadline);
-      if (samples.empty()) continue;
-      auto verdict = judge_first_start(one.pool(), may_have_served, samples);
-      if (!verdict.text.empty()) verdicts[one.pool().name] = std::move(verdict);
+      FirstStartVerdict verdict;
+      if (!samples.empty()) verdict = judge_first_start(one.pool(), may_have_served, samples);
+      verdict.unchecked = one.unchecked();
+      if (!verdict.text.empty() || !verdict.unchecked.empty())
+        verdicts[one.pool().name] = std::move(verdict);
     }
     running.clear();
   };
   for (const config::PoolSettings& pool : settings.pools) {
-    if (started.contains(pool.name) || std::chrono::steady_clock::now() >= deadline) continue;
-    running.emplace_back(pool, servers_to_sample(settings, pool));
+    if (started.contains(pool.name)) continue;
+    const std::vector<KeySample> servers = servers_to_sample(settings, pool);
+    if (std::chrono::steady_clock::now() >= deadline) {
+      for (const KeySample& one : servers) verdicts[pool.name].unchecked.insert(one.server.name);
+      continue;
+    }
+    running.emplace_back(pool, servers);
     if (running.size() == kMaxSampledPools) judge_running();
   }
   judge_running();
   return verdicts;
+}
+
+std::optional<FirstStartVerdict> check_late(const config::PoolSettings& pool,
+                                            const KeySample& server) {
+  PoolSampling sampling(pool, {server});
+  std::vector<KeySample> samples =
+      sampling.collect(std::chrono::steady_clock::now() + kSampleTimeout);
+  if (!sampling.unchecked().empty()) return std::nullopt;
+  samples.front().has_mark = false;  // this cluster may have written it by now
+  return judge_first_start(pool, /*may_have_served=*/true, samples);
 }
 
 }  // namespace quorate::control
