@@ -158,6 +158,14 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   return verdict;
 }
 
+bool is_hello_of_replica(std::string_view reply) {
+  bool is_replica = false;
+  for_each_field(reply, [&is_replica](std::string_view key, std::string_view value) {
+    if (key == "role") is_replica = text_in(value) == "replica";
+  });
+  return is_replica;
+}
+
 uint64_t migration_fence_in(std::string_view reply) {
   // Servers print a whole number of up to 53 bits without a point or an exponent.
   if (!reply.starts_with('$') && !reply.starts_with(',')) return 0;

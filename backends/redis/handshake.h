@@ -24,6 +24,9 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
 void append_rename(std::string& out, link::Flavor flavor, std::string_view name);
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply);
 
+/// Returns true if `reply` is that to HELLO, and comes from a replica.
+bool is_hello_of_replica(std::string_view reply);
+
 /// Returns the migration fence in the reply to the handshake's question; 0 for nil or an error.
 uint64_t migration_fence_in(std::string_view reply);
 /// Returns true if a connection must send no command. `named` is the epoch in its name, and `fence`

@@ -422,9 +422,9 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, PoolSerial pool,
 /// over.
 bool has_failover_target(const ClusterMap& map, const Shard& shard);
 /// Returns which shard of a Redis pool is not healthy enough for another consistency, or nullopt.
-std::optional<std::string> obstacle_to_new_consistency(const ClusterMap& map, const Pool& pool);
+std::optional<std::string> refusal_for_new_consistency(const ClusterMap& map, const Pool& pool);
 /// Returns what a pool that is becoming kNone still waits for, or nullopt.
-std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool);
+std::optional<std::string> refusal_for_none(const ClusterMap& map, const Pool& pool);
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
 /// Such a server must not join, because a join deletes these writes.
 bool has_unread_writes(const Pool& pool, const ShardServer& server);

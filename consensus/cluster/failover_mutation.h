@@ -42,6 +42,7 @@ enum class ShardMutation : uint16_t {
   kIgnoreSequence,
   kOldConnectionsStay,
   kInSyncBeforeFence,
+  kNoFenceAfterLostMark,
   kNoResyncAfterErrors,
   kResyncWithoutPause,
   kEmptyBeforeSnapshot,

@@ -53,7 +53,9 @@ MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
     if (shard->is_fencing && shard->primary.backend == backend.serial) check.fence = shard->fence;
     check.has_copies = has_shard_replicas(spec.consistency) && (shard->is_open() || shard->is_new);
     check.needs_mark = check.has_copies && is_redis;
-    check.is_pending = check.needs_mark && shard->primary == ShardServer{backend.serial};
+    const bool is_unchecked = shard->primary == ShardServer{backend.serial};
+    check.is_pending = check.needs_mark && is_unchecked;
+    check.refuses_replica = is_redis && is_unchecked && !map.pools.at(backend.pool).is_released();
   }
   if (check.has_copies) return check;
   for (const auto& [serial, pool] : map.pools) check.pools.push_back(serial);

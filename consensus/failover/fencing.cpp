@@ -21,8 +21,11 @@ void Fencing::step(ShardServers& servers) {
   std::erase_if(attempts_, [&](const auto& entry) {
     return !shard.find_managed(entry.first) && entry.first != shard.primary.backend;
   });
-  if (shard.is_fencing && cluster::has_shard_replicas(servers.pool().spec.consistency))
-    fence_primary(servers);
+  // While the mark was missing, any proxy may have connected.
+  const ServerState* primary = servers.sound_primary();
+  if (!shard.is_fencing || (primary != nullptr && primary->view == 0))
+    attempts_.erase(shard.primary.backend);
+  if (shard.is_fencing) fence_primary(servers);
   for (const cluster::ManagedServer& one : shard.managed) {
     if (one.fence != 0) fence_former_primary(servers, one);
   }

@@ -57,6 +57,10 @@ cluster::Shard without_replica(const ShardServers& servers, cluster::BackendSeri
   // The new view marks the primary's data as newer than the replica's.
   const ServerState* seen = servers.seen(backend);
   next.view = std::max(next.view, seen == nullptr ? 0 : seen->view) + 1;
+  // Nobody will fence this server later, and a proxy with an old map would read there for ever.
+  cluster::ManagedServer* known = next.find_managed(backend);
+  if (servers.pool().spec.is_becoming_none && known != nullptr)
+    known->fence = next.fence = next.view;
   return next;
 }
 
@@ -167,10 +171,6 @@ bool note_fitness(ShardServers& servers) {
 
 void InSyncReplicas::step(ShardServers& servers, const OffsetHistory& offsets) {
   const cluster::Shard& shard = servers.shard();
-  if (!cluster::has_shard_replicas(servers.pool().spec.consistency)) {
-    if (!shard.replicas.empty()) drop_replica(servers, shard.replicas.front().server.backend);
-    return;
-  }
   std::erase_if(doubts_, [&](const auto& doubt) { return !shard.find_replica(doubt.first); });
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const cluster::BackendSerial backend = replica.server.backend;

@@ -25,6 +25,25 @@ constexpr std::chrono::seconds kGiveUpRelease{60};
 /// FAILOVER has a timeout only for its first half, and holds all writes back during both.
 constexpr std::chrono::seconds kLongestSwitchover{3};
 
+/// What a managed server is to become.
+enum class Goal : uint8_t {
+  kInService,
+  kReleased,   ///< it stays on the list, because it may have to be protected
+  kForgotten,  ///< it is released, and leaves the list unless it is protected
+};
+
+Goal goal_of(const ShardServers& servers, const cluster::ManagedServer& one) {
+  const cluster::BackendSerial backend = one.server.backend;
+  const cluster::BackendState state = servers.state_of(backend);
+  if (backend == servers.shard().primary.backend || servers.shard().find_replica(backend) ||
+      (state != cluster::BackendState::kRemoved && state != cluster::BackendState::kDraining)) {
+    return Goal::kInService;
+  }
+  // A server that has restarted gets no checkpoint, for which refusal_for_none() would wait.
+  return servers.pool().spec.is_becoming_none && !one.released.is_set ? Goal::kForgotten
+                                                                      : Goal::kReleased;
+}
+
 cluster::ServerLimits without_writes(cluster::ServerLimits limits) {
   limits.min_replicas = kNoWriteReplicas;
   if (limits.max_lag_s == 0)
@@ -144,7 +163,7 @@ void delete_forged_mark(ShardServers& servers, const cluster::ManagedServer& one
   servers.command(one.server.backend, seen.is_replica ? ServerAction{Detach{}} : WriteView{});
 }
 
-void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
+void release_server(ShardServers& servers, const cluster::ManagedServer& one, Goal goal) {
   const cluster::BackendSerial backend = one.server.backend;
   const bool is_removed = servers.state_of(backend) == cluster::BackendState::kRemoved;
   const cluster::Backend* successor = is_removed ? successor_at_address(servers, one) : nullptr;
@@ -197,9 +216,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   if (one.own != seen->settings.limits && !mutated(cluster::ShardMutation::kKeepLimits)) {
     return set_limits(servers, backend, *seen, one.own);
   }
-  // A drained server stays on the list, because it may have to be protected.
-  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
-  if (is_removed || (!copies && !is_protected(servers.shard(), backend, *seen)))
+  if (is_removed || (goal == Goal::kForgotten && !is_protected(servers.shard(), backend, *seen)))
     stop_managing(servers, one);
 }
 
@@ -218,7 +235,7 @@ void restore_diskless_load(ShardServers& servers, const cluster::ManagedServer& 
 }
 
 void keep_server(ShardServers& servers, const OffsetHistory& offsets,
-                 const cluster::ManagedServer& one) {
+                 const cluster::ManagedServer& one, Goal goal) {
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial backend = one.server.backend;
   const ServerState* seen = servers.seen(backend);
@@ -235,14 +252,7 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
     }
     return;
   }
-  const bool is_primary = backend == shard.primary.backend;
   const cluster::ShardReplica* replica = shard.find_replica(backend);
-  const cluster::BackendState state = servers.state_of(backend);
-  const bool is_leaving =
-      state == cluster::BackendState::kRemoved || state == cluster::BackendState::kDraining;
-  const bool has_left = cluster::has_shard_replicas(servers.pool().spec.consistency)
-                            ? is_leaving && !is_primary && replica == nullptr
-                            : shard.replicas.empty();
   // A server that replicates from the primary must not reconnect to it by itself: the primary may
   // have come back empty, with a file into which CONFIG REWRITE has put the password.
   const bool is_joining = replica != nullptr && replica->stage == cluster::ReplicaStage::kJoining;
@@ -254,8 +264,8 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
     if (may_reconfigure(servers, backend, *seen)) servers.command(backend, ForgetPassword{});
   } else if (is_usable && !one.own_diskless_load.empty() && !is_joining) {
     restore_diskless_load(servers, one, *seen);
-  } else if (has_left) {
-    release_server(servers, one);
+  } else if (goal != Goal::kInService) {
+    release_server(servers, one, goal);
   } else if (is_usable) {
     set_limits(servers, backend, *seen, limits_in_service(servers, offsets, one, *seen));
   }
@@ -302,7 +312,12 @@ bool refuses_writes(const ServerState& seen) {
 
 void keep_servers(ShardServers& servers, const OffsetHistory& offsets) {
   for (const cluster::ManagedServer& one : servers.shard().managed)
-    keep_server(servers, offsets, one);
+    keep_server(servers, offsets, one, goal_of(servers, one));
+}
+
+void release_servers(ShardServers& servers) {
+  for (const cluster::ManagedServer& one : servers.shard().managed)
+    keep_server(servers, {}, one, Goal::kForgotten);
 }
 
 }  // namespace quorate::failover

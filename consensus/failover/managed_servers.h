@@ -17,5 +17,7 @@ bool refuses_writes(const ServerState& seen);
 
 /// Corrects the settings of all managed servers, and releases those that have left.
 void keep_servers(ShardServers& servers, const OffsetHistory& offsets);
+/// Releases all managed servers, also the primary. REQUIRES: the shard has no replicas.
+void release_servers(ShardServers& servers);
 
 }  // namespace quorate::failover

@@ -93,7 +93,6 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
                          (!seen.is_forged && names_newer_generation(map, seen.mark))) &&
                         !mutated(kIgnoreGeneration);
   const bool is_lost = is_taken && shard.mark_key && seen.first_error.empty() &&
-                       has_shard_replicas(pool.spec.consistency) &&
                        was_taken_away(map, shard, backend, of_primary, seen) &&
                        !mutated(kClaimNeedsMark);
   seen.is_foreign = is_newer || is_lost ||

@@ -48,9 +48,7 @@ WriteView write_of(const ShardServers& servers, const ServerState& primary,
 
 bool propose_mark_key(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
-  const bool has_marks =
-      shard.is_open() || cluster::has_shard_replicas(servers.pool().spec.consistency);
-  if (shard.mark_key || !has_marks || servers.map().cluster_version < 4) return false;
+  if (shard.mark_key || servers.map().cluster_version < 4) return false;
   cluster::Shard next = shard;
   next.mark_key = servers.draw_password();
   servers.propose(std::move(next));
@@ -64,8 +62,7 @@ void MarkKeeper::step(ShardServers& servers) {
   if (primary == nullptr || primary->hides_view ||
       shard.failover_target != cluster::BackendSerial{})
     return;
-  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
-  if (copies && shard.find_managed(backend) == nullptr && primary->first_error.empty()) {
+  if (shard.find_managed(backend) == nullptr && primary->first_error.empty()) {
     cluster::Shard next = shard;
     begin_managing(servers, next, backend, *primary);
     return servers.propose(std::move(next));
@@ -85,15 +82,19 @@ void MarkKeeper::step(ShardServers& servers) {
     return;
   }
   shown_ = {};
-  // A pool without copies needs no mark, but a worker remembers the fence of a forged one.
-  const bool had_mark = primary->is_forged || (primary->has_known_data && primary->settings.claim);
-  if (primary->view == 0 && !copies && !had_mark) return;
+  if (primary->view == 0 && shard.was_none && !shard.is_fencing &&
+      !mutated(cluster::ShardMutation::kNoFenceAfterLostMark)) {
+    cluster::Shard next = shard;
+    next.is_fencing = true;
+    return servers.propose(std::move(next));
+  }
   // After `member recover` the old view tells whether a replica has been promoted (Promotion).
   const bool is_early = servers.now() - servers.primary_term_seen_at() < kFirstPollOfReplicas;
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const PollStatus& poll_status = servers.poll_status(replica.server.backend);
     if (is_early && !poll_status.seen && !poll_status.miss) return;
   }
+  const bool had_mark = primary->is_forged || (primary->has_known_data && primary->settings.claim);
   if (primary->view == 0 && had_mark) return repair(servers, *primary, mark);
   if (servers.clear(backend)) servers.command(backend, write_of(servers, *primary, mark));
 }

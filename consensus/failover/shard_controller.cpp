@@ -30,7 +30,8 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
     if (servers_.notice_primary_term()) primary_term_ = {};
     primary_ = shard.primary.backend;
     stepped_at_ = now;
-    if (servers_.may_decide()) decide();
+    if (servers_.may_decide())
+      has_shard_replicas(pool.spec.consistency) ? decide() : give_servers_back();
     due_ = servers_.close(servers_in_cluster);
   }
   output.wake = std::min(output.wake, due_);
@@ -40,20 +41,36 @@ void ShardController::decide() {
   if (propose_mark_key(servers_) || note_fitness(servers_) || reinstate_eligible(servers_)) return;
   const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
   if (is_switchover) primary_term_.switchover.step(servers_);
-  const bool has_replicas = cluster::has_shard_replicas(servers_.pool().spec.consistency);
-  if (is_switchover || (has_replicas && primary_term_.promotion.step(servers_)))
+  if (is_switchover || primary_term_.promotion.step(servers_))
     return keep_servers(servers_, primary_term_.offsets);
   primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
   primary_term_.mark_keeper.step(servers_);
   keep_servers(servers_, primary_term_.offsets);
   primary_term_.fencing.step(servers_);
-  if (!cluster::has_shard_replicas(servers_.pool().spec.consistency)) {
-    primary_term_ = {.mark_keeper = std::move(primary_term_.mark_keeper),
-                     .fencing = std::move(primary_term_.fencing)};
-    return;
-  }
   primary_term_.switchover.consider(servers_);
   primary_term_.replica_sync.step(servers_);
+}
+
+void ShardController::give_servers_back() {
+  primary_term_ = {.fencing = std::move(primary_term_.fencing)};
+  const cluster::Shard& shard = servers_.shard();
+  cluster::Shard next = shard;
+  // Release 0.3.0 has made a pool `none` at any moment, so its map may still have roles.
+  if (!shard.replicas.empty()) ++next.view;
+  next.replicas.clear();
+  next.failover_target = {};
+  next.is_fencing = false;
+  // Clients use whatever process the primary has. If the pool gets replicas again, the map must not
+  // name an earlier one: that would be a failover, to the old data of a released server.
+  const ServerState* primary = servers_.seen(primary_);
+  if (shard.has_pending_rollback() || (primary != nullptr && !shard.primary.run_id.empty() &&
+                                       primary->run_id != shard.primary.run_id)) {
+    next.primary.run_id.clear();
+    next.since = ++next.view;
+  }
+  if (next != shard) return servers_.propose(std::move(next));
+  release_servers(servers_);
+  primary_term_.fencing.step(servers_);
 }
 
 void ShardController::on_poll_reply(LogicalTime request, ServerState server_state,

@@ -2,6 +2,9 @@
 // primary (Switchover, Promotion), who is waited for (InSyncReplicas), the mark
 // (MarkKeeper), the servers' state (managed_servers.h), who joins (ReplicaSync), and which proxies
 // must be kept out (Fencing). All parts begin anew with each primary term.
+//
+// Under `none` these parts do not run: nothing fails over, and no mark is written. The controller
+// only gives the servers their own settings back.
 #pragma once
 
 #include <functional>
@@ -51,6 +54,7 @@ class ShardController {
   };
 
   void decide();
+  void give_servers_back();
 
   cluster::PoolSerial pool_;
   std::string name_;

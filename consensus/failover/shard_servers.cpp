@@ -256,7 +256,10 @@ void ShardServers::on_proposal_end(LogicalTime proposal, bool is_applied, base::
 
 cluster::BackendState ShardServers::state_of(cluster::BackendSerial backend) const {
   const auto found = map_->backends.find(backend);
-  return found == map_->backends.end() ? cluster::BackendState::kRemoved : found->second.state;
+  if (found == map_->backends.end()) return cluster::BackendState::kRemoved;
+  const cluster::BackendState state = found->second.state;
+  const bool drains = pool_->spec.is_becoming_none && backend != shard_->primary.backend;
+  return drains && state == cluster::BackendState::kUp ? cluster::BackendState::kDraining : state;
 }
 
 const PollStatus& ShardServers::poll_status(cluster::BackendSerial backend) const {

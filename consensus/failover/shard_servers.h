@@ -91,7 +91,8 @@ class ShardServers {
 
   /// The servers of the shard in the map, without removed ones.
   const std::vector<cluster::BackendSerial>& backends() const { return backends_; }
-  /// Returns kRemoved also for a backend that the map has forgotten.
+  /// Returns kRemoved also for a backend that the map has forgotten. While the pool is becoming
+  /// `none`, each server that is up drains, except for the primary.
   cluster::BackendState state_of(cluster::BackendSerial backend) const;
   const PollStatus& poll_status(cluster::BackendSerial backend) const;
   /// Returns the last claim of the process that `shard` names. Another one may have an old claim

@@ -207,8 +207,13 @@ link::Greeting RedisDialect::greeting(const link::Link& link,
 
 link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
   if (!is_quorum_link(relay_, link)) {
-    return judge_greeting_reply(link.flavor(), reply,
-                                relay_.backends.plan_of(link.backend()).run_id);
+    const relay::BackendPlan& server = relay_.backends.plan_of(link.backend());
+    if (server.mark_check.refuses_replica && is_hello_of_replica(reply)) {
+      return {.refusal =
+                  "the shard's primary is somebody's replica, so a resync would delete what "
+                  "clients write there"};
+    }
+    return judge_greeting_reply(link.flavor(), reply, server.run_id);
   }
   return shared_.quorum_driver.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link,
                                                       reply);

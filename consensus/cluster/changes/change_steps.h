@@ -212,6 +212,15 @@ void raise_views(Pool& pool, uint32_t by);
 /// Lets other shards release the servers of a shard that goes, as far as their lists have room.
 void pass_on_managed(Pool& pool, const std::string& name);
 
+// ---- The consistency of a pool with shards (mode_changes.cpp).
+
+/// Refuses a PoolSpec::is_becoming_none that `pool` cannot get. `pool` is nullptr if it is new.
+Verdict check_becoming_none(const Pool* pool, const PoolSpec& spec);
+/// Refuses another consistency while a shard is not healthy, and a direct step to kNone.
+Verdict advise_on_consistency(const ClusterMap& map, const Pool& pool, const PoolSpec& spec);
+/// Gives a pool that is becoming kNone that consistency, once nothing is in the way.
+void settle_consistency(const ClusterMap& map, Pool& pool);
+
 // ---- Migrations (migration_changes.cpp).
 
 /// Returns an error text if the pool's migration breaks an invariant.

@@ -200,6 +200,7 @@ class Describer {
     return "end the migration of " + name_of(c.pool);
   }
   std::string operator()(const NoteOrphans& c) const {
+    if (c.since == 0) return "the servers of " + name_of(c.pool) + " may have orphaned keys";
     return "the servers of " + name_of(c.pool) + " have " + plain(c.count) + " orphaned keys";
   }
   std::string operator()(const SetPolicies& c) const {

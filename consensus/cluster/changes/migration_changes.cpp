@@ -280,6 +280,9 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   if (ring_of(map, pool) != change.from) {
     return refuse(RefusalKind::kConflict, "the ring has changed in the meantime");
   }
+  if (pool.spec.is_becoming_none) {
+    return refuse(RefusalKind::kConflict, "the pool is becoming \"none\": wait for that");
+  }
   if (Verdict refusal = check_none_joins(map, pool)) return refusal;
   if (change.from.nodes.empty()) return refuse(RefusalKind::kInvalid, "no backend is on the ring");
   for (const MigrationNode& node : change.ring.nodes) {
@@ -435,14 +438,20 @@ Applied carry_out(ClusterMap& map, const EndMigration& change) {
 
 Verdict check(const ClusterMap& map, const NoteOrphans& change) {
   if (change.count > base::kMaxFieldNumber) return refuse(RefusalKind::kInvalid, "invalid count");
-  if (change.since != 0 && map.pools.at(change.pool).orphans.since == change.since)
+  if (change.since == 0 ? map.cluster_version >= 4
+                        : map.pools.at(change.pool).orphans.since == change.since) {
     return std::nullopt;
+  }
   return refuse(RefusalKind::kConflict, "the ring has changed in the meantime");
 }
 
 Applied carry_out(ClusterMap& map, const NoteOrphans& change) {
   Pool& pool = map.pools.at(change.pool);
-  pool.orphans = change.count == 0 ? Orphans{} : Orphans{change.since, change.count};
+  if (change.since != 0) {
+    pool.orphans = change.count == 0 ? Orphans{} : Orphans{change.since, change.count};
+  } else if (pool.orphans.since == 0) {
+    pool.orphans.since = pool.epoch;
+  }
   return {number(change.pool), pool.epoch};
 }
 

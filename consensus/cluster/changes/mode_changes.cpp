@@ -11,7 +11,7 @@
 
 namespace quorate::cluster {
 
-std::optional<std::string> obstacle_to_new_consistency(const ClusterMap& map, const Pool& pool) {
+std::optional<std::string> refusal_for_new_consistency(const ClusterMap& map, const Pool& pool) {
   if (pool.spec.protocol != Protocol::kRedis) return std::nullopt;
   for (const Shard& shard : pool.shards) {
     // Such a shard has no replica yet. If it cannot be opened, the pool must be able to go back.
@@ -37,7 +37,7 @@ std::optional<std::string> obstacle_to_new_consistency(const ClusterMap& map, co
   return std::nullopt;
 }
 
-std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& pool) {
+std::optional<std::string> refusal_for_none(const ClusterMap& map, const Pool& pool) {
   for (const Shard& shard : pool.shards) {
     if (!shard.is_open()) continue;
     const std::string name = "shard " + shown_shard_name(shard.name);
@@ -56,4 +56,54 @@ std::optional<std::string> obstacle_to_none(const ClusterMap& map, const Pool& p
   return std::nullopt;
 }
 
+namespace steps {
+
+Verdict check_becoming_none(const Pool* pool, const PoolSpec& spec) {
+  if (!spec.is_becoming_none) return std::nullopt;
+  if (pool == nullptr || pool->spec.consistency != spec.consistency) {
+    return refuse(RefusalKind::kConflict, "the consistency has changed in the meantime");
+  }
+  if (spec.protocol != Protocol::kRedis || !has_shard_replicas(spec.consistency))
+    return refuse(RefusalKind::kInvalid, "the pool has no Redis replicas to release");
+  PoolSpec afterwards = spec;
+  afterwards.consistency = Consistency::kNone;
+  if (auto problem = problem_with(afterwards)) return refuse(RefusalKind::kInvalid, *problem);
+  return std::nullopt;
+}
+
+Verdict advise_on_consistency(const ClusterMap& map, const Pool& pool, const PoolSpec& spec) {
+  const PoolSpec& before = pool.spec;
+  const bool begins = spec.is_becoming_none && !before.is_becoming_none;
+  if ((spec.consistency == before.consistency && !begins) || before.protocol != Protocol::kRedis)
+    return std::nullopt;
+  if (spec.consistency == Consistency::kNone && std::ranges::any_of(pool.shards, &Shard::is_open)) {
+    return refuse(RefusalKind::kClusterVersion,
+                  "pool " + before.name +
+                      " must first release its replicas, which needs cluster version 4: `quorate "
+                      "member list` shows what must be upgraded");
+  }
+  if (before.is_becoming_none) {
+    return refuse(RefusalKind::kConflict,
+                  "pool " + before.name + " is becoming \"none\": wait for that, or go back to \"" +
+                      to_string(before.consistency) + "\" first");
+  }
+  const auto why = refusal_for_new_consistency(map, pool);
+  if (!why) return std::nullopt;
+  return refuse(RefusalKind::kConflict,
+                "the consistency changes only while every shard is healthy, but " + *why);
+}
+
+void settle_consistency(const ClusterMap& map, Pool& pool) {
+  if (!pool.spec.is_becoming_none || refusal_for_none(map, pool)) return;
+  pool.spec.is_becoming_none = false;
+  pool.spec.consistency = Consistency::kNone;
+  for (Shard& shard : pool.shards) {
+    // A SetShard that is on its way was meant for the old consistency.
+    if (shard.index < kMaxShardNumber) ++shard.index;
+    shard.is_fencing = shard.is_new = false;
+    shard.sequence_since = 0;
+  }
+}
+
+}  // namespace steps
 }  // namespace quorate::cluster

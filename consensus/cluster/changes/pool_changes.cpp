@@ -135,6 +135,7 @@ BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& s
 uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before) {
   Pool& pool = map.pools.at(serial);
   settle_shards(map, pool);
+  settle_consistency(map, pool);
   settle_copies(map, pool);
   assign_spares(map, serial);
   const PoolView after = view_of(map, pool);
@@ -166,6 +167,7 @@ Verdict check(const ClusterMap& map, const DefinePool& change) {
     return refuse(RefusalKind::kConflict, "pool " + change.spec.name + " already exists");
   }
   if (Verdict refusal = check_room(map, change.backends.size())) return refusal;
+  if (Verdict refusal = check_becoming_none(pool, change.spec)) return refusal;
   if (pool != nullptr) {
     if (Verdict refusal = check_redefinition(map, *pool, change)) return refusal;
   }
@@ -195,7 +197,11 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
                                         ? before.min_copies == 1
                                         : change.spec.min_copies > std::max(before.min_copies, 1U);
   const bool is_stronger = change.spec.consistency > before.consistency ||
-                           change.spec.prefixes != before.prefixes || may_need_more_copies;
+                           change.spec.prefixes != before.prefixes || may_need_more_copies ||
+                           (before.is_becoming_none && !change.spec.is_becoming_none);
+  const bool ends_none = map.cluster_version >= 4 && before.protocol == Protocol::kRedis &&
+                         before.consistency == Consistency::kNone &&
+                         has_shard_replicas(change.spec.consistency);
   if (change.spec.min_copies != 0 || !change.spec.has_keys_with(Consistency::kAll))
     map.pools.at(serial).predates_min_copies = false;
   for (auto& [other, holder] : map.pools) {
@@ -230,7 +236,8 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   if (created && change.spec.is_quorum()) lay_out_slots(map, pool);
   for (Shard& shard : pool.shards) {
     // Without replicas a shard is never opened, and serves at once.
-    const bool is_new = (created || shard.is_new) && has_shard_replicas(change.spec.consistency);
+    const bool is_new = (created || shard.is_new) && has_shard_replicas(pool.spec.consistency);
+    if (ends_none) shard.was_none = true;
     // A SetShard that is on its way must not make the shard new again.
     if (std::exchange(shard.is_new, is_new) && !is_new) ++shard.index;
   }
@@ -314,7 +321,9 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
     if (is_as_before) continue;
     if (Verdict refusal = check_address(map, change.spec, spec.address, known)) return refusal;
   }
-  return pool != nullptr ? advise_on_rules(map, *pool, change.spec) : std::nullopt;
+  if (pool == nullptr) return std::nullopt;
+  if (Verdict refusal = advise_on_consistency(map, *pool, change.spec)) return refusal;
+  return advise_on_rules(map, *pool, change.spec);
 }
 
 Verdict advise(const ClusterMap& map, const AddBackend& change) {

@@ -60,7 +60,7 @@ Applied carry_out(ClusterMap& map, const ReleasePool& change) {
     Pool& pool = map.pools.at(change.pool);
     pool.release = change.stage;
     pool.spec.consistency = Consistency::kNone;
-    pool.spec.bounded_loss = false;
+    pool.spec.bounded_loss = pool.spec.is_becoming_none = false;
     std::erase_if(pool.spec.prefixes, [](const PrefixRule& rule) { return rule.pool.empty(); });
     for (Shard& shard : pool.shards) {
       ++shard.index;

@@ -50,6 +50,13 @@ void fence_former_primary(const Shard& before, Shard& next) {
   }
 }
 
+/// See Shard::was_none. Only the leader knows of a lost mark, and then sets Shard::is_fencing.
+void fence_proxies_of_none(const PoolSpec& spec, const Shard& before, Shard& next) {
+  if (!next.was_none || !has_shard_replicas(spec.consistency)) return;
+  if (next.since != before.since) next.is_fencing = true;
+  if (next.is_fencing && !before.is_fencing) next.sequence_since = 0;
+}
+
 /// Records which servers leave the in-sync set. Their files may be newer than the primary's.
 void note_in_sync_set(const Shard& before, Shard& next) {
   const bool is_new_term = next.since != before.since;
@@ -186,8 +193,13 @@ std::optional<std::string> shards_problem(const PoolSpec& spec,
 void settle_shards(const ClusterMap& map, Pool& pool) {
   const std::vector<BackendSpec> backends = specs_of_backends(map, pool.serial);
   if (pool.shards.empty() && !needs_shards(pool.spec, backends)) return;
-  std::erase_if(pool.shards,
-                [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
+  std::erase_if(pool.shards, [&](Shard& shard) {
+    if (forget_removed_servers(map, pool, shard)) return false;
+    // pass_on_managed() fences the primary in the next view.
+    if (map.cluster_version >= 4 && shard.is_open())
+      pool.removed_view = std::max(pool.removed_view, std::min(shard.view + 1, kMaxShardNumber));
+    return true;
+  });
   std::set<std::string> names;
   for (const Shard& shard : pool.shards) names.insert(shard.name);
   for (const Backend* backend : map.backends_in(pool.serial)) {
@@ -195,13 +207,14 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
     if (!names.insert(name).second) continue;
     const bool is_new =
         has_shard_replicas(pool.spec.consistency) && backend->state == BackendState::kJoining;
-    // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
-    const bool opens = pool.spec.protocol == Protocol::kRedis &&
-                       !has_shard_replicas(pool.spec.consistency) &&
-                       std::ranges::any_of(pool.shards, &Shard::is_open);
+    // The server may have a fence from an earlier shard, and under kNone nobody writes a new mark.
+    const uint32_t view = map.cluster_version >= 4                            ? pool.removed_view
+                          : std::ranges::any_of(pool.shards, &Shard::is_open) ? 1
+                                                                              : 0;
     Shard& shard = pool.shards.emplace_back(
         Shard{.name = name, .primary = {backend->serial}, .is_new = is_new});
-    if (opens) shard.view = shard.since = 1;
+    if (pool.spec.protocol == Protocol::kRedis && !has_shard_replicas(pool.spec.consistency))
+      shard.view = shard.since = view;
   }
 }
 
@@ -293,6 +306,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
     shard.writers_known_since = before.writers_known_since;
     if (map.pools.at(change.pool).spec.protocol == Protocol::kRedis) {
       fence_former_primary(before, shard);
+      fence_proxies_of_none(map.pools.at(change.pool).spec, before, shard);
       if (map.cluster_version >= 4) note_in_sync_set(before, shard);
     }
     carry_copies_over(map, map.pools.at(change.pool), before, shard);

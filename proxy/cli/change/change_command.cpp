@@ -126,6 +126,10 @@ bool lacks_primary(const admin::PoolReply& pool, const admin::ShardReply& shard)
 
 Outstanding outstanding_in(const admin::PoolReply& pool, const admin::Awaits& awaits) {
   using admin::ShardRole;
+  if (awaits.none && pool.settings.consistency != cluster::Consistency::kNone) {
+    if (!pool.none_waits_for.empty()) return {.text = config::printable(pool.none_waits_for)};
+    return {.text = "the pool keeps its consistency", .refusal = "somebody has changed it back"};
+  }
   if (!awaits.demoted.empty() && part_in_shard(pool, awaits.demoted) == ShardRole::kPrimary) {
     return {.text = awaits.demoted + " is still the primary"};
   }
@@ -164,7 +168,7 @@ Outstanding ask_for_outstanding(const std::string& admin, const ChangeReply& don
   for (const admin::PoolReply& pool : status->pools) {
     if (pool.name == done.pool) return outstanding_in(pool, *done.awaits);
   }
-  if (done.awaits->in_sync.empty() && done.awaits->demoted.empty()) return {};
+  if (done.awaits->in_sync.empty() && done.awaits->demoted.empty() && !done.awaits->none) return {};
   return {.text = admin + " does not serve the pool"};
 }
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 #include <utility>
 
@@ -14,6 +13,7 @@
 #include "proxy/control/apply/plan_simulator.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/changes/consequences.h"
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 
@@ -46,7 +46,11 @@ class PoolSteps {
     for_each_node(&PoolSteps::set_weight);
     set_placement();
     set_replicas();
-    if (now_.wanted.consistency >= now_.current.consistency) set_consistency();
+    // The consistency cannot change before a dead replica has been exchanged.
+    if (now_.wanted.consistency >= now_.current.consistency &&
+        !refusal_for_new_consistency(simulator_.map(), agreed())) {
+      set_consistency();
+    }
     for_each_node(&PoolSteps::exchange_servers);
     for_each_node(&PoolSteps::set_servers);
     set_prefix_rules();
@@ -181,13 +185,15 @@ class PoolSteps {
     if (now_.current.consistency != wanted.consistency)
       request.consistency = to_string(wanted.consistency);
     if (request.consistency.empty() && !request.sets(AgreedSetting::Step::kConsistency)) return;
-    add(std::move(request));
-    if (!begins_replication) return;
+    std::set<std::string> servers;
     for (const NodeMatch& node : now_.nodes) {
-      if (!node.current || !node.wanted) continue;
-      for (const std::string& address : staying_servers(node))
-        simulator_.await(pool_.name, address);
+      if (node.current && node.wanted) servers.merge(staying_servers(node));
     }
+    const bool needs_health = !request.consistency.empty() && has_replicas_to_release(agreed()) &&
+                              !agreed().spec.is_becoming_none;
+    add(std::move(request), needs_health ? servers : std::set<std::string>());
+    if (!begins_replication) return;
+    for (const std::string& address : servers) simulator_.await(pool_.name, address);
   }
 
   void set_placement() {
@@ -442,11 +448,8 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
 /// the keys are.
 bool hides_keys_by_reload(const std::string& line) {
   const std::string path = line.substr(0, line.find(": "));
-  return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
-         base::tells_of(line, base::ErrorKind::kOtherPool) ||
-         std::ranges::any_of(
-             std::array{"].db", ".protocol", ".discovery", ".sentinel_name", ".resolve"},
-             [&](const char* key) { return path.ends_with(key); });
+  return redirects_pool(line) || path.ends_with(".protocol") ||
+         base::tells_of(line, base::ErrorKind::kOtherPool);
 }
 
 bool has_other_ring(const PoolComparison& pool) {

@@ -245,6 +245,9 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
                         .has_shards = !agreed.shards.empty() || pool.has_shards(),
                         .nodes = {},
                         .secrets = secrets_of(pool)};
+  // A pool on its way to `none` differs from every file: `apply` waits for it, or takes it back.
+  if (agreed.spec.is_becoming_none && seed.spec.consistency != cluster::Consistency::kNone)
+    result.current.consistency = cluster::Consistency::kNone;
   for (const AgreedSetting& setting : agreed_settings()) {
     if (file.cluster.may_vote() || !setting.is_of_probes()) continue;
     // Any other proxy has probe settings for itself. A file of pools changes those that it sets.

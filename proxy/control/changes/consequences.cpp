@@ -141,13 +141,26 @@ std::string describe_rule_changes(const cluster::PoolSpec& before, const cluster
   return text;
 }
 
+bool has_replicas_to_release(const cluster::Pool& pool) {
+  return pool.spec.protocol == cluster::Protocol::kRedis &&
+         has_shard_replicas(pool.spec.consistency) &&
+         std::ranges::any_of(pool.shards, &cluster::Shard::is_open);
+}
+
 std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
                                               const cluster::Pool& pool,
                                               cluster::Consistency next) {
   if (next == pool.spec.consistency) return {};
   if (!has_shard_replicas(next)) {
-    return {
+    std::vector<std::string> lines = {
         "the primaries keep their data and go on; no server replicates, and no shard fails over"};
+    if (has_replicas_to_release(pool)) {
+      lines.push_back(fmt::format(
+          "the replicas are first fenced and released, and keep their keys; until then the pool "
+          "stays \"{}\", with one copy",
+          to_string(pool.spec.consistency)));
+    }
+    return lines;
   }
   std::vector<std::string> lines = {
       next == cluster::Consistency::kAll

@@ -25,6 +25,8 @@ std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
 /// Returns a list such as "min_up from 1 to 2, …" for "pool set", or "" if no rule differs.
 std::string describe_rule_changes(const cluster::PoolSpec& before, const cluster::PoolSpec& after);
 
+/// Returns true if `pool` can become `none` only by way of PoolSpec::is_becoming_none.
+bool has_replicas_to_release(const cluster::Pool& pool);
 /// Returns what changes for the clients of `pool` when its consistency becomes `next`.
 std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
                                               const cluster::Pool& pool, cluster::Consistency next);

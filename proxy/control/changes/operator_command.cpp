@@ -379,6 +379,8 @@ class Planner {
   PlanError set_rules(const cluster::Pool& pool) {
     cluster::DefinePool definition = definition_of(map_, pool);
     cluster::PoolSpec& spec = definition.spec;
+    if (std::exchange(spec.is_becoming_none, false)) spec.consistency = cluster::Consistency::kNone;
+    const cluster::PoolSpec before = spec;
     if (!request_.on_eject.empty() && spec.is_quorum())
       return "pool " + spec.name + " keeps replicas: an ejected backend's keys stay where they are";
     for (const AgreedSetting& setting : agreed_settings()) {
@@ -406,7 +408,12 @@ class Planner {
         request_.numbers.contains("min_copies") && spec.has_keys_with(cluster::Consistency::kAll)) {
       command_.awaits.fenced_pool = spec.name;
     }
-    const std::string differences = describe_rule_changes(pool.spec, spec);
+    const std::string differences = describe_rule_changes(before, spec);
+    if (spec.consistency == cluster::Consistency::kNone && has_replicas_to_release(pool)) {
+      spec.consistency = pool.spec.consistency;
+      spec.is_becoming_none = true;
+      command_.awaits.none = !request_.consistency.empty();
+    }
     if (differences.empty()) {
       command_.text = "pool " + spec.name + " already has these settings";
       return std::nullopt;

@@ -77,6 +77,12 @@ cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::Clu
     backend.state = cluster::BackendState::kUp;
     ++after.pools.at(backend.pool).epoch;  // the builder makes a new ring only for a new epoch
   }
+  if (command.awaits.none) {
+    cluster::Pool& left = after.pools.at(after.find_pool(command.pool)->serial);
+    left.spec.is_becoming_none = false;
+    left.spec.consistency = cluster::Consistency::kNone;
+    for (cluster::Shard& shard : left.shards) shard.replicas.clear();
+  }
   const cluster::Pool* pool = command.migrates ? after.find_pool(command.pool) : nullptr;
   if (pool != nullptr && pool->migration) {
     after.epoch = std::max(after.epoch, pool->epoch);

@@ -16,6 +16,7 @@ namespace {
 std::string why_not_settled(const cluster::ClusterMap& map, const cluster::Pool& pool,
                             const cluster::Shard& shard) {
   if (shard.failover_target != cluster::BackendSerial{}) return "a switchover is under way";
+  if (pool.spec.is_becoming_none) return "the pool is becoming \"none\"";
   const std::vector<const cluster::Backend*> servers = servers_of(map, pool, shard);
   for (const cluster::ManagedServer& one : shard.managed) {
     if (std::ranges::count(servers, one.server.backend, &cluster::Backend::serial) != 0) continue;

@@ -36,10 +36,27 @@ constexpr std::string_view kRepairScript =
 static_assert(cluster::kMaxMarkBytes == 512);
 
 bool writes_no_marks(const cluster::ClusterMap& map, const cluster::Backend& backend) {
-  const cluster::Pool& pool = map.pools.at(backend.pool);
+  return !has_shard_replicas(map.pools.at(backend.pool).spec.consistency);
+}
+
+/// Returns true if the mark names this backend, and no later generation. If its fence is above the
+/// view of a current map, the mark is forged, or is left from a shard that was removed or never
+/// opened.
+bool has_own_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                  const OwnKeys& seen) {
+  return seen.mark && seen.mark->origin == origin_of(map, backend) &&
+         generation_of(*seen.mark) <= map.generation;
+}
+
+/// Returns true if the server's claim shows that a cluster has written the mark.
+/// REQUIRES: the server has shown both.
+bool is_mark_claimed(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                     const OwnKeys& seen) {
+  if (!*seen.claim || seen.claim->cluster != seen.mark->origin.cluster.high) return false;
+  // A shard that has had replicas has left its own claim behind.
   const cluster::Shard* shard = shard_of(map, backend);
-  return shard == nullptr || pool.is_released() ||
-         (!shard->is_open() && !has_shard_replicas(pool.spec.consistency));
+  return is_of_others(map, *seen.claim) ||
+         !(has_own_mark(map, backend, seen) || (shard != nullptr && shard->is_open()));
 }
 
 bool has_foreign_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
@@ -114,7 +131,8 @@ bool is_newly_unmarked(const cluster::ClusterMap& map, const cluster::Backend& b
   const bool has_restarted_empty = seen.has_just_started_empty && !backend.unmarked_data.empty();
   return !seen.data.empty() && seen.data != backend.unmarked_data &&
          writes_no_marks(map, backend) &&
-         (has_restarted_empty || !has_foreign_mark(map, backend, seen));
+         (has_restarted_empty || has_own_mark(map, backend, seen) ||
+          !has_foreign_mark(map, backend, seen));
 }
 
 bool needs_claim(const cluster::ClusterMap& map, const cluster::Backend& backend,
@@ -139,8 +157,7 @@ redis::Pipeline repair_of(const cluster::ClusterMap& map, const cluster::Backend
     return commands;
   const bool is_mark_forged =
       seen.claim && has_suspicious_mark(map, backend, seen) &&
-      (!*seen.claim || seen.claim->cluster != seen.mark->origin.cluster.high ||
-       mutated(ControlMutation::kDeleteClaimedMark));
+      (!is_mark_claimed(map, backend, seen) || mutated(ControlMutation::kDeleteClaimedMark));
   const bool is_fence_forged =
       has_malformed_fence(backend, seen) || (seen.claim && has_higher_fence(map, backend, seen));
   if (!is_mark_forged && !is_fence_forged) return commands;

@@ -65,6 +65,13 @@ std::optional<std::string> join_refusal_text(const cluster::JoinRefusal& join_re
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
                                         const cluster::Pool& pool, uint64_t unix_seconds) {
   std::vector<std::string> lines;
+  if (const auto why = pool.spec.is_becoming_none ? refusal_for_none(map, pool) : std::nullopt) {
+    lines.push_back(
+        fmt::format("pool {0}: is becoming \"none\", but {1}; if this lasts, start or remove that "
+                    "server, or go "
+                    "back with quorate pool set -p {0} --consistency {2}",
+                    pool.spec.name, *why, to_string(pool.spec.consistency)));
+  }
   for (const cluster::Shard& shard : pool.shards) {
     if (!has_shard_replicas(pool.spec.consistency) || copies_of(map, failing, shard) >= 2) continue;
     lines.push_back(fmt::format("pool {}: shard {} {}", pool.spec.name,

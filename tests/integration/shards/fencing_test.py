@@ -163,6 +163,21 @@ class Fencing(LossesTest):
         self.assertEqual(self.failover(self.member, "counted")["cause"], "rejoin")
         self.assertEqual(self.recorded(), {1})
 
+    def test_a_pool_becomes_none_only_from_health_and_after_its_replicas_have_left(self):
+        ((primary, replica, dead),) = shards = self.shard_servers(copies=3)
+        (member,) = self.found_with_shards(shards)
+        dead.kill()
+        wait_until(lambda: len(self.counting(member)) == 2, "the drop")
+        words = "pool", "set", "--consistency", "none", "--yes"
+        self.assertIn(f"{dead.address} is not in sync", member.cli(*words).stderr)
+        self.ok(member.cli("backend", "remove", dead.address, "--yes"))
+        self.assertIn("first fenced and released", self.ok(member.cli(*words, "--dry-run")))
+        self.ok(member.cli(*words))
+        self.assertEqual((pool_of(member)["settings"]["consistency"], info(replica)["role"]), ("none", "master"))
+        fences = [int(ask(one, "GET", "~q:view").split()[1]) for one in (primary, replica)]
+        self.assertEqual(fences, [self.shards(member)[0]["view"]] * 2)
+        self.assertEqual(self.through(member, "SET", "k", "v"), b"OK")
+
     def test_an_old_fence_does_not_keep_a_server_out_of_a_pool_without_copies(self):
         shards = self.shard_servers(2, copies=1)
         (member,) = self.found_with_shards(shards, "async")

@@ -68,16 +68,20 @@ class Joining(FaultsTest):
         self.wait_for_stage(member, old, "primary")
         self.assert_filled(old)
 
-    def test_a_writable_replica_that_has_served_clients_keeps_their_writes(self):
+    def test_a_first_server_that_is_a_writable_replica_serves_no_client(self):
         source = self.shard_server("--repl-diskless-sync-delay", "0")
         first = self.shard_server("--replicaof", HOST, str(source.port), "--replica-read-only", "no")
         wait_until(lambda: info(first)["master_link_status"] == "up", "the link")
-        (member,) = self.found("a", {"consistency": "none", "backends": [[first.address, source.address]]})
-        self.through(member, "SET", "k", "v")
-        member.change(do="pool set", pool="p", consistency="all")
-        self.wait_for_refusal(member, first, "writable replica")
-        ask(first, "REPLICAOF", "NO", "ONE")
-        self.wait_until_replicates(member, source, first)
+        pool = {"consistency": "none", "close_on_failure": False, "backends": [[first.address, source.address]]}
+        (member,) = self.found("a", pool)
+        with Resp(member.proxy.address()) as client:
+            self.assertIsInstance(client.ask("SET", "k", "v"), Error)
+            self.assertIsNone(ask(first, "GET", "k"))
+            member.change(do="pool set", pool="p", consistency="all")
+            self.wait_for_refusal(member, first, "writable replica")
+            ask(first, "REPLICAOF", "NO", "ONE")
+            self.wait_until_replicates(member, source, first)
+            wait_until(lambda: client.ask("SET", "k", "v") == b"OK", "the shard to serve")
         self.assertEqual(ask(source, "GET", "k"), b"v")
 
     def test_servers_on_unix_sockets_reach_each_other_by_replicate_from(self):

@@ -75,6 +75,8 @@ inline constexpr auto kShardFaults = [] {
        "a former primary keeps the old connections of a worker that knows the new map", "resends"},
       {kInSyncBeforeFence, "in_sync_before_fence",
        "a former primary is in sync while a first attempt may still reach it", "resends"},
+      {kNoFenceAfterLostMark, "no_fence_after_lost_mark",
+       "a proxy of `none` stays at a primary that it has found without a mark", "modes"},
       {kNoResyncAfterErrors, "no_resync_after_errors",
        "a replica that has skipped commands waits for an operator", "tampering"},
       {kResyncWithoutPause, "resync_without_pause",

@@ -18,16 +18,10 @@ add_test(NAME simulation/shards/power
 # Each of these seeds once showed a defect that is too rare for the runs above. Most were found
 # under cluster version 3; the further commits of a later version would lead to other worlds.
 
-# The pool changed to "none" between a rollback and the next primary term, which then never began.
-quorate_seed_test(shards pending_rollback 5096059 --version 3)
 # The primary took a write as a replica, and a partial resync did not bring it to the other server.
 quorate_seed_test(shards write_at_demoted_primary 6500579 --version 3)
 # A late CONFIG SET let a former primary take writes before it was fenced.
 quorate_seed_test(shards late_limits_of_former_leader 5450768 --version 3)
-# A late CONFIG SET gave a released server the cluster's settings again.
-quorate_seed_test(shards late_limits_after_release 6158334 --version 3)
-# The primary restarted under "none", and its new process was not fenced at a later failover.
-quorate_seed_test(shards fence_after_restart_under_none 5295652 --version 3)
 # An operator's REPLICAOF NO ONE opened a former primary before it was fenced.
 quorate_seed_test(shards detached_before_fence 320 --mix operators)
 # The same defect began when that server joined as a replica, and no longer refused writes.

@@ -38,18 +38,10 @@ void CaseWatch::on_commit(const cluster::Pool& next) {
 void CaseWatch::on_new_term(const cluster::Pool& next) {
   const cluster::Shard& before = shard_in(site_.map);
   const cluster::Shard& after = next.shards.front();
-  const bool is_none = !has_shard_replicas(next.spec.consistency);
   const cluster::ManagedServer* former = after.find_managed(before.primary.backend);
-
-  if (after.primary == before.primary) {
-    if (is_none && !before.rollbacks.empty() && before.rollbacks.back().from_view >= before.since)
-      site_.scheduler.reach("pending_rollback");
-  } else if (after.primary.backend == before.primary.backend) {
-    if (is_none && former != nullptr) restarted_under_none_ = after.primary.run_id;
-  } else if (former != nullptr && before.primary.run_id.empty()) {
+  if (after.primary.backend != before.primary.backend && former != nullptr &&
+      before.primary.run_id.empty()) {
     site_.scheduler.reach("named_primary_given_up");
-  } else if (former != nullptr && before.primary.run_id == restarted_under_none_) {
-    site_.scheduler.reach("fence_after_restart_under_none");
   }
 }
 
@@ -72,10 +64,8 @@ void CaseWatch::on_command(const Server& server, const failover::ServerCommand& 
   if (!is_overtaken) {
     if (server.is_switching_over() && server.refuses_writes() && &server != &site_.primary())
       site_.scheduler.reach("held_writes_after_switchover");
-  } else if (managed(server) == nullptr) {
-    site_.scheduler.reach("late_limits_after_release");
   } else if (server.refuses_writes() && set->limits.min_replicas != Server::kNoWrites &&
-             managed(server)->fence != 0) {
+             managed(server) != nullptr && managed(server)->fence != 0) {
     site_.scheduler.reach("late_limits_of_former_leader");
   }
 }

@@ -2,8 +2,6 @@
 // Site, Leader and the nemesis tell CaseWatch what happens. It only reads the world.
 #pragma once
 
-#include <string>
-
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/failover/server_command.h"
 #include "tests/simulation/shards/server.h"
@@ -32,7 +30,6 @@ class CaseWatch {
 
   Site& site_;
   Elements written_at_replicas_;
-  std::string restarted_under_none_;  // the run_id of a primary
 };
 
 }  // namespace quorate::shard_simulation

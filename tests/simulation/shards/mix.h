@@ -52,7 +52,8 @@ enum class Fault : uint8_t {
   kCutOffProxy,      ///< it keeps its map for many seconds, and reaches all servers
   kLongDrain,        ///< the server is released; somebody may write to it, or empty it
   kStrengthen,       ///< `async`, then `all`; the primary dies around the end of the fencing
-  kBreakReplicas,    ///< this one and the next three: see tampering_client.h
+  kMissFence,  ///< a proxy of `none` sleeps through the change to `all`; then the mark is evicted
+  kBreakReplicas,  ///< this one and the next three: see tampering_client.h
   kKeepBreakingReplicas,
   kForgeMark,
   kOutliveSnapshot,
@@ -103,6 +104,7 @@ inline const char* to_string(Fault fault) {
                                         "cut off proxy",
                                         "long drain",
                                         "strengthen",
+                                        "miss fence",
                                         "break replicas",
                                         "keep breaking replicas",
                                         "forge mark",
@@ -207,13 +209,13 @@ inline const Mix& mix_of_deadly_requests() {
   return mix;
 }
 
-/// Changes of the consistency interrupt failovers and rollbacks. Only `--mix` chooses this mix.
+/// Failures interrupt the changes of the consistency. Only `--mix` chooses this mix.
 inline const Mix& mix_of_modes() {
   using enum Fault;
-  static const Mix mix = {
-      "modes",
-      {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger, kReplicaOfStranger, kReplace,
-       kDrain, kKillPrimary, kSave, kFillDisk, kGiveUpPrimary, kKillLeader, kBreakLink}};
+  static const Mix mix = {"modes",
+                          {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger,
+                           kReplicaOfStranger, kReplace, kDrain, kKillPrimary, kSave, kFillDisk,
+                           kGiveUpPrimary, kKillLeader, kBreakLink, kMissFence}};
   return mix;
 }
 

@@ -72,6 +72,7 @@ void World::strike(Fault fault) {
     }
     case Fault::kLongDrain: return drain_for_long();
     case Fault::kStrengthen: return strengthen();
+    case Fault::kMissFence: return miss_fence(proxy);
     case Fault::kBreakReplicas: return tampering_client_->break_replicas();
     case Fault::kKeepBreakingReplicas: return tampering_client_->keep_breaking_replicas();
     case Fault::kForgeMark: return tampering_client_->forge_mark();
@@ -91,8 +92,6 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
           &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
         site_.oracle.forget_original();
       }
-      // A shard that has never been open has only worked as `none`, which guarantees nothing.
-      if (!shard_in(site_.map).is_open()) site_.oracle.excuse_all();
       server.kill();
       scheduler_.at(until, [this, &server] {
         const bool with_file = scheduler_.one_in(2);
@@ -149,8 +148,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       site_.oracle.protect(nullptr);
       // A replica that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() && &server != &site_.primary()) server.spoil();
-      if (server.is_spoiled() || spec_.consistency == cluster::Consistency::kNone)
-        site_.oracle.excuse_all();
+      if (server.is_spoiled()) site_.oracle.excuse_all();
       site_.review();
       return server.replicate(site_.servers.back());
     default: ASSERT(false);
@@ -350,7 +348,7 @@ void World::drain_for_long() {
   scheduler_.run_for(scheduler_.between(2s, 4s));
   const cluster::ManagedServer* known =
       shard_in(site_.map).find_managed(site_.backend_of(server)->serial);
-  if (known == nullptr || !known->released.is_set || !has_shard_replicas(spec_.consistency)) return;
+  if (known == nullptr || !known->released.is_set || !has_shard_replicas(site_.mode())) return;
   if (scheduler_.one_in(3)) {
     scheduler_.say("an operator empties server %zu", server.number());
     server.flush_all();
@@ -378,6 +376,26 @@ void World::strengthen() {
     scheduler_.run_for(5ms);
   }
   if (!is_early) cut_links();
+  strike(Fault::kKillPrimary);
+}
+
+void World::miss_fence(Proxy& proxy) {
+  define_pool(cluster::Consistency::kNone);
+  for (Duration waited{}; waited < 5s && site_.mode() != cluster::Consistency::kNone;
+       waited += 50ms)
+    scheduler_.run_for(50ms);
+  scheduler_.run_for(50ms);
+  faults_end_ = std::max(faults_end_, scheduler_.now() + 5s);
+  proxy.deafen(scheduler_.now() + 5s);
+  proxy.freeze(scheduler_.now() + 2s);
+  define_pool(cluster::Consistency::kAll);
+  scheduler_.run_for(2s);
+  strike(Fault::kEvictView);
+  begin_command(proxy);
+  scheduler_.run_for(scheduler_.between({}, 2s));
+  for (size_t i = 0; i < server_count_; ++i) site_.servers[i]->cut(scheduler_.now() + 400ms);
+  for (int i = 0; i < 3; ++i) begin_command(proxy);
+  scheduler_.run_for(20ms);
   strike(Fault::kKillPrimary);
 }
 

@@ -10,10 +10,10 @@
 // living process that the map names. After a moment without such a server it holds again from the
 // next primary term on. While it holds, no write is applied twice.
 //
-// In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
-// end, or the record of a loss admits that it may be lost. A record admits what the new primary
-// lacked, and what the former primary took until it was read back.
-// note_unrecorded() and the callers of excuse() name the known exceptions.
+// In `async` and `all`, and whatever map its proxy had: each acknowledged write is at the primary
+// in the end, or the record of a loss admits that it may be lost. A record admits what the new
+// primary lacked, and what the former primary took until it was read back. The callers of excuse()
+// name the known exceptions.
 #pragma once
 
 #include <map>
@@ -44,13 +44,12 @@ class Oracle {
     resent_.set(element);
     if (!has_guarantee_ || since < judged_from_) may_be_doubled_.set(element);
   }
-  /// A known limit: after a primary was given up, `none` uses the next one before the map has its
-  /// process. A second loss in that time gets no record of its own.
-  void note_unrecorded(size_t element) { unrecorded_.set(element); }
+  /// `none` may lose any write without a record. The promise begins again for what the primary has
+  /// when the map names its process.
+  void promise_nothing() { unrecorded_ |= written_; }
   void note_recorded(const Server& primary) { unrecorded_ &= ~primary.elements(); }
   const Elements& acknowledged() const { return acknowledged_; }
   void note_acknowledged(size_t element) { acknowledged_.set(element); }
-  void note_without_copies(size_t element) { without_copies_.set(element); }
   /// Takes the records of a new map, whose primary is `primary`.
   void note_losses(const cluster::Losses& before, const cluster::Losses& after,
                    const Server& primary);
@@ -58,9 +57,6 @@ class Oracle {
   void excuse(size_t element) { admitted_.set(element); }
   /// An operator has destroyed data in a way that the cluster cannot see.
   void excuse_all() { admitted_ |= written_; }
-  /// An operator deletes keys after the cluster has refused to. A proxy that knows the pool without
-  /// copies may have written them to a server that had lost its fence in a restart.
-  void excuse_refused(const Elements& elements) { admitted_ |= elements & without_copies_; }
   /// A first attempt may reach a former primary that cannot be fenced.
   void excuse_doubles() { may_be_doubled_.set(); }
   bool is_admitted(size_t element) const { return admitted_[element]; }
@@ -79,7 +75,6 @@ class Oracle {
   Elements shown_;
   Elements written_;
   Elements acknowledged_;
-  Elements without_copies_;
   Elements unrecorded_;
   Elements admitted_;
   Elements resent_;

@@ -89,7 +89,8 @@ bool Proxy::dial() {
   if (link_ != nullptr) return true;
   const bool is_named = named.run_id.empty() || named.run_id == server.run_id() ||
                         !has_shard_replicas(pool_in(plan_).spec.consistency);
-  if (server.process() == 0 || !is_named) return false;
+  if (server.process() == 0 || !is_named || (check_.refuses_replica && server.is_replica()))
+    return false;
   const auto mark = server.is_loading() ? std::nullopt : server.mark();
   if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
   if (server.is_neighbour()) scheduler_.violate("a proxy uses a server of another shard");
@@ -99,7 +100,7 @@ bool Proxy::dial() {
                                   return std::max(server.writes_at(), links_[place].delayed_until);
                                 })});
   link_->began_without_copies = !check_.has_copies;
-  link_->has_missed_fence = !mark && shard_in(site_.map).fence > check_.view;
+  link_->began_without_mark = !mark;
   return true;
 }
 
@@ -317,6 +318,14 @@ void Proxy::send(std::optional<size_t> element, Instant began, const Elements& b
     Server& server = link->server;
     if (!link->is_open()) return;
     if (harm) return harm(server);
+    // A known limit: a server without a mark cannot keep out a proxy that knows only `none`. Only
+    // at the primary does the leader end such a connection.
+    const bool is_unfenced = !server.mark() || &server != &site_.primary();
+    if (element && link->began_without_copies && link->began_without_mark && is_unfenced &&
+        site_.mode() != cluster::Consistency::kNone &&
+        !shard_in(site_.map).primary.run_id.empty()) {
+      site_.oracle.excuse(*element);
+    }
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
         [this, link, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
@@ -339,11 +348,6 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
       scheduler_.say("proxy %zu answers write %zu without waiting, under map %u", number_,
                      *command->element, shard_in(plan_).index);
       site_.oracle.note_acknowledged(*command->element);
-      // A known limit: a proxy whose map still says `none` accepts a server without a mark.
-      if (!check_.has_copies && link_->has_missed_fence) site_.oracle.excuse(*command->element);
-      // Until the fence is complete, only the former consistency holds.
-      if (!check_.has_copies || (link_->began_without_copies && shard_in(plan_).is_fencing))
-        site_.oracle.note_without_copies(*command->element);
     }
     commands_.erase(command);
     return;

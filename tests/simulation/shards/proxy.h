@@ -70,7 +70,7 @@ class Proxy {
     uint64_t requests = 0;
     Instant delayed_until{};
     bool began_without_copies = false;
-    bool has_missed_fence = false;  // the server had no mark, and the plan was too old
+    bool began_without_mark = false;
 
     bool is_open() const { return server.is_connected(connection); }
   };

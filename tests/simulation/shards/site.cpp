@@ -37,6 +37,7 @@ std::string text_of(const Map& map) {
   for (const cluster::ShardServer& server : shard.eligible)
     text += ", " + server.run_id + " eligible";
   text += "; min_copies " + std::to_string(shard.min_copies);
+  if (pool_in(map).spec.is_becoming_none) text += "; becoming none";
   if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kUp) continue;
@@ -100,7 +101,6 @@ void Site::check_empty_start(const cluster::Shard& next) {
   const bool is_given_up = shard.primary.run_id.empty();
   if (is_given_up || next.rollbacks == shard.rollbacks || next.rollbacks.empty()) return;
   if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
-  if (!has_shard_replicas(pool_in(map).spec.consistency)) return;
   // The shard waits only after a restart, and not after an operator's REPLICAOF.
   if (primary().is_spoiled() && primary().run_id() == shard.primary.run_id) return;
   for (const auto& [serial, backend] : map->backends) {
@@ -133,6 +133,12 @@ void Site::announce(Map next) {
   on_commit();
 }
 
+bool Site::works_as_none() const {
+  const cluster::Shard& shard = shard_in(map);
+  return mode() == cluster::Consistency::kNone ||
+         (shard.is_fencing && shard.primary.run_id.empty());
+}
+
 void Site::note_written(const Server& server, size_t element) {
   oracle.note_written(server, element);
   cases.on_written(server, element);
@@ -140,9 +146,7 @@ void Site::note_written(const Server& server, size_t element) {
     before_writes_.try_emplace(element, cluster::WritePosition{server.view(), server.sequence()});
   if (map->pools.empty()) return;
   const cluster::Shard& shard = shard_in(map);
-  const bool may_be_none = !has_shard_replicas(pool_in(map).spec.consistency) || shard.is_fencing;
-  if (may_be_none && shard.is_open() && shard.primary.run_id.empty())
-    oracle.note_unrecorded(element);
+  if (works_as_none()) oracle.promise_nothing();
   // A record with a remark has no size, and nobody reads its former primary back.
   for (const cluster::Loss& loss : pool_in(map).losses.records) {
     const cluster::ManagedServer* former = shard.find_managed(loss.former.backend);
@@ -205,7 +209,12 @@ void Site::check_copies(const Map& plan, size_t element) {
 void Site::review() {
   const cluster::Shard& shard = shard_in(map);
   for (const Server* server : servers) check_positions(*server);
-  if (primary().run_id() == shard.primary.run_id) oracle.note_recorded(primary());
+  if (mode() == cluster::Consistency::kNone) oracle.forget_original();
+  if (works_as_none()) {
+    oracle.promise_nothing();
+  } else if (primary().run_id() == shard.primary.run_id) {
+    oracle.note_recorded(primary());
+  }
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(map, named.backend);
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
@@ -213,7 +222,6 @@ void Site::review() {
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
   };
   const bool has_copy =
-      has_shard_replicas(pool_in(map).spec.consistency) &&
       std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& replica) {
         return replica.stage == ReplicaStage::kInSync && is_whole(replica.server);
       });
@@ -221,11 +229,7 @@ void Site::review() {
   const bool follows_stranger = shard.failover_target != cluster::BackendSerial{} &&
                                 primary().is_replica() &&
                                 server_of(map, shard.failover_target).is_spoiled();
-  // `none` has begun a term without writing its mark, and an operator's REPLICAOF now prevents
-  // that.
-  const bool lacks_mark =
-      shard.is_fencing && primary().is_replica() && primary().view() < shard.since;
-  oracle.note_cover((is_whole(shard.primary) && !follows_stranger && !lacks_mark) || has_copy ||
+  oracle.note_cover((is_whole(shard.primary) && !follows_stranger) || has_copy ||
                         std::ranges::any_of(shard.eligible, is_whole),
                     shard.since, primary());
 }

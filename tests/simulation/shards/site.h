@@ -33,6 +33,7 @@ class Site {
     return server_at(in->backends.at(backend).spec.address);
   }
   Server& primary() { return server_of(map, shard_in(map).primary.backend); }
+  cluster::Consistency mode() const { return pool_in(map).spec.consistency; }
   /// Returns nullptr if the server is not in the pool.
   const cluster::Backend* backend_of(const Server& server) const;
 
@@ -58,6 +59,8 @@ class Site {
 
  private:
   void announce(Map next);
+  /// Returns true under `none`, and until the first primary term after it.
+  bool works_as_none() const;
   /// An empty server must not become the primary while another one may have the data.
   void check_empty_start(const cluster::Shard& next);
 

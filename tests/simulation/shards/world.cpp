@@ -40,6 +40,7 @@ World::World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion clust
       .killed_clients =
           [this](Server&) { std::ranges::for_each(proxies_, &Proxy::on_killed_clients); }};
   site_.on_commit = [this] {
+    if (site_.mode() == Consistency::kNone) written_outside_.clear();
     for (Leader& leader : leaders_) leader.on_commit();
     for (Proxy& proxy : proxies_) proxy.on_commit();
     if (tampering_client_) tampering_client_->on_commit();
@@ -96,13 +97,15 @@ void World::set_up_servers() {
 }
 
 void World::define_pool(Consistency mode) {
-  spec_.consistency = mode;
-  if (mode == Consistency::kNone) {
-    site_.oracle.forget_original();
-    written_outside_.clear();
-  }
   cluster::DefinePool change{spec_};
+  change.spec.consistency = mode;
   change.spec.bounded_loss = spec_.bounded_loss && mode == Consistency::kAsync;
+  // A leader proposes this only for a healthy shard, but any fault may come before the commit.
+  if (mode == Consistency::kNone && site_.mode() != mode && shard_in(site_.map).is_open()) {
+    if (site_.map->cluster_version < 4) return;
+    change.spec.consistency = site_.mode();
+    change.spec.is_becoming_none = true;
+  }
   for (size_t i = 0; i < server_count_; ++i) {
     if (!site_.map->pools.empty() && site_.backend_of(*site_.servers[i]) == nullptr) continue;
     change.backends.push_back(Site::spec_of(*site_.servers[i]));
@@ -113,8 +116,6 @@ void World::define_pool(Consistency mode) {
 void World::on_emptying(const Server& server, const Server& source) {
   if (site_.map->pools.empty()) return;
   if (tampering_client_) tampering_client_->on_emptying(server);
-  // A known limit: clients have written to an operator's own replica before the shard was open.
-  if (!shard_in(site_.map).is_open() && &server == &site_.primary()) site_.oracle.excuse_all();
   if (const auto outside = written_outside_.extract(&server);
       outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()] &&
       !site_.oracle.is_admitted(outside.mapped())) {
@@ -205,10 +206,10 @@ void World::run() {
   }
   scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}) + 100ms);
   has_clients_ = false;
-  if (spec_.consistency == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
+  if (site_.mode() == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
   repair();
   prove_service();
-  if (tampering_client_ && spec_.consistency != Consistency::kNone) prove_surrender();
+  if (tampering_client_ && site_.mode() != Consistency::kNone) prove_surrender();
 }
 
 void World::repair() {
@@ -221,6 +222,11 @@ void World::repair() {
     if (scheduler_.now() >= deadline)
       return scheduler_.violate(std::string("after the calm ") + found);
     act_on_join_refusals();
+    // A protected server is not released, so the operator goes back, as the status advises.
+    if (pool_in(site_.map).spec.is_becoming_none && !shard_in(site_.map).rollbacks.empty() &&
+        deadline - scheduler_.now() < kLongestRepair - 10s) {
+      define_pool(site_.mode());
+    }
   }
 }
 
@@ -249,7 +255,6 @@ void World::act_on_join_refusals() {
       scheduler_.say("an operator empties server %zu", i);
       scheduler_.count(kFlushedByOperator);
       if (i == 1) site_.oracle.protect(nullptr);
-      site_.oracle.excuse_refused(server.elements());
       // A former leader's late command may have blocked a server that nobody manages.
       if (says("min-replicas-to-write") && !shard_in(site_.map).find_managed(backend->serial))
         server.allow_writes();
@@ -273,8 +278,10 @@ void World::adopt_servers() {
 const char* World::flaw() {
   const cluster::Shard& shard = shard_in(site_.map);
   const Server& primary = site_.primary();
-  if (spec_.consistency == Consistency::kNone) {
-    if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "no server is primary";
+  if (pool_in(site_.map).spec.is_becoming_none) return "the pool has not become none";
+  if (site_.mode() == Consistency::kNone) {
+    if (!shard.primary.run_id.empty() && primary.run_id() != shard.primary.run_id)
+      return "the map names a process that has ended";
     if (!shard.replicas.empty()) return "a pool without copies has replicas";
   } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
              primary.view() != shard.view) {
@@ -300,7 +307,7 @@ const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
   const failover::ServerState seen = server.poll();
-  if (spec_.consistency == Consistency::kNone) {
+  if (site_.mode() == Consistency::kNone) {
     if (shard_in(site_.map).find_managed(backend->serial) == nullptr) {
       return has_own_settings(server) || may_keep_settings_
                  ? nullptr
@@ -332,7 +339,7 @@ const char* World::flaw_of(const Server& server) {
 void World::prove_service() {
   site_.oracle.judge_primary(site_.primary());
   // Without copies an operator's REPLICAOF stands.
-  if (spec_.consistency == Consistency::kNone) return;
+  if (site_.mode() == Consistency::kNone) return;
   const Instant began = scheduler_.now();
   for (Proxy& proxy : proxies_) {
     for (size_t tries = 0; proxy.last_written() < began && scheduler_.violation().empty();

@@ -66,6 +66,7 @@ class World {
   void swap_addresses(Server& server, Server* other, Instant until);
   void drain_for_long();
   void strengthen();
+  void miss_fence(Proxy& proxy);
   Duration fault_length();
 
   // power_failure.cpp

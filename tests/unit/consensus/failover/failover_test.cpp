@@ -117,45 +117,6 @@ TEST_CASE_FIXTURE(Applicant, "data that a restart has rolled back is protected a
   CHECK(is_refused_with("lost in a restart"));
 }
 
-TEST_CASE_FIXTURE(
-    Applicant, "a change to none protects the server that was about to replace an empty primary") {
-  server.keys = 3;
-  server.view = 4;
-  shard.rollbacks.push_back({.from_view = 5, .to_view = 4, .keys = 3});
-  SUBCASE("after REPLICAOF") { primary = {.run_id = "p"}; }
-  SUBCASE("after a restart") { primary = {.run_id = "p2"}; }
-
-  cluster::ClusterMap map;
-  cluster::Pool& pool = map.pools[cluster::PoolSerial{1}];
-  pool.serial = cluster::PoolSerial{1};
-  pool.spec.protocol = cluster::Protocol::kRedis;
-  pool.spec.consistency = cluster::Consistency::kNone;
-  cluster::Backend& backend = map.backends[shard.primary.backend];
-  backend.serial = shard.primary.backend;
-  backend.pool = pool.serial;
-  backend.spec = {.name = "p", .address = "p", .shard = shard.name};
-  backend.state = cluster::BackendState::kUp;
-
-  Failover failover([] { return cluster::Nonce{}; });
-  for (int second = 1; second <= 10; ++second) {
-    const base::Instant now{std::chrono::seconds(second)};
-    ++map.index;
-    ++shard.index;
-    pool.shards = {shard};
-    const Failover::Output output = failover.step(map, now);
-    for (const ServerRequest& request : output.requests) {
-      REQUIRE(std::holds_alternative<Poll>(request.what));
-      failover.on_poll_reply(request.ticket, primary, now);
-    }
-    for (const ShardProposal& proposal : output.proposals) {
-      shard = proposal.change.next;
-      failover.on_proposal_end(proposal.ticket, true, now);
-    }
-  }
-  CHECK(shard.since == 6);
-  CHECK(is_refused_with("lost in a restart"));
-}
-
 TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's release, or a newer one of its kind") {
   const auto may_join = [&](Software of_replica, Software of_primary) {
     server.software = std::move(of_replica);
