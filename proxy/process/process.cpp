@@ -19,6 +19,7 @@
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/orphans/io/orphan_counter.h"
 #include "proxy/control/persistence/io/persistence_watch.h"
+#include "proxy/control/persistence/io/save_driver.h"
 #include "proxy/control/plan/io/file_pools.h"
 #include "proxy/control/plan/io/removed_backends.h"
 #include "proxy/control/plan/running_drill.h"
@@ -212,6 +213,7 @@ void Process::list_components() {
   components_.emplace<control::KeptDeletesLog>(*facts_.kept_deletes);
   components_.emplace<control::OrphanCounter>(settings_, topology_);
   components_.emplace<control::PersistenceWatch>(&loop_, buffer_, settings_, topology_);
+  components_.emplace<control::SaveDriver>(&loop_, buffer_, settings_, topology_);
   components_.add(quorum_controller_);
   components_.add(busy_scripts_);
   components_.add(fault_distributor_);

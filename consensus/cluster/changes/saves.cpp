@@ -71,10 +71,6 @@ void finish_saves(Saves& saves, uint64_t number) {
 
 }  // namespace
 
-bool can_request_saves(const ClusterMap& map, const Pool& pool) {
-  return map.cluster_version >= 4 && pool.spec.protocol == Protocol::kRedis;
-}
-
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool) {
   RequestSave request{.pool = pool.serial};
   for (const Backend* server : map.backends_in(pool.serial)) {
@@ -92,27 +88,29 @@ std::vector<const Backend*> pending_saves(const ClusterMap& map, const Pool& poo
   return servers;
 }
 
-std::optional<std::string> save_waits_for(const ClusterMap& map, const Pool& pool,
-                                          uint64_t number) {
-  std::vector<const Backend*> servers = pending_saves(map, pool);
-  std::erase_if(servers, [&](const Backend* one) { return one->saves.finished >= number; });
+std::optional<std::string> save_waits_for(const ClusterMap& map, const Pool& pool) {
+  const std::vector<const Backend*> servers = pending_saves(map, pool);
   if (servers.empty()) return std::nullopt;
   const auto stuck =
       std::ranges::find_if(servers, [](const Backend* one) { return !one->saves.problem.empty(); });
   if (stuck != servers.end()) {
-    return (*stuck)->spec.address + " " + (*stuck)->saves.problem +
-           ". Repair that, or go on without its save: quorate pool save -p " + pool.spec.name +
-           " --force";
+    return (*stuck)->spec.address + " " + (*stuck)->saves.problem + " (quorate pool save -p " +
+           pool.spec.name + " --force goes on without its save)";
   }
-  return servers.front()->spec.address + " has not saved yet" +
-         (servers.size() > 1 ? ", and " + std::to_string(servers.size() - 1) + " more" : "");
+  return servers.front()->spec.address +
+         (servers.size() > 1 ? " and " + std::to_string(servers.size() - 1) + " more have"
+                             : " has") +
+         " not saved yet";
 }
 
 SaveGate gate_of_files(const ClusterMap& map, const Backend& server) {
   if (!has_files(server.persistence) || server.is_faulty()) return {};
   RequestSave request{.pool = server.pool, .replaced = server.serial};
   for (const Backend* other : successors_of(map, server)) {
-    if (other->persistence != Persistence::kNone) request.servers.push_back(other->serial);
+    // A replica of a shard has no log for a while after a full resync.
+    const bool is_synced = other->persistence == Persistence::kAlways && other->incarnation;
+    if (other->persistence != Persistence::kNone && !is_synced)
+      request.servers.push_back(other->serial);
   }
   return gate_of_request(map, std::move(request), server.saves.awaited);
 }
@@ -161,7 +159,7 @@ Verdict check(const ClusterMap& map, const RequestSave& change) {
     const auto found = map.backends.find(serial);
     return found != map.backends.end() && found->second.pool == change.pool;
   };
-  if (!can_request_saves(map, map.pools.at(change.pool)))
+  if (map.pools.at(change.pool).spec.protocol != Protocol::kRedis)
     return refuse(RefusalKind::kInvalid, "only Redis servers can save");
   if (!std::ranges::all_of(change.servers, is_of_pool) ||
       (change.replaced != BackendSerial{} && !is_of_pool(change.replaced))) {

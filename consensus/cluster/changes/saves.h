@@ -15,18 +15,13 @@
 
 namespace quorate::cluster {
 
-/// Returns false for memcached, and below cluster version 4. No step waits there.
-bool can_request_saves(const ClusterMap& map, const Pool& pool);
-
 /// Returns the request for each server whose data the pool uses now, unless the server is known to
-/// have no files. Its `servers` may be empty. REQUIRES: can_request_saves().
+/// have no files. Its `servers` may be empty.
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool);
 /// Returns the servers that must save now, ascending.
 std::vector<const Backend*> pending_saves(const ClusterMap& map, const Pool& pool);
-/// Returns a sentence that says which save the pool waits for, or nullopt. Only the requests up to
-/// `number` count.
-std::optional<std::string> save_waits_for(const ClusterMap& map, const Pool& pool,
-                                          uint64_t number = UINT64_MAX);
+/// Returns a sentence that says which save the pool waits for, or nullopt.
+std::optional<std::string> save_waits_for(const ClusterMap& map, const Pool& pool);
 
 /// What a step needs before it may be taken.
 struct SaveGate {

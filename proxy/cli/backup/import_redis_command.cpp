@@ -12,6 +12,7 @@
 
 #include "consensus/base/format.h"
 #include "consensus/cluster/topology.h"
+#include "proxy/cli/backup/await_saves.h"
 #include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -213,6 +214,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
                : fmt::format("compared {}: pool {} equals {}{}",
                              compared + options.pattern.suffix(), pool.name, source.name,
                              has_leases ? ", but for lease_prefixes" : ""));
+    try_to_save(run, pool);
     return kExitOk;
   });
 }

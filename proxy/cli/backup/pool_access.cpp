@@ -131,6 +131,12 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     access.policies_by_pool[one.name] = policies_in(one.policies.value_or(admin::PoliciesReply()));
     if (one.settings.consistency == cluster::Consistency::kByzantine)
       access.byzantine_pools.insert(one.name);
+    const bool gets_keys = &one == &pool || std::ranges::count(pool.prefixes, one.name,
+                                                               &admin::PrefixReply::pool) != 0;
+    if (gets_keys && one.protocol == cluster::Protocol::kRedis && one.settings.are_agreed() &&
+        status.cluster.cluster_version.value_or(0) >= 4) {
+      access.saving_pools.insert(one.name);
+    }
   }
   access.endpoint.is_byzantine = access.byzantine_pools.contains(access.name);
   access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;

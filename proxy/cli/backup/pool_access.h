@@ -45,6 +45,8 @@ struct PoolAccess {
   bool has_rollout = false;  ///< the policies are those of a cluster, and not of the proxy's file
   std::map<std::string, cluster::KeyPolicies> policies_by_pool;
   std::set<std::string> byzantine_pools;
+  /// This pool and those that its rules name, as far as `pool save` works for them.
+  std::set<std::string> saving_pools;
 
   /// Returns the pool that has the key, for a client of the endpoint.
   const std::string& holder_of(std::string_view key) const;

@@ -1,6 +1,7 @@
 // `quorate pool reencrypt`. It passes over the pool until a pass finds nothing to rewrite, with the
 // same servers at its start and its end. So it also finds a key that a client has moved behind the
-// scan, and a value that a failover has brought back.
+// scan, and a value that a failover has brought back. The servers save after that pass, because
+// their files still have the former values.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include "consensus/cluster/changes/rollout.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/await_saves.h"
 #include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_list.h"
@@ -54,7 +56,8 @@ struct ReencryptionResult {
 class Reencryption {
  public:
   explicit Reencryption(CommandRun& command)
-      : options_(command.options),
+      : command_(command),
+        options_(command.options),
         progress_(command.progress),
         retry_policy_(command.retry_policy) {}
 
@@ -68,6 +71,7 @@ class Reencryption {
     for (int passes = 1; !policies().prefixes.empty(); ++passes) {
       const uint64_t rewritten_before = rewritten_;
       pass(passes == 1);
+      if (rewritten_ == rewritten_before && failed_ == 0) save();
       const bool has_same_servers = look_again();
       if (has_same_servers && rewritten_ == rewritten_before) break;
       if (passes < kMaxPasses) continue;
@@ -118,6 +122,14 @@ class Reencryption {
                                        pool.name, address, state.name));
     }
     return pool;
+  }
+
+  void save() {
+    if (pool_.saving_pools.contains(pool_.name)) return await_saves(command_, pool_.name, true);
+    if (pool_.endpoint.is_memcached) return;
+    progress_.note(
+        "warning: this proxy cannot make the servers save; if they have persistence, let them save "
+        "before a key or a prefix goes");
   }
 
   /// Returns false if the last pass may have missed keys.
@@ -206,6 +218,7 @@ class Reencryption {
                 (refusal ? refusal.value().text : cli::excerpt_of(answer)));
   }
 
+  CommandRun& command_;
   const Options& options_;
   Progress& progress_;
   RetryPolicy& retry_policy_;

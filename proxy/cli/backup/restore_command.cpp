@@ -19,6 +19,7 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
+#include "proxy/cli/backup/await_saves.h"
 #include "proxy/cli/backup/command_run.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -239,6 +240,7 @@ class Restore {
                                       : "verified the pool: it has each restored key\n");
   }
 
+  const PoolAccess& pool() const { return pool_; }
   bool has_damaged_values() const { return count_of(Outcome::kDamaged) != 0; }
 
  private:
@@ -509,6 +511,7 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
         "the restore is not confirmed; --replace writes every key again, also over the changes of "
         "clients";
     const std::string report = restore.confirm();
+    try_to_save(run, restore.pool());
     run.progress.clear();
     out << report;
     return restore.has_damaged_values() ? kExitFailed : kExitOk;

@@ -9,6 +9,7 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/common/clock.h"
+#include "proxy/config/utf8.h"
 
 namespace quorate::cli {
 
@@ -66,6 +67,15 @@ std::optional<admin::StatusReply> poll_status(const std::string& admin) {
   const AdminAnswer answer = admin_get_status(admin);
   if (!answer.is_ok()) return std::nullopt;
   return reply_in<admin::StatusReply>(answer);
+}
+
+std::optional<std::string> unfinished_save(const admin::StatusReply& status,
+                                           const std::string& pool, uint64_t index) {
+  if (status.cluster.applied < index) return "the proxy has not applied the change";
+  const auto found = std::ranges::find(status.pools, pool, &admin::PoolReply::name);
+  if (found == status.pools.end()) return "the proxy does not serve the pool";
+  if (found->save.empty()) return std::nullopt;
+  return config::printable(found->save);
 }
 
 }  // namespace quorate::cli

@@ -40,5 +40,9 @@ int await_job(const Job& job, std::ostream& err);
 
 /// Returns the status page of the proxy, or nullopt if it does not answer. Prints nothing.
 std::optional<admin::StatusReply> poll_status(const std::string& admin);
+/// Returns why the pool's saves are not finished, as far as they were requested up to the log
+/// entry `index`; or nullopt. The text is safe for a terminal.
+std::optional<std::string> unfinished_save(const admin::StatusReply& status,
+                                           const std::string& pool, uint64_t index);
 
 }  // namespace quorate::cli

@@ -125,6 +125,7 @@ int await_moves(const AwaitOptions& options, std::ostream& err) {
                      static_cast<uint32_t>(slots.held),
                      std::chrono::duration<double>(waited).count());
     JobStatus now{.progress = progress.text(kBarWidth), .message = new_refusals(*pool, printed)};
+    if (!pool->save.empty()) now.progress += "; " + config::printable(pool->save);
     const std::string hint = hint_to_recover(*status, options.pool);
     const bool waits_for_all =
         options.all && !(options.ends_if_one_is_down && keeps_a_backend_that_is_down(*pool));

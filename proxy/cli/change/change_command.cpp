@@ -211,6 +211,22 @@ int await_recovered_shards(const std::string& admin, const ChangeReply& done, st
   return await_job({.poll = poll, .first_line = 1s}, err);
 }
 
+/// Waits until the servers have saved, which may take any time. Returns the exit code.
+int await_saves(const std::string& admin, const ChangeReply& done, std::ostream& err) {
+  using namespace std::chrono_literals;
+  base::Duration timeout = 1min;
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    if (const auto status = poll_status(admin)) {
+      timeout = waited + 1min;
+      const auto save = unfinished_save(*status, done.pool, done.index.value_or(0));
+      return save ? JobStatus{.progress = "waiting: " + *save} : JobStatus{.exit_code = kExitOk};
+    }
+    if (waited < timeout) return {};
+    return {.exit_code = kExitUnreachable, .message = "quorate: " + admin + " does not answer\n"};
+  };
+  return await_job({.poll = poll}, err);
+}
+
 /// Returns what the rollout of the change at `index` waits for, or nullopt if it is complete.
 std::optional<std::string> pending_in_rollout(const std::string& admin, const std::string& name,
                                               uint64_t index) {
@@ -339,6 +355,7 @@ int await_change(const ChangeOptions& options, const ChangeReply& done, std::ost
   if (done.migrates) {
     return await_migration(options.admin, {done.pool, done.id.value_or(0)}, options.terminal, err);
   }
+  if (done.awaits && done.awaits->saves) return await_saves(options.admin, done, err);
   if (done.awaits) {
     const int followed = await_shard(options.admin, done, err);
     const bool goes_on = followed == kExitOk && !done.awaits->fenced_pool.empty();

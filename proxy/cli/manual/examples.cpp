@@ -117,6 +117,8 @@ constexpr Example kExamples[] = {
      "Show the steps from the running pools to this file, ask, and carry them out."},
     {"quorate apply /etc/quorate/quorate.toml --yes --output json",
      "The same for a script; the field \"changed\" tells whether there was a step."},
+    {"quorate pool save --pool orders",
+     "Wait until the servers' files have all that the pool has now."},
     {"quorate pool unpause --pool cache",
      "End a CLIENT PAUSE before its time is over."},
     {"quorate pool reencrypt --pool sessions",

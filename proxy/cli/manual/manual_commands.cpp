@@ -33,7 +33,7 @@ std::vector<CommandGroup> command_groups() {
       {"Set-up", {"init", "check", "run", "playground", "import", "member voter-key"}},
       {"Daily work",
        {"status", "top", "ring", "backend list", "backend drain", "backend ready",
-        "backend orphans", "pool list", "pool export", "pool migration", "member list",
+        "backend orphans", "pool list", "pool export", "pool migration", "pool save", "member list",
         "member transfer-leader"}},
       {"Changes",
        {"diff", "apply", "reload", "upgrade", "backend", "pool", "member", "pool release",

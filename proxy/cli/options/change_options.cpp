@@ -136,7 +136,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
     if (forcible)
       command->add_flag("--force", change.request.force,
                         "proceed even if fewer than min_up backends would be left,\n"
-                        "or the only copy of a shard would be given up");
+                        "or the only copy of a shard, in memory or on disk, would be given up");
     return command;
   };
   named("remove", "remove a backend; the plan says whether its keys migrate", true, true)
@@ -324,6 +324,11 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   add_number_setting(*acknowledge, "loss", "loss", "the number that `quorate status` shows", change)
       ->required();
   add("adopt", "use the data of servers that have swapped addresses,\nor whose cluster is lost");
+  auto* save = add_change(pool, "save", "let the servers with persistence save, one at a time",
+                          false, change, result);
+  add_pool_option(*save, change);
+  save->add_flag("--force", change.request.force,
+                 "save nothing, and let the steps go on that wait for a save");
   auto* release = add(
       "release", "give the servers back as plain primaries with replicas,\nand stop managing them");
   release->add_flag("--no-rewrite", change.request.skips_rewrite,

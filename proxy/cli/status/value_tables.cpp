@@ -75,6 +75,10 @@ void PolicyTables::add(const std::string& pool, const admin::PolicyCountsReply& 
 
 void write_rollouts(const admin::StatusReply& status, std::ostream& out) {
   for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.save.empty()) {
+      out << "Pool " << config::printable(pool.name)
+          << " waits for a save: " << config::printable(pool.save) << "\n";
+    }
     if (!pool.policies) continue;
     const auto& state = pool.policies->rollout_state;
     if (state != cluster::RolloutState::kAdopting && state != cluster::RolloutState::kFencing)

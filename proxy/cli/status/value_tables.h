@@ -23,7 +23,7 @@ class PolicyTables {
   Table near_cache_{{"POOL", "NEAR-CACHE-HIT-RATE", "SINCE-START", "ENTRIES", "MEMORY"}};
 };
 
-/// Writes a line for each rollout that is not complete.
+/// Writes a line for each rollout that is not complete, and for each pool that waits for a save.
 void write_rollouts(const admin::StatusReply& status, std::ostream& out);
 /// These two write nothing if no pool has a list of prefixes.
 void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out);

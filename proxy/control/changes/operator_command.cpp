@@ -54,6 +54,7 @@ class Planner {
     if (what == "pool migration set") return plan_in_pool(plan_migration_update);
     if (what == "pool rule add") return plan_in_pool(plan_rule_addition);
     if (what == "pool rule remove") return plan_in_pool(plan_rule_removal);
+    if (what == kSaveAction) return plan_in_pool(plan_save);
     if (what == "backend ramp") return plan_in_pool(plan_ramp_step);
     if (sets_placement(request_)) return plan_in_pool(plan_placement);
     if (what == kRolloutAction) return plan_rollout(request_, map_);
@@ -121,17 +122,22 @@ class Planner {
     if (verb == "remove" && cluster::holds_slots(map_.pools.at(found.value()->pool), serial)) {
       return drain_and_remove(*found.value(), force);
     }
-    if (verb == "remove") {
-      // A backend that is up is drained first, because draining checks min_up.
-      if (found.value()->state != cluster::BackendState::kUp) {
-        return add_step(cluster::RemoveBackend{serial});
-      }
-      PlanError problem = add_step(cluster::DrainBackend{serial, force});
-      command_.steps.emplace_back(cluster::Change(cluster::RemoveBackend{serial}));
-      command_.text += ", then remove it";
-      return problem;
-    }
+    if (verb == "remove") return remove(*found.value(), force);
     return unknown;
+  }
+
+  PlanError remove(const cluster::Backend& backend, bool force) {
+    PlanError problem;
+    if (backend.state == cluster::BackendState::kUp) {
+      // It is drained first, because draining checks min_up.
+      problem = add_step(cluster::DrainBackend{backend.serial, force});
+      command_.steps.emplace_back(cluster::Change(cluster::RemoveBackend{backend.serial}));
+      command_.text += ", then remove it";
+    } else {
+      problem = add_step(cluster::RemoveBackend{backend.serial});
+    }
+    save_before_removal(command_, request_, map_, backend);
+    return problem;
   }
 
   /// A drain takes a backend off the ring at once, also where `backend remove` would migrate.
@@ -171,7 +177,7 @@ class Planner {
 
   /// Removes a backend from a quorum pool, after its slots have moved to other backends.
   PlanError drain_and_remove(const cluster::Backend& backend, bool force) {
-    remove_afterwards(command_, map_, backend);
+    remove_afterwards(command_, request_, map_, backend);
     if (backend.state != cluster::BackendState::kDraining) {
       PlanError problem = add_step(cluster::DrainBackend{backend.serial, force});
       command_.text += ", and remove it when its slots have moved";
@@ -213,7 +219,7 @@ class Planner {
                     ? config::default_backend_name(parsed.value(), pool.spec.placement.distribution)
                     : request_.new_name;
     if (auto problem = add_server(old.pool, spec)) return problem;
-    remove_afterwards(command_, map_, old);
+    remove_afterwards(command_, request_, map_, old);
     command_.moves_slots_of = pool.spec.name;
     // The drain is not checked here: the group checks it after the new backend is added. An earlier
     // replacement, whose server did not fit, may have begun it.

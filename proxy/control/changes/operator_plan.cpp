@@ -114,11 +114,18 @@ PlanError add_step(OperatorCommand& command, const cluster::ClusterMap& map,
   return std::nullopt;
 }
 
-void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
-                       const cluster::Backend& backend) {
-  command.then = common::write_json(OperatorRequest{.action = "backend remove",
-                                                    .pool = map.pools.at(backend.pool).spec.name,
-                                                    .name = backend.spec.name});
+bool accepts_less_persistence(const OperatorRequest& request) {
+  return request.force || request.texts.contains("persistence");
+}
+
+void remove_afterwards(OperatorCommand& command, const OperatorRequest& request,
+                       const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  OperatorRequest removal{.action = "backend remove",
+                          .pool = map.pools.at(backend.pool).spec.name,
+                          .name = backend.spec.name};
+  if (accepts_less_persistence(request) && has_files(backend.persistence))
+    removal.texts["persistence"] = "any";
+  command.then = common::write_json(removal);
 }
 
 }  // namespace quorate::control

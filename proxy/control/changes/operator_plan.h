@@ -40,8 +40,11 @@ cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::Clu
 PlanError add_step(OperatorCommand& command, const cluster::ClusterMap& map,
                    const cluster::Change& change);
 
-/// Makes `backend remove` the command that follows when the wait is over.
-void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
-                       const cluster::Backend& backend);
+/// Returns true if the request may remove the server of a shard that persists most.
+bool accepts_less_persistence(const OperatorRequest& request);
+/// Makes `backend remove` the command that follows when the wait is over. Of the request's --force,
+/// it keeps only accepts_less_persistence().
+void remove_afterwards(OperatorCommand& command, const OperatorRequest& request,
+                       const cluster::ClusterMap& map, const cluster::Backend& backend);
 
 }  // namespace quorate::control

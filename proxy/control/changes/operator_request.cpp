@@ -101,7 +101,8 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
 }
 
 bool needs_cluster(const OperatorRequest& request) {
-  return request.action.starts_with("member ") || request.action.starts_with("pool ") ||
+  return request.action.starts_with("member ") ||
+         (request.action.starts_with("pool ") && request.action != "pool save") ||
          !request.shard.empty() || !request.shard_replicas.empty();
 }
 

@@ -75,6 +75,16 @@ inline constexpr const char* kRolloutAction = "pool rollout";
 OrMessage<OperatorCommand> plan_rollout(const OperatorRequest& request,
                                         const cluster::ClusterMap& map);
 
+// save_commands.cpp
+inline constexpr const char* kSaveAction = "pool save";
+
+OrMessage<OperatorCommand> plan_save(const OperatorRequest& request, const cluster::ClusterMap& map,
+                                     const cluster::Pool& pool);
+/// `command` removes `server`. If its files may have keys that no other disk has, the command only
+/// makes the other servers save, and the removal follows afterwards.
+void save_before_removal(OperatorCommand& command, const OperatorRequest& request,
+                         const cluster::ClusterMap& map, const cluster::Backend& server);
+
 // ramp_command.cpp
 inline constexpr uint32_t kRampSteps = 10;
 

@@ -11,6 +11,7 @@
 
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
+#include "consensus/cluster/changes/saves.h"
 #include "consensus/cluster/shard_name.h"
 #include "consensus/cluster/shard_recovery.h"
 #include "proxy/config/address.h"
@@ -65,8 +66,9 @@ class ShardPlanner {
     if (needs_fewer) tell("the shard is then a pair, and also acknowledges writes with one copy");
     const bool stops_writes =
         are_too_few(left) || (!needs_fewer && is_needed_for_writes(shard, server));
-    return finish(stops_writes && !request_.force ? PlanError(refusal_for_copies(shard))
-                                                  : remove(shard, server));
+    if (stops_writes && !request_.force) return finish(refusal_for_copies(shard));
+    const PlanError problem = remove(shard, server);
+    return finish(problem ? problem : keep_keys_on_disk(shard, server));
   }
 
   OrMessage<OperatorCommand> recover() {
@@ -321,7 +323,7 @@ class ShardPlanner {
       return drain_and_remove(server);
     }
     if (!can_fail_over(shard)) return give_up(shard, server);
-    remove_afterwards(command_, map_, server);
+    remove_afterwards(command_, request_, map_, server);
     command_.awaits.demoted = server.spec.address;
     PlanError problem =
         server.state == BackendState::kEjected ? std::nullopt : drain(shard, server);
@@ -340,6 +342,22 @@ class ShardPlanner {
            server->spec.name + " has");
     }
     return then_do(cluster::SetShard{pool_.serial, next});
+  }
+
+  /// Completes the removal of a server. One for which its shard waits is given up with its files.
+  PlanError keep_keys_on_disk(const Shard& shard, const Backend& server) {
+    if (waits_for(shard, server)) return std::nullopt;
+    if (cluster::persists_most(map_, server)) {
+      const std::string less = "the other servers of shard " + shown_shard_name(shard.name) +
+                               " persist less than " + server.spec.name;
+      if (!accepts_less_persistence(request_)) {
+        return less + ": give one of them its save, appendonly and appendfsync, or run quorate " +
+               "backend remove " + server.spec.name + " --force";
+      }
+      tell(less);
+    }
+    save_before_removal(command_, request_, map_, server);
+    return std::nullopt;
   }
 
   /// Removes a primary that no replica can replace. Another server is promoted with its data.
@@ -426,7 +444,7 @@ class ShardPlanner {
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server is in sync",
                                 spec.address, shown_shard_name(shard.name), name_of(old));
     tell("no key moves, and clients see no error");
-    remove_afterwards(command_, map_, old);
+    remove_afterwards(command_, request_, map_, old);
     return std::nullopt;
   }
 

@@ -538,6 +538,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     if (agreed == nullptr) continue;
     if (auto found = assess_migration(situation, *agreed)) findings.push_back(std::move(*found));
     if (auto found = assess_losses(situation, *agreed)) findings.push_back(std::move(*found));
+    if (auto found = assess_saves(situation, *agreed)) findings.push_back(std::move(*found));
     if (auto found = assess_orphans(situation, *agreed)) findings.push_back(std::move(*found));
   }
   for (const auto& pool : situation.plan.pools) {

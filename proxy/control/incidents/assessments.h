@@ -18,6 +18,7 @@ void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
 
 // ring_assessment.cpp
 std::optional<Finding> assess_migration(const Situation& situation, const cluster::Pool& pool);
+std::optional<Finding> assess_saves(const Situation& situation, const cluster::Pool& pool);
 std::optional<Finding> assess_orphans(const Situation& situation, const cluster::Pool& pool);
 
 // slow_assessment.cpp

@@ -1,11 +1,13 @@
-// Finds what a change of a pool's ring has left to do: a migration that does not advance, and
-// orphaned keys. Both come from the map, so every proxy reports them. Called by assess(). Pure.
+// Finds what a change of a pool's ring has left to do: a migration that does not advance, a save
+// that fails, and orphaned keys. All come from the map, so every proxy reports them. Called by
+// assess(). Pure.
 #include <fmt/format.h>
 
 #include <utility>
 
 #include "consensus/base/format.h"
 #include "consensus/base/problem.h"
+#include "consensus/cluster/changes/saves.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/incidents/assessments.h"
 #include "proxy/control/incidents/causes.h"
@@ -86,6 +88,23 @@ std::optional<Finding> assess_migration(const Situation& situation, const cluste
   if (incident.why.empty()) return std::nullopt;
   advise_of_migration(situation, pool, incident);
   return Finding{std::move(incident)};
+}
+
+std::optional<Finding> assess_saves(const Situation& situation, const cluster::Pool& pool) {
+  for (const cluster::Backend* server : cluster::pending_saves(situation.map, pool)) {
+    if (server->saves.problem.empty()) continue;
+    return Finding{
+        {.kind = IncidentKind::kSave,
+         .pool = pool.spec.name,
+         .backend = server->spec.address,
+         .what = "waits for a server to save",
+         .why = server->spec.address + " " + config::printable(server->saves.problem),
+         .advice = "remove the reason, and the step that waits goes on; or do without this save, "
+                   "and risk stored keys in a power failure",
+         .command = "quorate pool save --force" + situation.pool_options(pool.spec.name)},
+        Certainty::kAgreed};
+  }
+  return std::nullopt;
 }
 
 std::optional<Finding> assess_orphans(const Situation& situation, const cluster::Pool& pool) {

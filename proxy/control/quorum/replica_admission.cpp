@@ -10,6 +10,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/changes/faulty_servers.h"
+#include "consensus/cluster/changes/saves.h"
 #include "consensus/ring/hash.h"
 #include "proxy/control/mutation.h"
 
@@ -244,6 +245,12 @@ ReplicaAdmission::Output ReplicaAdmission::go_on(const Input& input,
   }
   if (seen.tried_as != result.who.process) return {.task = check(input, backend, Action::kTry)};
   const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+  if (!keeps && !seen.returned_as.empty()) {
+    // The files of this server may have keys that the other replicas have only in memory.
+    cluster::SaveGate gate = cluster::gate_of_files(map, backend);
+    if (gate.request) return propose(input, backend, std::move(*gate.request));
+    if (!gate.is_open) return {};
+  }
   return {.task = check(input, backend, is_adopted ? Action::kTakeOver : Action::kAdmit)};
 }
 

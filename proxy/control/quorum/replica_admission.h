@@ -5,7 +5,8 @@
 //   the backend has no incarnation    write a new marker, then AdmitBackend
 //   marker and incarnation differ     as above (after FLUSHALL, or a lost AdmitBackend)
 //   the server restarted with data    empty the server first, but only when a majority of the other
-//                                     replicas is intact: the server may have the only copy
+//                                     replicas is intact: the server may have the only copy.
+//                                     If it has files, these replicas save before that
 //   the server evicted keys, or       DismissBackend: the server's data no longer counts
 //     replicates another server
 //   the server is foreign             no change: its data is neither used nor deleted (data_mark.h)

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "consensus/cluster/changes/saves.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
@@ -295,6 +296,7 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
     page.shards.describe(*agreed, reply);
     reply.migration = control::running_migration(page.map, *agreed);
     reply.last_migration = control::last_migration(*agreed);
+    reply.save = cluster::save_waits_for(page.map, *agreed).value_or("");
   }
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : page.plan.backends) {

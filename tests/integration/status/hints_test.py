@@ -926,6 +926,16 @@ class Members(HintsTest):
         for member in members:
             self.assert_repaired(member.proxy)
 
+    @covers("save")
+    def test_a_server_that_may_not_save_is_passed_over(self):
+        server = self.shard_server("--save", "3600 1", "--rename-command", "BGSAVE", "")
+        member = self.one_member([server])
+        wait_until(lambda: "ask for a save" in member.cli("pool", "save", "--no-wait").stdout, "the request")
+        incident = self.hint(member.proxy, "save:p", "do without this save")
+        self.assertIn("refuses BGSAVE", incident["why"])
+        self.obey(incident)
+        self.assert_repaired(member.proxy)
+
     @covers("pool_missing")
     def test_a_voter_gets_the_pool_that_needs_tls(self):
         ca = Authority(self.folder)

@@ -35,34 +35,26 @@ void SlotMover::on_tick(member::Membership& membership, uint32_t moving_slots,
 }
 
 void SlotMover::end_move(cluster::PoolSerial pool, uint16_t slot, uint32_t configuration) {
-  copied_[pool].slots[slot] = configuration;
+  copied_[pool].slots.add(slot, configuration);
 }
 
 void SlotMover::end_moves(member::Membership& membership, const cluster::ClusterMap& map,
                           base::Instant now) {
   std::erase_if(copied_, [&](const auto& one) { return !map.pools.contains(one.first); });
   for (auto& [serial, copied] : copied_) {
-    const cluster::Pool& pool = map.pools.at(serial);
-    // Forget moves that have ended in the map, whatever the outcome of the proposal was.
-    std::erase_if(copied.slots, [&](const auto& one) {
-      const cluster::SlotRun& run = cluster::run_of(pool, one.first);
-      return run.phase != cluster::SlotPhase::kJoint || run.configuration != one.second;
-    });
-    if (copied.slots.empty() || copied.is_proposing || now < copied.not_before) continue;
-    cluster::EndMove end{.pool = serial, .slots = {}};
-    for (const auto& [slot, configuration] : copied.slots) {
-      if (end.slots.size() < cluster::kMaxSlotsInMove) end.slots.push_back({slot, configuration});
-    }
+    if (copied.is_proposing || now < copied.not_before) continue;
+    auto change = copied.slots.next(map, map.pools.at(serial));
+    if (!change) continue;
     copied.is_proposing = true;
-    membership.request(
-        cluster::Change(std::move(end)), [this, key = serial](const group::Outcome& outcome) {
-          const auto found = copied_.find(key);
-          if (found == copied_.end()) return;
-          found->second.is_proposing = false;
-          if (std::holds_alternative<group::Done>(outcome)) return;
-          found->second.not_before = common::monotonic_now() + kAfterRefusal;
-          common::log_debug("cannot end slot moves", {{"why", member::text_of(outcome)}});
-        });
+    membership.request(std::move(*change), [this, key = serial](const group::Outcome& outcome) {
+      const auto found = copied_.find(key);
+      if (found == copied_.end()) return;
+      found->second.is_proposing = false;
+      if (const auto* done = std::get_if<group::Done>(&outcome))
+        return found->second.slots.on_applied(done->index, done->id);
+      found->second.not_before = common::monotonic_now() + kAfterRefusal;
+      common::log_debug("cannot end slot moves", {{"why", member::text_of(outcome)}});
+    });
   }
 }
 

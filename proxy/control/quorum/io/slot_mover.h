@@ -1,6 +1,6 @@
 // SlotMover: moves slots of quorum pools to the backends where they belong. The leader proposes the
 // start of a move (consensus/cluster/reconfiguration.h). The slot's owner, leader or not, proposes
-// the end of the move when the keys are copied.
+// the end of the move when the keys are copied, and saved if a server with files loses the slot.
 //
 // Each pool has at most one proposal of each kind in progress. A failed proposal is retried until
 // the map has the change. A new leader needs no handover, because the map holds all state.
@@ -11,6 +11,7 @@
 #include <map>
 
 #include "consensus/cluster/reconfiguration.h"
+#include "proxy/control/quorum/copied_slots.h"
 #include "proxy/member/membership.h"
 
 namespace quorate::control {
@@ -27,9 +28,8 @@ class SlotMover {
   void end_move(cluster::PoolSerial pool, uint16_t slot, uint32_t configuration);
 
  private:
-  /// The slots of one pool that this process has copied, each with its configuration.
   struct Copied {
-    std::map<uint16_t, uint32_t> slots;
+    CopiedSlots slots;
     bool is_proposing = false;
     base::Instant not_before{};
   };

@@ -1,0 +1,70 @@
+#include "proxy/cli/backup/await_saves.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "proxy/admin/command_replies.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/change/await_job.h"
+#include "proxy/common/json_fields.h"
+#include "proxy/control/changes/planners.h"
+#include "proxy/control/incidents/incident.h"
+
+namespace quorate::backup {
+
+namespace {
+
+constexpr std::chrono::milliseconds kBetweenSavePolls{50};
+
+admin::ChangeReply request_saves(const std::string& admin, const std::string& pool) {
+  const control::OperatorRequest request{.action = control::kSaveAction, .pool = pool};
+  const cli::AdminAnswer answer =
+      cli::admin_post(admin, "/api/v1/change", common::write_json(request));
+  if (!answer.has_reply()) throw Error(answer.problem, answer.exit_code);
+  auto reply = common::read_json_loosely<admin::ChangeReply>(answer.text);
+  if (answer.status == 200) return reply;
+  const std::string why = "the cluster has not asked the servers to save: " +
+                          (reply.text.empty() ? cli::excerpt_of(answer) : reply.text);
+  if (answer.status > 500) throw TransientError(why);
+  throw Error(why);
+}
+
+bool cannot_save(const admin::StatusReply& status, const std::string& pool) {
+  return std::ranges::any_of(status.incidents.active, [&](const admin::IncidentReply& one) {
+    return one.pool == pool && one.kind == control::names_of(control::IncidentKind::kSave).name;
+  });
+}
+
+}  // namespace
+
+void await_saves(CommandRun& run, const std::string& pool, bool outwaits_problems) {
+  admin::ChangeReply done;
+  run.retry_policy.run([&] { done = request_saves(run.options.admin, pool); });
+  for (bool is_over = !done.awaits; !is_over;) {
+    std::this_thread::sleep_for(kBetweenSavePolls);
+    run.retry_policy.run([&] {
+      const auto status = cli::poll_status(run.options.admin);
+      if (!status) throw TransientError(run.options.admin + " does not answer");
+      const auto save = cli::unfinished_save(*status, pool, done.index.value_or(0));
+      is_over = !save;
+      if (is_over) return;
+      if (!outwaits_problems && cannot_save(*status, pool)) throw Error(*save);
+      run.progress.show("waiting: " + *save);
+    });
+  }
+}
+
+void try_to_save(CommandRun& run, const PoolAccess& pool) {
+  for (const std::string& name : pool.saving_pools) {
+    try {
+      await_saves(run, name, false);
+    } catch (const Error& error) {
+      run.progress.note("warning: the keys of pool " + name +
+                        " may not be on disk yet, so keep their source: " + error.what());
+    }
+  }
+}
+
+}  // namespace quorate::backup
