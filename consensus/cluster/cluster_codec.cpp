@@ -123,6 +123,7 @@ struct Format {
     io(m.from_view, m.to_view);
     io.unbounded(m.keys);
     if (io.version() >= 4) io.unbounded(m.sequence);
+    if (io.version() >= 4) io(m.is_from_log);
   }
   static void fields(auto& io, Is<StreamEnd> auto& m) {
     io(m.replid);

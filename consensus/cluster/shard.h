@@ -123,10 +123,11 @@ struct ManagedServer {
 /// A primary has begun again from a file, or empty. A server with later data may have the only copy
 /// of some writes, at whatever address it appears.
 struct Rollback {
-  uint32_t from_view = 0;  ///< the shard's view before
-  uint32_t to_view = 0;    ///< the view of the primary's data
-  uint64_t keys = 0;       ///< of that data
-  uint64_t sequence = 0;   ///< likewise; 0 if it has no sequence number
+  uint32_t from_view = 0;    ///< the shard's view before
+  uint32_t to_view = 0;      ///< the view of the primary's data
+  uint64_t keys = 0;         ///< of that data
+  uint64_t sequence = 0;     ///< likewise; 0 if it has no sequence number
+  bool is_from_log = false;  ///< the server has loaded an append-only file
 
   bool operator==(const Rollback&) const = default;
 };

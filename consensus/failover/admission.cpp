@@ -77,8 +77,8 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
   const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     if (server.view != one.to_view)
       return server.view > one.to_view && server.view <= one.from_view;
-    if (server.sequence != 0 && one.sequence != 0 && server.sequence != one.sequence)
-      return server.sequence > one.sequence;
+    // The number begins with its view, so a copy that has lost it has lost it later.
+    if (one.sequence != 0) return server.sequence == 0 || server.sequence > one.sequence;
     // An append-only file gives no offset. More keys may then mean later writes.
     return server.view != 0 && offset == 0 && server.appends && server.keys > one.keys;
   });
@@ -89,6 +89,13 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
   if (server.view == 0 || server.view > known->protected_above) return true;
   if (server.view < known->protected_above ||
       known->protected_after == cluster::ManagedServer::kHasAllOfView) {
+    return false;
+  }
+  const auto is_uncounted = [&](const cluster::Rollback& one) {
+    return one.to_view == server.view && one.sequence == 0;
+  };
+  if (std::ranges::count(shard.rollbacks, server.view, &cluster::Rollback::to_view) != 0 &&
+      std::ranges::none_of(shard.rollbacks, is_uncounted)) {
     return false;
   }
   return offset == 0 ? server.appends : offset > known->protected_after;

@@ -30,11 +30,6 @@ uint64_t offset_in_term(const cluster::Shard& shard, const ServerState& seen) {
   return has_taken_no_writes ? seen.former_end : 0;
 }
 
-bool have_sequences(const ServerState& one, const ServerState& other) {
-  return one.view == other.view && one.view != 0 && one.sequence != 0 && other.sequence != 0 &&
-         !mutated(cluster::ShardMutation::kIgnoreSequence);
-}
-
 }  // namespace
 
 uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen) {
@@ -88,17 +83,11 @@ bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const Ser
 }
 
 int compare_sequences(const ServerState& one, const ServerState& other) {
-  if (!have_sequences(one, other) || one.sequence == other.sequence) return 0;
+  if (one.view != other.view || one.sequence == 0 || other.sequence == 0 ||
+      one.sequence == other.sequence || mutated(cluster::ShardMutation::kIgnoreSequence)) {
+    return 0;
+  }
   return one.sequence > other.sequence ? 1 : -1;
-}
-
-bool has_no_later_sequence(const cluster::PoolSpec& spec, const ServerState* one,
-                           const ServerState& best) {
-  if (one == nullptr || !have_sequences(*one, best) || one->is_linked || one->is_syncing)
-    return false;
-  // Only under `all` does the number follow each write before its reply.
-  const bool counts_each_write = !spec.has_keys_with(cluster::Consistency::kAsync);
-  return one->sequence < best.sequence || (one->sequence == best.sequence && counts_each_write);
 }
 
 DataOrder::DataOrder(const ShardServers& servers, bool is_demoted)

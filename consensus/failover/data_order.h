@@ -27,10 +27,6 @@ bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const Ser
 /// Returns a positive number if `one` has later writes than `other`, and a negative one if it has
 /// fewer. Returns 0 if their sequence numbers are equal, unknown, or of different views.
 int compare_sequences(const ServerState& one, const ServerState& other);
-/// Returns true if the sequence numbers show that `best` has each acknowledged write of `one`, and
-/// `one` gets no more. `one` may be nullptr.
-bool has_no_later_sequence(const cluster::PoolSpec& spec, const ServerState* one,
-                           const ServerState& best);
 
 /// Orders the servers of a shard by their data, when no replica is in sync.
 class DataOrder {

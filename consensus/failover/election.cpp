@@ -54,9 +54,9 @@ void Election::wait_for_all(const ShardServers& servers) {
   }
 }
 
-std::optional<std::string> Election::obstacle_at(cluster::BackendSerial backend) const {
-  const auto found = obstacles_.find(backend);
-  if (found == obstacles_.end()) return std::nullopt;
+std::optional<std::string> Election::refusal_of(cluster::BackendSerial backend) const {
+  const auto found = refusals_.find(backend);
+  if (found == refusals_.end()) return std::nullopt;
   return found->second;
 }
 

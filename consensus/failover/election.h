@@ -28,20 +28,20 @@ class Election {
 
   /// Tells the operator why the shard has no primary. `words` continue the server's name.
   void block(cluster::BackendSerial backend, std::string words) {
-    obstacles_.try_emplace(backend, std::move(words));
+    refusals_.try_emplace(backend, std::move(words));
   }
   /// The same for a server that does not answer. `quorate pool recover` can then give it up.
   void wait_for(const ShardServers& servers, cluster::BackendSerial backend, std::string words);
   /// Waits for each server of the shard that does not answer, so that one `quorate pool recover`
   /// gives them all up.
   void wait_for_all(const ShardServers& servers);
-  std::optional<std::string> obstacle_at(cluster::BackendSerial backend) const;
-  void forget_obstacles() { obstacles_.clear(); }
+  std::optional<std::string> refusal_of(cluster::BackendSerial backend) const;
+  void forget_refusals() { refusals_.clear(); }
 
  private:
   LogicalTime began_ = 0;
   base::Instant began_at_{};
-  std::map<cluster::BackendSerial, std::string> obstacles_;
+  std::map<cluster::BackendSerial, std::string> refusals_;
 };
 
 /// Returns true if an operator has told the election not to wait for the server.

@@ -101,7 +101,12 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool is_usable =
       is_own && !seen.is_foreign && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
   seen.view = is_usable ? seen.mark.view : 0;
-  if (shard.sequence_since == 0 || seen.view < shard.sequence_since) seen.sequence = 0;
+  // A rollback keeps the numbers of its view comparable after the shard has ceased to count.
+  const bool was_counted = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
+    return one.to_view == seen.view && one.sequence != 0;
+  });
+  if ((shard.sequence_since == 0 || seen.view < shard.sequence_since) && !was_counted)
+    seen.sequence = 0;
 }
 
 std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,

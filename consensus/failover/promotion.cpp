@@ -150,7 +150,7 @@ void promote(ShardServers& servers, cluster::BackendSerial backend, const Server
 }
 
 bool Promotion::step(ShardServers& servers) {
-  election_.forget_obstacles();
+  election_.forget_refusals();
   switch (next_state(servers)) {
     case State::kServing:
       unverified_servers_.step(servers);
@@ -265,7 +265,7 @@ std::optional<Promotion::State> Promotion::choose_replica(ShardServers& servers)
   }
   if (must_wait) return State::kChoosing;
   if (best == nullptr) return is_blocked ? std::optional(State::kBlocked) : std::nullopt;
-  election_.forget_obstacles();
+  election_.forget_refusals();
   chosen_ = best->server;
   return State::kPromoting;
 }

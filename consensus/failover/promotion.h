@@ -31,7 +31,7 @@ class Promotion {
 
   /// Returns why the shard cannot get a primary, if `backend` is the reason.
   std::optional<std::string> join_refusal_of(cluster::BackendSerial backend) const {
-    return election_.obstacle_at(backend);
+    return election_.refusal_of(backend);
   }
 
  private:

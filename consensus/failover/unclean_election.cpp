@@ -23,14 +23,14 @@ bool is_primary_named(const cluster::Shard& shard) {
 
 /// Returns true if the server's data takes part in the comparison.
 bool is_comparable_copy(const ShardServers& servers, cluster::BackendSerial backend,
-                        const ServerState& seen) {
+                        const ServerState& seen, bool takes_protected) {
   const cluster::Shard& shard = servers.shard();
   const cluster::ManagedServer* known = shard.find_managed(backend);
   if (seen.is_foreign || (known == nullptr && seen.view == 0)) return false;
-  if (servers.map().backends.at(backend).by_operator || refusal_for_role(seen)) return false;
+  if (servers.map().backends.at(backend).by_operator || seen.is_cluster) return false;
   // The choice of one diverged server protects the others, and that server may still fail.
   if (is_diverged_copy(servers, backend)) return true;
-  if (is_protected(shard, backend, seen)) return false;
+  if (is_protected(shard, backend, seen)) return takes_protected;
   // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
   return seen.view != 0 || shares_history(shard, seen) ||
          !(known->released.is_set || seen.run_id == known->server.run_id || seen.is_replica);
@@ -55,13 +55,19 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
            can_become_primary(servers, replica, *state);
   });
   cluster::BackendSerial forbidden = none;
-  for (const cluster::BackendSerial other : servers.backends()) {
-    if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
-    if (is_comparable_copy(servers, other, *seen(other)) && is_best(other))
-      (has_priority(*seen(other)) ? best : forbidden) = other;
-  }
+  const auto compare = [&](bool takes_protected) {
+    for (const cluster::BackendSerial other : servers.backends()) {
+      if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
+      if (is_comparable_copy(servers, other, *seen(other), takes_protected) && is_best(other))
+        (has_priority(*seen(other)) && !seen(other)->has_sentinel ? best : forbidden) = other;
+    }
+  };
+  compare(false);
+  // The data from before an earlier rollback is better than none.
+  if (is_given_up(shard, shard.primary.backend) && (best == none || !seen(best)->has_data()))
+    compare(true);
   if (forbidden == none || !is_best(forbidden)) return best;
-  election.block(forbidden, kLacksPriority);
+  election.block(forbidden, refusal_for_role(*seen(forbidden)).value_or(kLacksPriority));
   return none;
 }
 
@@ -187,9 +193,7 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
     // Any other copy may have the writes that a diverged server has skipped.
     const bool may_have_skipped =
         is_diverged && !has_skipped_the_same(servers, one.server.backend, backend);
-    const ServerState* seen = servers.seen(one.server.backend, began);
-    if (!may_have_skipped &&
-        (is_not_ahead(shard, seen, best) || has_no_later_sequence(servers.pool().spec, seen, best)))
+    if (!may_have_skipped && is_not_ahead(shard, servers.seen(one.server.backend, began), best))
       continue;
     std::tie(one.protected_above, one.protected_after) =
         std::min(std::pair(one.protected_above, one.protected_after),
@@ -204,7 +208,8 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
     }
   }
   const bool has_sequence = shard.mark_key && view == best.view;
-  note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0});
+  note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0,
+                       has_sequence && best.appends});
   return next;
 }
 

@@ -128,7 +128,7 @@ ClusterVersion version_needed(const SetShard& change) {
     if (!one.own_diskless_load.empty() || one.in_sync_until != 0) return 4;
   }
   for (const Rollback& one : next.rollbacks) {
-    if (one.sequence != 0) return 4;
+    if (one.sequence != 0 || one.is_from_log) return 4;
   }
   return next.mark_key || !next.given_up.empty() ? 4 : 3;
 }

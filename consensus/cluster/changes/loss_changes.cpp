@@ -36,7 +36,9 @@ LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
   const ShardReplica* replica = before.find_replica(primary.backend);
   const bool counted =
       replica != nullptr && replica->server == primary && replica->stage == ReplicaStage::kInSync;
-  return counted ? LossCause::kTakeover : LossCause::kGivenUp;
+  // Only an unclean election records a rollback. The replica has then lost its data.
+  const bool is_unclean = before.mark_key && before.has_pending_rollback();
+  return counted && !is_unclean ? LossCause::kTakeover : LossCause::kGivenUp;
 }
 
 /// A cache may forget any key. Each acknowledged write of `all` is at the replica, once no proxy

@@ -63,7 +63,9 @@ void begin_proof(const ClusterMap& map, Pool& pool, const Shard& before) {
     if (one.from_view >= before.since) kept = std::min(kept, {one.to_view, one.sequence});
   }
   if (kept.sequence == 0 || kept.view < std::max(before.since, before.sequence_since)) return;
-  const bool syncs = map.backends.at(before.primary.backend).persistence == Persistence::kAlways;
+  // CONFIG SET does not outlive a process, which may then have loaded an old snapshot.
+  const bool syncs = map.backends.at(before.primary.backend).persistence == Persistence::kAlways &&
+                     before.rollbacks.back().is_from_log;
   loss.proof = {.index = map.index,
                 .kept = kept,
                 .is_synced = syncs && loss.cause == LossCause::kRestart && before.given_up.empty(),

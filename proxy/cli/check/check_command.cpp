@@ -241,7 +241,9 @@ void note_power_failure(const config::PoolSettings& pool, const std::vector<Back
       copies.push_back({check.backend.shard_name(), *check.persistence});
   }
   err << options.file << ": note: "
-      << control::power_failure_cost(pool.name, pool.protocol, pool.consistency, copies) << "\n";
+      << control::power_failure_cost(pool.name, pool.protocol, pool.consistency, pool.prefixes,
+                                     copies)
+      << "\n";
 }
 
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,

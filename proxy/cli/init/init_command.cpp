@@ -134,7 +134,8 @@ std::string power_failure_note(const config::PoolSettings& pool,
   copies.reserve(servers.size());
   for (const config::BackendSettings& server : servers)
     copies.push_back({server.shard_name(), control::inspect_persistence(pool, server)});
-  return control::power_failure_cost(pool.name, pool.protocol, pool.consistency, copies);
+  return control::power_failure_cost(pool.name, pool.protocol, pool.consistency, pool.prefixes,
+                                     copies);
 }
 
 /// One run of the command. A step that fails throws backup::Error.

@@ -72,14 +72,16 @@ class ShardPlanner {
   }
 
   OrMessage<OperatorCommand> recover() {
+    std::vector<const Backend*> without;
     for (const std::string& name : request_.without) {
       const auto named = backend_named(map_, pool_.spec.name, name);
       if (!named.ok()) return finish(named.error());
       if (!is_waited_for(*named.value())) return finish("no shard waits for " + name);
+      without.push_back(named.value());
     }
     for (const Shard& shard : pool_.shards) {
       if (!can_recover(map_, pool_, shard)) continue;
-      if (auto problem = give_up_missing(shard)) return finish(problem);
+      if (auto problem = give_up_missing(shard, without)) return finish(problem);
     }
     if (command_.steps.empty()) {
       return finish("no shard of " + pool_.spec.name +
@@ -331,16 +333,22 @@ class ShardPlanner {
     return problem;
   }
 
-  /// Lets the leader go on with the newest data of the servers that answer.
-  PlanError give_up_missing(const Shard& shard) {
+  /// Lets the leader go on with the newest data of the servers that answer. Unless `named` is
+  /// empty, it still waits for any other server.
+  PlanError give_up_missing(const Shard& shard, const std::vector<const Backend*>& named) {
     Shard next = shard;
     next.given_up.clear();
     for (const Backend* server : cluster::servers_of(map_, pool_, shard)) {
-      if (!is_waited_for(*server)) continue;
+      const bool is_meant = named.empty() || std::ranges::count(named, server) != 0;
+      if (!(is_waited_for(*server) && is_meant) &&
+          std::ranges::count(shard.given_up, server->serial) == 0) {
+        continue;
+      }
       next.given_up.push_back(server->serial);
       tell("shard " + shown_shard_name(shard.name) + " loses the writes that only " +
            server->spec.name + " has");
     }
+    if (next.given_up.empty()) return std::nullopt;
     return then_do(cluster::SetShard{pool_.serial, next});
   }
 
@@ -387,7 +395,7 @@ class ShardPlanner {
     const auto copies = std::ranges::count_if(servers, [&](const Backend* one) {
       return shard.find_managed(one->serial) != nullptr && !is_waited_for(*one);
     });
-    if (is_waited_for(primary) && copies > 1) {
+    if (is_waited_for(primary) && copies > 1 && shard.given_up.empty()) {
       return "several servers have data of shard " + shown_shard_name(shard.name) +
              ": first run quorate pool recover -p " + pool_.spec.name + ", which takes the newest";
     }

@@ -9,13 +9,11 @@ namespace {
 
 /// Returns the persistence that every key of the pool has. Only `all` waits for the newest file of
 /// a shard; in any other mode, the weakest server can decide.
-cluster::Persistence weakest_persistence(cluster::Consistency mode,
-                                         const std::vector<Copy>& copies) {
+cluster::Persistence weakest_persistence(bool takes_newest, const std::vector<Copy>& copies) {
   std::map<std::string_view, cluster::Persistence> shards;
   for (const Copy& copy : copies) {
     cluster::Persistence& known = shards.try_emplace(copy.shard, copy.persistence).first->second;
-    known = mode == cluster::Consistency::kAll ? std::max(known, copy.persistence)
-                                               : std::min(known, copy.persistence);
+    known = takes_newest ? std::max(known, copy.persistence) : std::min(known, copy.persistence);
   }
   cluster::Persistence weakest =
       shards.empty() ? cluster::Persistence::kUnknown : cluster::Persistence::kAlways;
@@ -41,10 +39,15 @@ const char* words_for_cost(cluster::Persistence weakest, bool has_files) {
 }  // namespace
 
 std::string power_failure_cost(const std::string& pool, cluster::Protocol protocol,
-                               cluster::Consistency mode, const std::vector<Copy>& copies) {
+                               cluster::Consistency mode,
+                               const std::vector<cluster::PrefixRule>& rules,
+                               const std::vector<Copy>& copies) {
   const std::string start = "a power failure would cost pool " + pool + " ";
   if (protocol == cluster::Protocol::kMemcached) return start + "all its items";
-  const cluster::Persistence weakest = weakest_persistence(mode, copies);
+  const bool takes_newest = mode == cluster::Consistency::kAll &&
+                            std::ranges::count(rules, cluster::Consistency::kAsync,
+                                               &cluster::PrefixRule::consistency) == 0;
+  const cluster::Persistence weakest = weakest_persistence(takes_newest, copies);
   const bool needs_recovery = is_quorum(mode) && weakest != cluster::Persistence::kAlways;
   return start +
          words_for_cost(weakest,
@@ -61,7 +64,8 @@ std::string power_failure_cost(const cluster::ClusterMap& map, const cluster::Po
                                                  backend->stands_in_for != cluster::BackendSerial{};
     if (has_keys) copies.push_back({shard_name_of(backend->spec), backend->persistence});
   }
-  return power_failure_cost(pool.spec.name, pool.spec.protocol, pool.spec.consistency, copies);
+  const cluster::PoolSpec& spec = pool.spec;
+  return power_failure_cost(spec.name, spec.protocol, spec.consistency, spec.prefixes, copies);
 }
 
 }  // namespace quorate::control

@@ -18,7 +18,9 @@ struct Copy {
 /// Returns a sentence without a full stop, such as "a power failure would cost pool p all its keys
 /// (…)".
 std::string power_failure_cost(const std::string& pool, cluster::Protocol protocol,
-                               cluster::Consistency mode, const std::vector<Copy>& copies);
+                               cluster::Consistency mode,
+                               const std::vector<cluster::PrefixRule>& rules,
+                               const std::vector<Copy>& copies);
 
 /// The same by the map's records. Of a shard, only the servers that are in sync count.
 std::string power_failure_cost(const cluster::ClusterMap& map, const cluster::Pool& pool);

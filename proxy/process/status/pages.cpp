@@ -285,7 +285,7 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
   const cluster::Pool* agreed = page.map.find_pool(pool.name);
   reply.power_failure = agreed != nullptr
                             ? control::power_failure_cost(page.map, *agreed)
-                            : control::power_failure_cost(pool.name, pool.protocol, {}, {});
+                            : control::power_failure_cost(pool.name, pool.protocol, {}, {}, {});
   if (agreed != nullptr) {
     reply.settings = settings_reply(agreed->spec, page.settings);
     if (page.rebalances.contains(agreed->serial)) {

@@ -106,7 +106,7 @@ class Cost(FaultsTest):
         wait_until(lambda: "cost pool p all its keys" in member.cli("status").stdout, "the new cost")
 
 
-class Obstacles(FaultsTest, IncidentTest):
+class BlockedFailover(FaultsTest, IncidentTest):
     def fails_over_once_repaired(self, member, primary, replica):
         self.wait_until_well(member.proxy)
         primary.kill()

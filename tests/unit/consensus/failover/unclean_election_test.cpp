@@ -14,6 +14,7 @@ struct PoweredShard : ScriptedShard {
     pool().spec.consistency = cluster::Consistency::kAll;
     open_with_replica();
     a.appends = b.appends = true;
+    a.sequence = b.sequence = cluster::kFirstSequence;
     pass(1s);
     misses = {{kA, Miss::kRefused}, {kB, Miss::kRefused}};
     last_mark = b.mark = a.mark;
@@ -61,7 +62,7 @@ TEST_CASE("the newest file wins in each order of booting, with fewer keys") {
   }
 }
 
-TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes, and only those") {
+TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes") {
   cluster::BackendSerial missing = kA;
   SUBCASE("the primary") {}
   SUBCASE("the replica") { missing = kB; }
@@ -72,9 +73,37 @@ TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes, 
   CHECK(shard().primary.run_id != "a");
   CHECK(shard().given_up.empty());
   CHECK(pool().losses.records.size() == 1);
+  shard().sequence_since = shard().view;  // as after a fence
   boot(missing, 20, 5);
   CHECK(is_protected(missing));
   CHECK_FALSE(has_got<ReplicaOf>(missing));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a server that was given up joins if it has no newer write") {
+  boot(kB, 10, 5);
+  give_up(kA);
+  boot(kA, 10, 9);
+  CHECK(shard().primary.backend == kB);
+  CHECK_FALSE(is_protected(kA));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a recovery takes a protected copy if no other one is left") {
+  boot(kA, 10, 9);
+  give_up(kB);
+  boot(kB, 20, 5);
+  REQUIRE(is_protected(kB));
+  misses[kA] = Miss::kRefused;
+  pass(2s);
+  give_up(kA);
+  CHECK(shard().primary.backend == kB);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a shard waits for the newest file while a Sentinel watches it") {
+  boot(kB, 20, 5);
+  b.has_sentinel = true;
+  boot(kA, 10, 9);
+  CHECK(shard().primary.run_id == "a");
+  check_report(kB, "Sentinel");
 }
 
 TEST_CASE_FIXTURE(PoweredShard,

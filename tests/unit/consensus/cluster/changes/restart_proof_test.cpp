@@ -34,7 +34,7 @@ struct RestartScene {
     return SessionId{static_cast<uint32_t>(done(map, open).id)};
   }
   void restart(uint32_t view = 5, uint64_t sequence = kFirstSequence + 9) {
-    shard().rollbacks.push_back({shard().view, view, 1, sequence});
+    shard().rollbacks.push_back({shard().view, view, 1, sequence, true});
     Shard next = shard();
     next.since = ++next.view;
     next.primary.run_id = "second";

@@ -9,7 +9,7 @@ TEST_CASE("the cost of a power failure is that of the weakest shard") {
   using Mode = cluster::Consistency;
   using enum cluster::Persistence;
   const auto check = [](Mode mode, const std::vector<Copy>& copies, std::string_view end) {
-    const std::string line = power_failure_cost("p", cluster::Protocol::kRedis, mode, copies);
+    const std::string line = power_failure_cost("p", cluster::Protocol::kRedis, mode, {}, copies);
     CHECK_MESSAGE(line.ends_with(end), line);
   };
   check(Mode::kAll, {{"a", kNone}, {"a", kAlways}}, "p no acknowledged write (appendfsync always)");
