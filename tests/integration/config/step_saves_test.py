@@ -37,8 +37,17 @@ class StepSaves(ApplyTest, MovesTest):
         wait_until(lambda: self.found_keys(member.proxy) == len(KEYS), "every key to be readable", 30)
 
     def recover_without(self, member, servers):
+        """Waits until the cluster has seen that the other servers have restarted with data."""
+
+        def kept():
+            backends = self.replication(member)[1]
+            return [address for address, one in backends.items() if "only copy" in one.get("refusal", "")]
+
+        wait_until(lambda: len({*kept(), *(one.address for one in servers)}) == 3, "the restarts to be seen", 30)
         without = [word for server in servers for word in ("--without", server.address)]
-        wait_until(lambda: member.cli("pool", "recover", "--yes", *without).returncode == 0, "the recovery", 30)
+        wait_until(
+            lambda: member.cli("pool", "recover", "--yes", "--no-wait", *without).returncode == 0, "the recovery", 30
+        )
 
     def test_the_files_have_the_new_key_before_the_old_one_goes(self):
         server = self.shard_server(*SNAPSHOTS)
