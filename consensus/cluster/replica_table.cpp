@@ -46,6 +46,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->replicas_ = pool.spec.replicas;
   table->gc_watermarks_ = pool.gc_watermarks;
   table->has_transactions_ = map.cluster_version >= 3;
+  table->keeps_incarnations_ = map.cluster_version >= 4;
   for (const Backend* backend : map.backends_in(pool.serial)) {
     if (backend->spec.spare) continue;
     table->backends_.push_back({.serial = backend->serial,
@@ -118,7 +119,8 @@ bool ReplicaTable::says_the_same_as(const ReplicaTable& other) const {
   return cluster_ == other.cluster_ && pool_ == other.pool_ && pool_name_ == other.pool_name_ &&
          hash_ == other.hash_ && hash_tag_ == other.hash_tag_ && replicas_ == other.replicas_ &&
          slots_ == other.slots_ && backends_ == other.backends_ && sessions_ == other.sessions_ &&
-         has_transactions_ == other.has_transactions_ && gc_watermarks_ == other.gc_watermarks_;
+         has_transactions_ == other.has_transactions_ &&
+         keeps_incarnations_ == other.keeps_incarnations_ && gc_watermarks_ == other.gc_watermarks_;
 }
 
 }  // namespace quorate::cluster

@@ -94,6 +94,8 @@ class ReplicaTable {
   bool has_generations() const { return has_transactions_; }
   /// Returns true if every proxy can settle a write that is in doubt.
   bool settles_writes() const { return has_transactions_; }
+  /// Returns true if a server can have the same incarnation after a restart (ReadmitBackend).
+  bool keeps_incarnations() const { return keeps_incarnations_; }
 
   /// Returns the upper 12 bits of the hash of the key or of its hash tag; see also record_keys.h.
   uint16_t slot_of(std::string_view key) const;
@@ -130,6 +132,7 @@ class ReplicaTable {
   std::string hash_tag_;  // empty, or the opening and the closing character
   uint32_t replicas_ = 0;
   bool has_transactions_ = false;
+  bool keeps_incarnations_ = false;
   std::vector<SlotView> slots_;
   std::vector<base::Version> gc_watermarks_;
   std::vector<ReplicaBackend> backends_;

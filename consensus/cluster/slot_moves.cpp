@@ -7,6 +7,7 @@
 // The proposer of EndMove must ensure that the new replicas have all keys: the map cannot check it.
 #include <algorithm>
 #include <array>
+#include <set>
 #include <unordered_map>
 #include <utility>
 
@@ -115,7 +116,7 @@ bool is_whole(const ClusterMap& map, const Pool& pool, const SlotReplicas& repli
     if (place.former != BackendSerial{} && !is_readmitted(map, place)) return false;
     if (place.backend != BackendSerial{} || place.former != BackendSerial{}) ++holders;
   }
-  return holders == replica_set.count ||
+  return (holders == replica_set.count && holders > 1) ||
          (holders >= pool.spec.replicas && holders > replica_set.count / 2U);
 }
 
@@ -236,16 +237,20 @@ Loss loss_of_thaw(uint32_t slots, uint32_t emptied) {
 }
 
 /// Admits the returned backends that have got their places back, in the same change. So no later
-/// step can count a server that was emptied or flushed after it was seen with its data.
-void admit_returned(ClusterMap& map, const ThawSlots& change) {
-  Pool& pool = map.pools.at(change.pool);
+/// step can count a server that was emptied or flushed after it was seen with its data. `formers`
+/// are the backends that had lost places in the recovered slots.
+void admit_returned(ClusterMap& map, const ThawSlots& change,
+                    const std::set<BackendSerial>& formers) {
   for (const ThawSlots::Returned& one : change.returned) {
     Backend& backend = map.backends.at(one.backend);
-    if (!one.incarnation || backend.incarnation || !holds_slots(pool, one.backend)) continue;
+    if (!one.incarnation || backend.incarnation || !formers.contains(one.backend)) continue;
     backend.incarnation = one.incarnation;
     backend.former_incarnation = {};
-    if (backend.state == BackendState::kJoining) backend.state = BackendState::kUp;
-    forget_former(pool, one.backend);
+    forget_former(map.pools.at(change.pool), one.backend);
+  }
+  for (auto& [serial, backend] : map.backends) {
+    if (formers.contains(serial) && backend.incarnation && backend.state == BackendState::kJoining)
+      backend.state = BackendState::kUp;
   }
 }
 
@@ -446,10 +451,16 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   std::vector<std::vector<BackendSerial>> places;
   uint32_t lossy = 0;
   uint32_t emptied = 0;
+  std::set<BackendSerial> formers;
   pool.slots = apart(pool.slots);
   for (SlotRun& slot : pool.slots) {
     if (!is_thawed_by(map, pool, slot, change)) continue;
     const bool is_lossy = !loses_nothing(map, pool, slot);
+    const bool keeps_next = slot.phase == SlotPhase::kJoint && (is_lossy || slot.only_onward);
+    for (const uint16_t set : {slot.replica_set, keeps_next ? slot.next : slot.replica_set}) {
+      for (const SlotReplicas::Place& place : pool.replica_sets[set].all())
+        formers.insert(place.former);
+    }
     ++slot.configuration;
     if (is_lossy) ++lossy;
     // The replicas that are left may have missed a rewrite. Their values must not count as deleted.
@@ -457,9 +468,7 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
     SlotReplicas replica_set =
         left_of(map, pool.replica_sets[slot.replica_set], change, slot.configuration);
     SlotReplicas next;
-    if (slot.phase == SlotPhase::kJoint && (is_lossy || slot.only_onward)) {
-      next = left_of(map, pool.replica_sets[slot.next], change, slot.configuration);
-    }
+    if (keeps_next) next = left_of(map, pool.replica_sets[slot.next], change, slot.configuration);
     if (replica_set.count == 0) replica_set = std::exchange(next, {});
     if (replica_set.count == 0) {
       if (emptied++ == 0) places = places_of_slots(map, pool);
@@ -475,7 +484,8 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   tidy(pool);
   if (map.cluster_version < 4) return {number(change.pool), pool.epoch};
   if (lossy != 0) add_loss(pool, loss_of_thaw(lossy, emptied));
-  const uint64_t epoch = change_ring(map, change.pool, [&] { admit_returned(map, change); });
+  const uint64_t epoch =
+      change_ring(map, change.pool, [&] { admit_returned(map, change, formers); });
   return {number(change.pool), epoch};
 }
 

@@ -24,6 +24,10 @@ enum class ControlMutation : uint16_t {
   kIgnoreDuplicate,
   kEmptyUnmarkedDuplicate,
   kKeepEvictingReplica,
+  kEmptySyncedReplica,
+  kReadmitWithoutLog,
+  kEmptyBeforeDismissal,
+  kRewriteLostMarker,
   // Rollouts, and the repair of their fences.
   kFenceBeforeAdoption,
   kRestoreBeforeAdoption,

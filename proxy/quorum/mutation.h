@@ -131,6 +131,7 @@ enum class Mutation : uint8_t {
   kNoProcessCheck,  // M22: a new connection does not check the server's identity
   kAdmitEvicting,
   kAdmitForeign,
+  kRecoverWithMajority,
   kEnd,
 };
 

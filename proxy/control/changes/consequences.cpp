@@ -225,6 +225,9 @@ RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster
       "(none with appendfsync always)");
   add(slots.with_minority, ": acknowledged writes that no remaining copy has are lost for good");
   add(slots.empty, " begin empty: all their keys are lost");
+  if (after.losses.count != before.losses.count) {
+    description.losses.emplace_back("the pool reports a loss until you acknowledge it");
+  }
   if (!trusts_servers(before.spec.consistency)) {
     description.losses.emplace_back(
         "the promise of consistency \"byzantine\" does not hold for these slots: a faulty server "

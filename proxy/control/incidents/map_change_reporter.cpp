@@ -62,6 +62,26 @@ void tell_migration(const cluster::Pool& before, const cluster::Pool& pool, Even
     batch.lines.push_back({EventLevel::kInfo, "migration cut over", {{"pool", pool.spec.name}}});
 }
 
+uint32_t count_frozen_slots(const cluster::Pool& pool) {
+  uint32_t slots = 0;
+  for (const cluster::SlotRun& run : pool.slots) slots += is_frozen(pool, run) ? run.count : 0;
+  return slots;
+}
+
+/// A recovery with a loss has its record instead, from cluster version 4 on.
+void tell_recovery(const cluster::ClusterMap& map, const cluster::Pool& before,
+                   const cluster::Pool& pool, uint64_t now_ms, EventBatch& batch) {
+  if (map.cluster_version < 4 || before.losses.count != pool.losses.count) return;
+  const uint32_t were_frozen = count_frozen_slots(before);
+  const uint32_t are_frozen = were_frozen == 0 ? 0 : count_frozen_slots(pool);
+  if (are_frozen >= were_frozen) return;
+  batch.events.push_back({.time_ms = now_ms,
+                          .kind = EventKind::kInUse,
+                          .pool = pool.spec.name,
+                          .text = fmt::format("{} slots of {} have recovered without a loss",
+                                              were_frozen - are_frozen, pool.spec.name)});
+}
+
 }  // namespace
 
 void MapChangeReporter::on_seen_by(cluster::BackendSerial backend,
@@ -83,6 +103,7 @@ void MapChangeReporter::on_plan(std::shared_ptr<const cluster::ClusterMap> map,
       if (was == before->pools.end()) continue;
       tell_primaries(*map_, was->second, pool, now_ms, batch);
       tell_migration(was->second, pool, batch);
+      tell_recovery(*map_, was->second, pool, now_ms, batch);
       tell_losses(was->second, pool, now_ms, batch);
     }
   }

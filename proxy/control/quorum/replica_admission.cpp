@@ -11,7 +11,6 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/changes/saves.h"
-#include "consensus/ring/hash.h"
 #include "proxy/control/mutation.h"
 
 namespace quorate::control {
@@ -38,18 +37,59 @@ bool may_lie(const cluster::ClusterMap& map, const cluster::Backend& backend) {
 }
 
 /// Returns true if the backend must keep its data when it is admitted. Slots rely on a backend that
-/// is not admitted after ThawSlots, and in a new pool (where the backend is empty).
+/// is not admitted in a new pool, after an adoption, and after ThawSlots in cluster version 3.
 bool must_keep_data(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   if (mutated(ControlMutation::kEmptyRecoveredReplica)) return false;
   return !backend.incarnation && cluster::holds_slots(map.pools.at(backend.pool), backend.serial);
 }
 
-/// Returns the marker for a backend that keeps its data. Two leaders compute the same marker, so
-/// neither leader empties a backend that the other leader has admitted.
-cluster::Nonce marker_of(const cluster::Backend& backend) {
-  const std::string who = std::to_string(number(backend.serial)) + ' ' + backend.run_id;
-  return {ring::hash_of(ring::HashKind::kXxh3, who),
-          ring::hash_of(ring::HashKind::kXxh3, who + " again")};
+/// The upper half of a marker names the backend for which it was written.
+uint64_t tag_of(cluster::BackendSerial backend) {
+  return uint64_t{0x71756f72} << 32 | number(backend);
+}
+
+cluster::Nonce marker_in(const AdmitResult& result) {
+  return redis::acceptor::parse_nonce(result.marker).value_or(cluster::Nonce());
+}
+
+/// Returns the number of keys that an empty server may have beside its fence.
+uint64_t marks_in(const AdmitResult& result) {
+  return (result.mark.origin ? 1 : 0) + (result.has_migration_fence ? 1 : 0);
+}
+
+/// Returns the other backend of the pool whose marker the server has, or nullptr. A mark tells that
+/// better, but a full server refuses it.
+const cluster::Backend* owner_of_unmarked(const cluster::ClusterMap& map,
+                                          const cluster::Backend& backend,
+                                          const AdmitResult& result) {
+  const cluster::Nonce marker = marker_in(result);
+  const auto has_had_it = [&marker](const cluster::Backend& one) {
+    return marker == one.incarnation || marker == one.former_incarnation;
+  };
+  if (!marker || result.mark.origin || has_had_it(backend) ||
+      mutated(ControlMutation::kEmptyUnmarkedDuplicate)) {
+    return nullptr;
+  }
+  for (const cluster::Backend* other : map.backends_in(backend.pool)) {
+    if (other != &backend && (has_had_it(*other) || marker.high == tag_of(other->serial)))
+      return other;
+  }
+  return nullptr;
+}
+
+/// Returns the change that admits a restarted server with its data, or nullopt if it has not loaded
+/// a log into which it had synced every write.
+std::optional<cluster::Change> readmission_of(const cluster::ClusterMap& map,
+                                              const cluster::Backend& backend,
+                                              const AdmitResult& result) {
+  const redis::Identity& who = result.who;
+  if (!who.has_log && !mutated(ControlMutation::kReadmitWithoutLog)) return std::nullopt;
+  // A server that has been a replica since its start may have other data.
+  if (backend.incarnation || who.process != who.run_id) return std::nullopt;
+  cluster::Change change = cluster::ReadmitBackend{backend.serial, who.process, marker_in(result)};
+  if (cluster::validate(map, change) || mutated(ControlMutation::kEmptySyncedReplica))
+    return std::nullopt;
+  return change;
 }
 
 }  // namespace
@@ -57,7 +97,9 @@ cluster::Nonce marker_of(const cluster::Backend& backend) {
 std::optional<std::string> change_since_check(const AdmitTask& task, const AdmitResult& found) {
   auto other = redis::mismatch(found.who, task.process);
   if (other && !mutated(ControlMutation::kAdmitAnyProcess)) return other;
-  if (found.mark.origin != task.origin) return "has got other data";
+  const bool has_other_marker = task.action == Action::kAdmit && found.marker != task.marker &&
+                                !mutated(ControlMutation::kRewriteLostMarker);
+  if (found.mark.origin != task.origin || has_other_marker) return "has got other data";
   return std::nullopt;
 }
 
@@ -97,13 +139,19 @@ std::optional<AdmitTask> ReplicaAdmission::check(const Input& input,
                 .next = {},
                 .keeps = keeps,
                 .action = action};
-  if (action == Action::kAdmit) seen.asked.next = keeps ? marker_of(backend) : random_nonce_();
+  // Data that stays also keeps its marker, so a leader with an old map cannot take that away.
+  if (action == Action::kAdmit) {
+    seen.asked.next = keeps && seen.own_marker
+                          ? seen.own_marker
+                          : cluster::Nonce{tag_of(backend.serial), random_nonce_().low};
+  }
   return AdmitTask{.backend = backend.serial,
                    .pool = backend.pool,
                    .cluster = map.cluster,
                    .action = action,
                    .process = backend.run_id,
                    .origin = seen.origin,
+                   .marker = seen.marker,
                    .next = seen.asked.next,
                    .keeps = keeps || mutated(ControlMutation::kAdmitWithoutEmptying),
                    .mark = action >= Action::kMark ? mark_of(map, backend) : cluster::DataMark(),
@@ -140,7 +188,10 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
                      result.marker == redis::acceptor::to_text(backend.incarnation);
   seen.held_at = holds ? seen.asked.at : base::Instant{};
   seen.origin = result.mark.origin;
-  const uint64_t marks = (result.mark.origin ? 1 : 0) + (result.has_migration_fence ? 1 : 0);
+  seen.marker = result.marker;
+  const bool is_own = holds || owner_of_unmarked(map, backend, result) == nullptr;
+  seen.own_marker = is_own ? marker_in(result) : cluster::Nonce();
+  const uint64_t marks = marks_in(result);
   const bool has_data = is_known && !holds && !result.marker.empty() && who.keys > 1 + marks;
   if (!has_data || is_other) {
     seen.returned_as.clear();
@@ -155,7 +206,6 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
   if (has_acted && seen.asked.action == Action::kTry && result.refusal.empty()) {
     seen.tried_as = who.process;
   }
-  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
   const uint64_t keys = who.all_keys - std::min(who.all_keys, marks);
   const std::string twin = holds ? std::string() : duplicate_of(map, backend, result, has_data);
   std::string refusal = !result.failure.empty() ? result.failure : result.refusal;
@@ -169,14 +219,12 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
                   "lead to one server; restart or replace this server"
             : "is the same server as " + twin +
                   ", whose keys would be deleted: remove that backend, or restart this server";
-  } else if (refusal.empty() && is_known && !holds && result.marker.empty() && who.keys > marks &&
-             !result.is_being_emptied && !is_adopted) {
-    // The server would refuse admission anyway. This check lets every voter show the reason.
-    refusal =
-        "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
+  } else if (refusal.empty() && is_known && !holds) {
+    refusal = refusal_of_data(input, backend, result, seen);
   }
   const bool waits = !seen.returned_as.empty() && !must_keep_data(map, backend) &&
-                     !may_empty(input, backend, seen.returned_at);
+                     !may_empty(input, backend, seen.returned_at) &&
+                     !readmission_of(map, backend, result);
   // The warning waits until all other backends have been checked again.
   if (waits && refusal.empty() && input.now > seen.returned_at + check_interval() + kPollTimeout) {
     refusal =
@@ -216,11 +264,45 @@ bool ReplicaAdmission::is_foreign(const Input& input, const cluster::Backend& ba
   const uint64_t marks = (result.has_migration_fence ? 2 : 1) + (result.has_sequence_key ? 1 : 0);
   if (!cluster::is_foreign(map, backend, found, result.who.all_keys > marks ? 1 : 0)) return false;
   if (found.cluster != map.cluster || found.serial != backend.pool) return true;
-  // The server of a backend that an operator replaces may come back at the new backend's address.
   return !std::ranges::all_of(backends_of(map, found), [&](const cluster::Backend* former) {
-    return former->state == cluster::BackendState::kDraining && !seen.returned_as.empty() &&
-           may_empty(input, *former, seen.returned_at);
+    return is_replaced(input, *former, seen);
   });
+}
+
+/// The server of a backend that an operator replaces may come back at the new backend's address.
+bool ReplicaAdmission::is_replaced(const Input& input, const cluster::Backend& former,
+                                   const Seen& seen) const {
+  return former.state == cluster::BackendState::kDraining && !seen.returned_as.empty() &&
+         may_empty(input, former, seen.returned_at);
+}
+
+std::string ReplicaAdmission::refusal_of_data(const Input& input, const cluster::Backend& backend,
+                                              const AdmitResult& result, const Seen& seen) const {
+  const uint64_t marks = marks_in(result);
+  const uint64_t keys = result.who.all_keys - std::min(result.who.all_keys, marks);
+  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+  // The server would refuse admission anyway. This check lets every voter show the reason.
+  if (result.marker.empty() && result.who.keys > marks && !result.is_being_emptied && !is_adopted)
+    return "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
+  const cluster::Backend* owner = owner_of_unmarked(input.map, backend, result);
+  if (owner == nullptr || is_replaced(input, *owner, seen)) return {};
+  return "has the data of " + owner->spec.name + ", whose address is " + owner->spec.address +
+         ": start the server at that address";
+}
+
+std::optional<cluster::Change> ReplicaAdmission::automatic_recovery(
+    const cluster::ClusterMap& map, cluster::PoolSerial pool) const {
+  if (std::ranges::all_of(map.pools.at(pool).replica_sets, &cluster::SlotReplicas::has_majority))
+    return std::nullopt;
+  cluster::ThawSlots thaw{.pool = pool, .returned = {}, .is_automatic = true};
+  for (const cluster::Backend* one : map.backends_in(pool)) {
+    const auto seen = seen_.find(one->serial);
+    if (one->incarnation && seen != seen_.end() && seen->second.held_at != base::Instant{})
+      thaw.returned.push_back({one->serial, one->run_id, one->incarnation});
+  }
+  cluster::Change change(std::move(thaw));
+  if (cluster::validate(map, change)) return std::nullopt;
+  return change;
 }
 
 ReplicaAdmission::Output ReplicaAdmission::go_on(const Input& input,
@@ -240,17 +322,30 @@ ReplicaAdmission::Output ReplicaAdmission::go_on(const Input& input,
   // The next check shows the result.
   if (result.admitted || seen.asked.action >= Action::kMark) return {};
   if (holds && !mutated(ControlMutation::kEmptyIntactReplica)) {
+    if (auto thaw = automatic_recovery(map, backend.pool))
+      return propose(input, backend, std::move(*thaw));
     if (map.cluster_version < 3 || result.mark == mark_of(map, backend)) return {};
     return {.task = check(input, backend, Action::kMark)};
   }
+  // The answer may be older than the marker of an admission that the map has learned since.
+  if (seen.asked.expected != backend.incarnation) return {};
   if (seen.tried_as != result.who.process) return {.task = check(input, backend, Action::kTry)};
-  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+  if (auto readmission = readmission_of(map, backend, result))
+    return propose(input, backend, std::move(*readmission));
   if (!keeps && !seen.returned_as.empty()) {
     // The files of this server may have keys that the other replicas have only in memory.
     cluster::SaveGate gate = cluster::gate_of_files(map, backend);
     if (gate.request) return propose(input, backend, std::move(*gate.request));
     if (!gate.is_open) return {};
+    // The map gives stored data up before it is deleted. Then no recovery can count on that data,
+    // and a recovery that comes first makes this change fail.
+    cluster::Change dismissal = cluster::DismissBackend{backend.serial, backend.incarnation, true};
+    if (map.cluster_version >= 4 && !mutated(ControlMutation::kEmptyBeforeDismissal) &&
+        !cluster::validate(map, dismissal)) {
+      return propose(input, backend, std::move(dismissal));
+    }
   }
+  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
   return {.task = check(input, backend, is_adopted ? Action::kTakeOver : Action::kAdmit)};
 }
 
@@ -284,7 +379,9 @@ std::vector<cluster::ThawSlots::Returned> ReplicaAdmission::returned(
     if (found == map.backends.end() || found->second.incarnation) continue;
     if (seen.returned_as.empty() || seen.returned_as != found->second.run_id) continue;
     if (seen.origin && seen.origin != origin_of(map, found->second)) continue;  // other slots
-    backends.push_back({serial, seen.returned_as});
+    if (!seen.own_marker) continue;
+    backends.push_back(
+        {serial, seen.returned_as, map.cluster_version >= 4 ? seen.own_marker : cluster::Nonce()});
   }
   return backends;
 }

@@ -4,9 +4,12 @@
 //   another process answers           NoteIdentity: the old process's data no longer counts
 //   the backend has no incarnation    write a new marker, then AdmitBackend
 //   marker and incarnation differ     as above (after FLUSHALL, or a lost AdmitBackend)
-//   the server restarted with data    empty the server first, but only when a majority of the other
-//                                     replicas is intact: the server may have the only copy.
-//                                     If it has files, these replicas save before that
+//   it restarted with a synced log    ReadmitBackend: it keeps its data and its marker
+//   it restarted with other data      DismissBackend, then empty it. It may have the only copy, so
+//   a
+//                                     majority of the other replicas must be intact. If it has
+//                                     files, these replicas save before that
+//   a frozen slot's servers are back  ThawSlots, if that loses nothing
 //   the server evicted keys, or       DismissBackend: the server's data no longer counts
 //     replicates another server
 //   the server is foreign             no change: its data is neither used nor deleted (data_mark.h)
@@ -14,7 +17,8 @@
 //   two backends are one server       no change: admission would delete the other backend's keys
 //
 // The marker is written before AdmitBackend is proposed; until then the backend gets no request.
-// Two leaders at once do no harm, because markers and changes name the value that they replace.
+// Two leaders at once do no harm, because markers and changes name the value that they replace, and
+// no marker is written twice.
 // Other voters check only backends that are not admitted, and only to show the reason.
 //
 // Pure; called by io/admission_driver.h and by the simulation. The admin port reads its findings.
@@ -50,6 +54,7 @@ struct AdmitTask {
   /// The last three actions run only at this process (redis::Identity), while it has this origin.
   std::string process;
   cluster::Origin origin;
+  std::string marker;  ///< kAdmit also needs this AdmitResult::marker
   cluster::Nonce next;
   bool keeps = false;
   cluster::DataMark mark;
@@ -90,7 +95,7 @@ class ReplicaAdmission {
     std::string new_refusal{};                  ///< for the log
   };
 
-  /// `random_nonce` gives the markers of emptied servers.
+  /// `random_nonce` gives the random part of new markers.
   explicit ReplicaAdmission(std::function<cluster::Nonce()> random_nonce)
       : random_nonce_(std::move(random_nonce)) {}
 
@@ -122,10 +127,12 @@ class ReplicaAdmission {
     std::string refusal;
     bool has_failed = false;  ///< true if the last check has got no answer
     cluster::DataMark foreign;
-    cluster::Origin origin;  ///< of the last answer
-    std::string tried_as;    ///< the process that has all commands that the pool needs
-    std::string refused;     ///< why a try or an admission has failed; it stands until the next one
-    Asked asked;             ///< the latest check
+    cluster::Origin origin;     ///< of the last answer
+    std::string marker;         ///< likewise
+    cluster::Nonce own_marker;  ///< that marker, unless it belongs to another backend
+    std::string tried_as;       ///< the process that has all commands that the pool needs
+    std::string refused;  ///< why a try or an admission has failed; it stands until the next one
+    Asked asked;          ///< the latest check
     bool proposing = false;
     base::Instant changes_paid_until{};  ///< each proposal adds kTimePerChange
     base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
@@ -140,6 +147,14 @@ class ReplicaAdmission {
                                   const AdmitResult& result, bool has_data);
   bool is_foreign(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
                   const Seen& seen) const;
+  /// Returns true if a draining backend's data may be deleted for the backend that replaces it.
+  bool is_replaced(const Input& input, const cluster::Backend& former, const Seen& seen) const;
+  /// Returns why the server's stored data is in the way of an admission, or "".
+  std::string refusal_of_data(const Input& input, const cluster::Backend& backend,
+                              const AdmitResult& result, const Seen& seen) const;
+  /// Returns the recovery of the pool's frozen slots that lose nothing, or nullopt.
+  std::optional<cluster::Change> automatic_recovery(const cluster::ClusterMap& map,
+                                                    cluster::PoolSerial pool) const;
   /// Takes the next step at a server that is not refused. REQUIRES: this member is the leader.
   Output go_on(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
                bool holds);

@@ -160,7 +160,7 @@ bool ByzantineListing::has_enough_lists() const {
     const cluster::ReplicaBackend& before = table_->backends()[i];
     const cluster::ReplicaBackend* now = now_->find_backend(before.serial);
     if (servers_[i].state == Server::State::kListed && now != nullptr &&
-        now->incarnation == before.incarnation) {
+        now->incarnation == before.incarnation && now->run_id == before.run_id) {
       listed[i] = static_cast<cluster::BackendIndex>(now - now_->backends().data());
     }
   }

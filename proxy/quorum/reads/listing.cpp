@@ -44,6 +44,9 @@ uint64_t layout_of(const cluster::ReplicaTable& table) {
   for (const cluster::ReplicaBackend& backend : table.backends()) {
     all.push_back(static_cast<uint64_t>(backend.serial));
     all.push_back(backend.incarnation.low);
+    // A server's cursor is valid for one process only.
+    if (table.keeps_incarnations())
+      all.push_back(ring::hash_of(ring::HashKind::kXxh3, backend.run_id));
   }
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     uint64_t replica_set = 0;

@@ -227,7 +227,13 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
 }
 
 void SweepScanner::add_to_purge(Scan& scan, uint16_t slot, std::string_view key, BulkList& keys) {
-  if (context_.table().slot(slot).phase != cluster::SlotPhase::kStable) return;
+  const cluster::SlotView& view = context_.table().slot(slot);
+  if (view.phase != cluster::SlotPhase::kStable) return;
+  // A readmitted server keeps the keys of its former places, because a recovery may need them.
+  const auto is_its_place = [&](const cluster::ReplicaList::Place& place) {
+    return place.may_return() && context_.table().backends()[place.former].serial == scan.backend;
+  };
+  if (std::ranges::any_of(view.replica_set.all(), is_its_place)) return;
   const base::Term term = sweep_state_[slot].term;
   scan.purged.resize(cluster::kSlots);
   if (!scan.purged[slot]) {  // the term stops proxies with an old map from reading this server

@@ -227,7 +227,7 @@ class Moves(MovesTest):
 
     def test_when_all_lost_their_power_what_they_had_stored_counts_if_one_says_so(self):
         members, servers = self.quorum(
-            options=("--appendonly", "yes", "--appendfsync", "always", "--appenddirname", "aof{}")
+            options=("--appendonly", "yes", "--appendfsync", "no", "--appenddirname", "aof{}")
         )
         with Resp(members[0].proxy.address()) as client:
             keys = [f"key {i}" for i in range(200)]

@@ -614,6 +614,7 @@ class Copies(HintsTest):
             )
             if is_first:
                 self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
+        self.acknowledge_loss(member)
         self.assert_repaired(member.proxy)
 
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):

@@ -215,6 +215,7 @@ class InQuorumPool(IncidentTest):
         self.assertEqual(restarted_in_use(), in_use)
         self.incident(proxy, "unavailable:p", "cannot be filled")
         wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
+        self.acknowledge_loss(member)
         self.wait_until_well(proxy)
         for name in ("fewer_copies:p", "unavailable:p"):
             wait_until(lambda one=name: "after=" in self.lines_of(proxy, one)[-1], "the end in the log")

@@ -240,6 +240,8 @@ inline constexpr std::array kQuorumFaults = {
           "a server that evicts keys may hold replicas"),
     Fault(quorum::Mutation::kAdmitForeign, "admit_foreign",
           "a server with the data of another backend is emptied and admitted", "restarts"),
+    Fault(quorum::Mutation::kRecoverWithMajority, "recover_with_majority",
+          "a majority is a quorum at once after a power failure", "any --power", 70),
 };
 
 static_assert(kQuorumFaults.size() == static_cast<size_t>(quorum::Mutation::kEnd) -

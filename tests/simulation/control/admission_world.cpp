@@ -1,7 +1,8 @@
 // A world in which each voter runs ReplicaAdmission for a quorum pool of three or four servers.
 // Servers restart with old or no data, lose power together, are flushed, evict keys, and answer at
 // another's address. Writes, resyncs and the operator are models. Each half of the slots has one
-// value.
+// value. In half of the worlds the servers sync every write; one of them may still come back with
+// an older log, and each may start from its snapshot. Some other worlds have cluster version 3.
 //
 // A replica *counts* if it has a place in the latest map, and its server has the map's run_id and
 // incarnation. The checks:
@@ -12,16 +13,19 @@
 //   - Stored data is deleted only if, for each of its slots, a majority of the other replicas was
 //     intact at some time since its process began.
 //   - A replica that counts is emptied only by a leader that cannot know of its admission yet.
-//   - A server with the data of another backend is not emptied, if its mark or the map shows that.
+//   - A server with the data of another backend is not emptied.
+//   - Stored data is deleted only after the map has given it up (from cluster version 4 on).
+//   - With synced logs, each majority has each acknowledged write, unless an operator has
+//   recovered.
 //   - After the last fault, a server that has evicted keys is dismissed, and then all replicas
 //   count.
-//
-// The checks leave out the three cases of admission that docs/internals/quorum.md does not
-// guarantee.
+//   - With synced logs, all replicas then count again after a power failure or a rolling restart.
+//     No server is emptied for that, and no operator is needed.
 #include <algorithm>
 #include <array>
 #include <bitset>
 #include <functional>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
@@ -81,18 +85,24 @@ class AdmissionWorld {
       : group_(group),
         servers_(kReplicas + group.below(2)),
         takes_marks_(!group.one_in(4)),
-        ticks_per_fault_(size_t{5} << group.below(3)) {}
+        ticks_per_fault_(size_t{5} << group.below(3)),
+        syncs_(group.one_in(2)),
+        is_old_version_(!syncs_ && group.one_in(2)),
+        unreliable_(group.below(servers_.size())) {}
 
   std::string describe() const {
     return "admission, " + std::to_string(servers_.size()) + " servers" +
-           (takes_marks_ ? "" : " that refuse marks");
+           (takes_marks_ ? "" : " that refuse marks") + (syncs_ ? ", synced logs" : "") +
+           (is_old_version_ ? ", cluster version 3" : "");
   }
 
   void run() {
     static const std::array<ClusterMap, 2> first_maps = {quorum_map(3), quorum_map(4)};
-    group_.found(first_maps[servers_.size() - kReplicas]);
+    ClusterMap first = first_maps[servers_.size() - kReplicas];
+    if (is_old_version_) first.cluster_version = 3;
+    group_.found(first);
     group_.on_commit = [this](const auto& change) { on_commit(change); };
-    for (Server& server : servers_) server.process = new_process();
+    for (Server& server : servers_) server = {.process = new_process(), .has_log = syncs_};
     for (size_t voter = 0; voter < kVoters; ++voter) start_voter(voter);
     for (int ticks = 0; ticks < 200; ++ticks) {
       if (group_.one_in(ticks_per_fault_)) strike(group_.below(servers_.size()));
@@ -110,6 +120,7 @@ class AdmissionWorld {
       if (server.has_evicted) restart(server, {});
     }
     await("some replicas do not count again", [this] { return is_healthy(); });
+    if (syncs_) survive_restarts();
   }
 
  private:
@@ -128,7 +139,9 @@ class AdmissionWorld {
     Data snapshot;
     Instant down_until{};
     bool has_evicted = false;
-    Values loaded{};  ///< at the start of the process
+    bool has_log = false;
+    bool has_loaded_snapshot = false;  ///< and was not admitted since
+    Values loaded{};                   ///< at the start of the process
     /// By half: the other backends that were intact at some time since then, and if they were
     /// enough.
     std::array<std::bitset<kMaxServers>, kHalves> were_intact{};
@@ -144,7 +157,6 @@ class AdmissionWorld {
     AdmitResult result{};
     Instant deadline{};
     bool has_ended = false;
-    bool is_known_duplicate = false;  ///< by the map from which the task was decided
   };
   using VisitPointer = std::shared_ptr<Visit>;
 
@@ -158,7 +170,49 @@ class AdmissionWorld {
       if (group_.one_in(3)) write(half);
       if (group_.one_in(5)) resync(half);
     }
-    if (group_.one_in(10)) recover();
+    if (group_.one_in(10) && has_operator_) recover();
+    if (syncs_ && group_.one_in(5)) note_persistence();
+  }
+
+  /// A model of PersistenceWatch, and of the saves that precede the emptying of a server.
+  void note_persistence() {
+    cluster::NotePersistence note;
+    for (size_t i = 0; i < servers_.size(); ++i) {
+      const cluster::NotePersistence::Server seen{
+          serial_of(i), servers_[i].process,
+          servers_[i].has_log ? cluster::Persistence::kAlways : cluster::Persistence::kSnapshots};
+      if (changes_record(group_.latest(), seen)) note.servers.push_back(seen);
+      const cluster::Saves saves = group_.latest().backends.at(serial_of(i)).saves;
+      if (saves.is_pending()) group_.commit(cluster::NoteSave{serial_of(i), saves.requested});
+    }
+    if (!note.servers.empty()) group_.propose(group_.leader(), note, [](auto) {});
+  }
+
+  void survive_restarts() {
+    for (Server& server : servers_) server.has_log = true;
+    // The requests and the recoveries of the last faults must have ended.
+    const Instant rested = group_.now() + kLongestIgnorance;
+    await("the map does not record the synced logs", [&] {
+      return group_.now() > rested && is_healthy() &&
+             group_.pool().replica_sets[0].count == kReplicas &&
+             std::ranges::all_of(group_.latest().backends, [](const auto& one) {
+               return one.second.persistence == cluster::Persistence::kAlways;
+             });
+    });
+    has_operator_ = false;
+    const uint64_t emptied = group_.counts[kEmptiedServers];
+    const size_t first = group_.below(servers_.size());
+    if (group_.one_in(2)) {
+      fail_power();
+    } else {
+      for (size_t i = 0; i < servers_.size(); ++i) {
+        restart_with_log((first + i) % servers_.size());
+        for (Duration waited{}; waited < 1s; waited += kTick) tick();
+      }
+    }
+    await("the pool does not recover by itself", [this] { return is_healthy(); });
+    if (group_.counts[kEmptiedServers] != emptied)
+      throw Violation{"a server with a synced log is emptied"};
   }
 
   void await(const char* violation, const std::function<bool()>& is_reached) {
@@ -189,7 +243,6 @@ class AdmissionWorld {
       group_.say("voter %zu decides to admit backend %zu, and to %s its data", voter, address,
                  task.keeps ? "keep" : "delete");
       check_decision(*visit);
-      visit->is_known_duplicate = is_known_duplicate(*visit);
       if (group_.one_in(4)) group_.after(group_.delay(), [this, index] { strike(index); });
     }
     set_timeout(visit);
@@ -209,7 +262,7 @@ class AdmissionWorld {
     const Server& server = servers_[visit->server];
     if (group_.now() < server.down_until) return;
     const Data& data = server.data;
-    if (is_known_duplicate(*visit) && !data.mark.origin && data.user_keys() != 0 &&
+    if (data.owner != visit->task.backend && !data.mark.origin && data.user_keys() != 0 &&
         backend_at(server) == nullptr) {
       ++group_.counts[kUnmarkedDuplicates];
       group_.reach("unmarked_duplicate");
@@ -222,7 +275,8 @@ class AdmissionWorld {
                               .eviction_policy = "noeviction",
                               .evicted_keys = server.has_evicted ? 1U : 0U,
                               .keys = keys,
-                              .all_keys = keys}};
+                              .all_keys = keys,
+                              .has_log = server.has_log}};
     found.refusal = redis::refusal_for(found.who).value_or("");
     if (found.refusal.empty()) {
       if (data.marker) found.marker = redis::acceptor::to_text(data.marker);
@@ -270,11 +324,8 @@ class AdmissionWorld {
     note_redundancy();
     if (!task.keeps) {
       check_emptying(server, visit);
-      lose_values(server);  // not guaranteed: a recovery may be about to name this server
+      if (is_old_version_) lose_values(server);  // a recovery may be about to name this server
       data = {};
-    } else if (group_.latest().backends.at(task.backend).incarnation == task.next) {
-      owed_[index_of(task.backend)] =
-          {};  // not guaranteed: a flush has come before a late repetition
     }
     data.marker = task.next;
     data.owner = task.backend;
@@ -343,7 +394,7 @@ class AdmissionWorld {
     if (intact.size() < majority_of(half)) return;
     if (intact.size() > majority_of(half) && group_.one_in(3))
       intact.erase(intact.begin() + static_cast<ptrdiff_t>(group_.below(intact.size())));
-    ++version_;
+    acknowledged_[half] = ++version_;
     for (Server* server : intact) {
       store(*server, half);
       if (group_.one_in(4)) server->snapshot = server->data;
@@ -367,6 +418,9 @@ class AdmissionWorld {
     ++group_.counts[kResyncs];
     group_.say("half %zu is resynced", half);
     note_redundancy();
+    // A move ends when a majority of the old replicas and each new one are complete.
+    if (before.count != kReplicas)
+      std::ranges::copy(intact_servers_of(half), std::back_inserter(added));
     for (Server* server : added) store(*server, half);
     set_replicas(half, next);
   }
@@ -399,33 +453,37 @@ class AdmissionWorld {
                      const cluster::Backend& backend = group_.latest().backends.at(serial);
                      if (backend.incarnation || backend.run_id != run_id) return;
                    }
+                   bool has_thawed = false;
                    for (size_t half = 0; half < kHalves; ++half) {
                      if (is_frozen(group_.pool(), run_in(group_.latest(), half)))
-                       thaw(half, returned);
+                       has_thawed = thaw(half, returned) || has_thawed;
                    }
+                   if (has_thawed) admit_recovered(returned);
                  });
   }
 
   /// Does what cluster::ThawSlots does. The real change places all slots, which takes longer than
   /// the rest of a world.
-  void thaw(size_t half, const std::vector<cluster::ThawSlots::Returned>& returned) {
+  bool thaw(size_t half, const std::vector<cluster::ThawSlots::Returned>& returned) {
     cluster::SlotReplicas next;
     auto owed = owed_;
     for (const auto& place : replicas_in(group_.latest(), half).all()) {
       if (place.backend != BackendSerial{}) next.places[next.count++] = place;
       if (place.former == BackendSerial{}) continue;
-      const auto found =
-          std::ranges::find(returned, place.former, &cluster::ThawSlots::Returned::backend);
-      if (found == returned.end()) return;
+      const cluster::Backend& former = group_.latest().backends.at(place.former);
+      if (!former.incarnation &&
+          std::ranges::count(returned, place.former, &cluster::ThawSlots::Returned::backend) == 0) {
+        return false;
+      }
       next.places[next.count++] = {place.former, place.joined};
-      const auto server = std::ranges::find(servers_, found->run_id, &Server::process);
+      const auto server = std::ranges::find(servers_, former.run_id, &Server::process);
       owed[index_of(place.former)][half] = server != servers_.end() ? server->loaded[half] : 0;
     }
     if (next.count != 0) {
       next.count = static_cast<uint8_t>(2 * next.count - 1);  // a majority needs them all
     } else {
       const BackendSerial beginner = serial_of(first_server_of(half, servers_.size()));
-      if (!group_.latest().backends.at(beginner).incarnation) return;
+      if (!group_.latest().backends.at(beginner).incarnation) return false;
       next.places[next.count++] = {beginner, run_in(group_.latest(), half).configuration + 1};
       owed[index_of(beginner)][half] = 0;
     }
@@ -433,14 +491,24 @@ class AdmissionWorld {
     group_.say("half %zu is recovered", half);
     note_redundancy();
     owed_ = owed;
+    acknowledged_[half] = 0;
     set_replicas(half, next);
+    return true;
+  }
+
+  /// Does the rest of cluster::ThawSlots.
+  void admit_recovered(const std::vector<cluster::ThawSlots::Returned>& returned) {
+    for (const auto& [serial, run_id, marker] : returned) {
+      if (marker && holds_slots(group_.pool(), serial))
+        group_.commit(cluster::AdmitBackend{serial, {}, marker});
+    }
   }
 
   // ---- The faults.
 
   std::string new_process() { return "run-" + std::to_string(++processes_) + "."; }
 
-  void restart(Server& server, const Data& data) {
+  void restart(Server& server, const Data& data, bool has_log = false) {
     ++group_.counts[kRestarts];
     group_.say("server %zu restarts with %llu keys", static_cast<size_t>(&server - servers_.data()),
                static_cast<unsigned long long>(data.user_keys()));
@@ -448,7 +516,25 @@ class AdmissionWorld {
               .data = data,
               .snapshot = data,
               .down_until = group_.now() + (group_.one_in(2) ? Duration() : group_.some_time(3s)),
+              .has_log = has_log,
+              .has_loaded_snapshot = !has_log,
               .loaded = data.values};
+  }
+
+  /// A server without a synced log loads its snapshot.
+  void restart_with_log(size_t index) {
+    Server& server = servers_[index];
+    note_redundancy();
+    if (server.has_evicted) return restart(server, {});
+    const bool is_older = index == unreliable_ && server.snapshot.marker == server.data.marker;
+    restart(server, is_older || !server.has_log ? server.snapshot : server.data, server.has_log);
+  }
+
+  void fail_power() {
+    ++group_.counts[kPowerFailures];
+    group_.say("the power fails");
+    for (size_t i = 0; i < servers_.size(); ++i) restart_with_log(i);
+    for (size_t voter = 0; voter < kVoters; ++voter) start_voter(voter);
   }
 
   /// The server loses its values. A recovery cannot promise more than the server has.
@@ -464,7 +550,11 @@ class AdmissionWorld {
     note_redundancy();
     Server& server = servers_[index];
     Server& other = servers_[(index + 1 + group_.below(servers_.size() - 1)) % servers_.size()];
-    switch (group_.below(14)) {
+    if (syncs_ && group_.one_in(2))
+      return group_.one_in(4) ? fail_power() : restart_with_log(index);
+    // An operator turns the log on again.
+    if (syncs_ && backend_at(server) != nullptr) server.has_log = true;
+    switch (group_.below(15)) {
       case 0: return restart(server, {});
       case 1:
       case 2: return restart(server, server.snapshot);
@@ -497,6 +587,7 @@ class AdmissionWorld {
       case 9: return group_.cut_off_follower();
       case 10: return group_.cut_link();
       case 11: return recover();
+      case 12: return fail_power();
       default: return group_.change_leader();
     }
   }
@@ -541,14 +632,11 @@ class AdmissionWorld {
       if (server->data.values[half] < owed_[index_of(server->data.owner)][half])
         throw Violation{"a replica counts, but has lost its data"};
     }
-  }
-
-  /// Returns true if the voter's map has the server's run_id for the other backend whose data it
-  /// has.
-  bool is_known_duplicate(const Visit& visit) const {
-    const Server& server = servers_[visit.server];
-    return server.data.marker && server.data.owner != visit.task.backend &&
-           group_.members[visit.voter].map->backends.at(server.data.owner).run_id == server.process;
+    const auto lacking = std::ranges::count_if(intact_servers_of(half), [&](const Server* server) {
+      return server->data.values[half] < acknowledged_[half];
+    });
+    if (!is_old_version_ && static_cast<size_t>(lacking) >= majority_of(half))
+      throw Violation{"a majority lacks an acknowledged write"};
   }
 
   void check_decision(const Visit& visit) const {
@@ -563,10 +651,12 @@ class AdmissionWorld {
     const Data& data = server.data;
     if (data.user_keys() == 0) return;
     ++group_.counts[kEmptiedServers];
-    if (data.owner != visit.task.backend) {
-      if (data.mark.origin) throw Violation{"a foreign server is emptied"};
-      if (visit.is_known_duplicate) throw Violation{"the server of another backend is emptied"};
-      return;  // not guaranteed: nothing shows whose data this is
+    if (data.owner != visit.task.backend)
+      throw Violation{"the server of another backend is emptied"};
+    const cluster::Backend& backend = group_.latest().backends.at(data.owner);
+    if (!is_old_version_ && !backend.incarnation && backend.run_id == server.process &&
+        !cluster::validate(group_.latest(), cluster::DismissBackend{data.owner, {}, true})) {
+      throw Violation{"a server is emptied whose data a recovery could still use"};
     }
     if (!server.was_redundant.all())
       throw Violation{"a server is emptied that may have the only copy"};
@@ -575,8 +665,17 @@ class AdmissionWorld {
   }
 
   void on_commit(const cluster::Change& change) {
+    if (std::holds_alternative<cluster::ThawSlots>(change)) ++group_.counts[kAutomaticRecoveries];
+    if (const auto* readmitted = std::get_if<cluster::ReadmitBackend>(&change)) {
+      const auto found = std::ranges::find(servers_, readmitted->run_id, &Server::process);
+      if (found != servers_.end() && found->has_loaded_snapshot)
+        throw Violation{"a server is readmitted that has loaded a snapshot"};
+      // Its log may be older. The check of the majorities shows that no write is lost.
+      owed_[index_of(readmitted->backend)] = {};
+    }
     const auto* admitted = std::get_if<cluster::AdmitBackend>(&change);
-    const Server* server = admitted != nullptr ? intact_server_of(admitted->backend) : nullptr;
+    Server* server = admitted != nullptr ? intact_server_of(admitted->backend) : nullptr;
+    if (server != nullptr) server->has_loaded_snapshot = false;
     if (server != nullptr && !counts(*server) && server->data.user_keys() != 0)
       throw Violation{"a server is admitted with its old data"};
   }
@@ -585,6 +684,11 @@ class AdmissionWorld {
   std::vector<Server> servers_;
   const bool takes_marks_;  // a full server refuses them
   const size_t ticks_per_fault_;
+  const bool syncs_;
+  const bool is_old_version_;
+  const size_t unreliable_;  // the server whose log may be older after a restart
+  bool has_operator_ = true;
+  Values acknowledged_{};
   std::array<std::shared_ptr<ReplicaAdmission>, kVoters> admissions_;
   std::array<Values, kMaxServers> owed_{};  // by backend: the least values that it must have
   bool has_alias_ = false;                  // the first address leads to the last server

@@ -39,16 +39,28 @@ enum Count : uint8_t {
   kUnmarkedDuplicates,
   kResyncs,
   kRecoveries,
+  kPowerFailures,
+  kAutomaticRecoveries,
   kRollouts,
   kFencedProxies,
   kRepairs,
   kCounts
 };
-inline constexpr std::array<std::string_view, kCounts> kCountNames = {
-    "leader_changes", "unknown_proposals", "refused_proposals", "timeouts",
-    "restarts",       "emptied_servers",   "changed_servers",   "unmarked_duplicates",
-    "resyncs",        "recoveries",        "rollouts",          "fenced_proxies",
-    "repairs"};
+inline constexpr std::array<std::string_view, kCounts> kCountNames = {"leader_changes",
+                                                                      "unknown_proposals",
+                                                                      "refused_proposals",
+                                                                      "timeouts",
+                                                                      "restarts",
+                                                                      "emptied_servers",
+                                                                      "changed_servers",
+                                                                      "unmarked_duplicates",
+                                                                      "resyncs",
+                                                                      "recoveries",
+                                                                      "power_failures",
+                                                                      "automatic_recoveries",
+                                                                      "rollouts",
+                                                                      "fenced_proxies",
+                                                                      "repairs"};
 
 inline constexpr size_t kVoters = 3;
 inline constexpr size_t kMaxServers = 4;

@@ -49,3 +49,9 @@ add_test(NAME simulation/quorum/byzantine
 add_test(NAME simulation/quorum/byzantine/scripts
          COMMAND quorum_simulation --mix byzantine --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)
+add_test(NAME simulation/quorum/power
+         COMMAND quorum_simulation --power --seeds ${scripted} --allow-zero)
+foreach(mix transactions byzantine)
+  add_test(NAME simulation/quorum/${mix}/power
+           COMMAND quorum_simulation --power --mix ${mix} --seeds ${scripted} --allow-zero)
+endforeach()

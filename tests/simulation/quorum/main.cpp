@@ -3,6 +3,7 @@
 //
 //   [--mix NAME]   worlds of one family (profile.h)
 //   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
+//   [--power]      backends sync every write, and the power fails (power.cpp)
 #include <array>
 #include <cstdio>
 #include <vector>
@@ -35,8 +36,9 @@ std::vector<Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
 
 std::vector<std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
 
-kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
-  World world(seed, mix, verbose, runs_scripts);
+kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power,
+                 uint64_t& undecided) {
+  World world(seed, mix, verbose, runs_scripts, fails_power);
   kit::Outcome outcome{.setting = describe(world.profile())};
   try {
     world.run();
@@ -58,18 +60,20 @@ int main(int argc, char** argv) {
   using quorum_simulation::Mix;
   Mix mix = Mix::kAny;
   bool runs_scripts = false;
+  bool fails_power = false;
   uint64_t undecided = 0;
   auto names = quorum_simulation::names_of_counts(mix);
   kit::Simulation simulation{.run =
                                  [&](uint64_t seed, bool verbose) {
                                    return quorum_simulation::run(seed, mix, verbose, runs_scripts,
-                                                                 undecided);
+                                                                 fails_power, undecided);
                                  },
                              .names = names,
                              .repeat = "make sim NAME=quorum",
-                             .options = " [--mix NAME] [--scripts]"};
+                             .options = " [--mix NAME] [--scripts] [--power]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option == "--scripts") return runs_scripts = true;
+    if (option == "--power") return fails_power = true;
     const auto named = value != nullptr ? quorum_simulation::mix_named(value) : std::nullopt;
     if (option != "--mix" || !named) return false;
     mix = *named;

@@ -39,6 +39,8 @@ void World::begin_move() {
   std::vector<cluster::SlotRun*> runs;
   for (cluster::SlotRun& run : pool().slots) {
     const bool is_ours = run.owner != cluster::SessionId{};
+    if (profile_.power_failures != 0 && !has_all_replicas(pool().replica_sets[run.replica_set]))
+      continue;
     if (is_ours && run.phase == cluster::SlotPhase::kStable) runs.push_back(&run);
   }
   if (runs.empty()) return;
@@ -71,6 +73,7 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
   for (cluster::SlotRun& run : pool().slots) {
     if (run.first != slot || run.phase != cluster::SlotPhase::kJoint) continue;
     if (run.configuration != configuration) return;
+    if (profile_.power_failures != 0 && !pool().replica_sets[run.next].has_majority()) return;
     ++counts_[Count::kMovesEnded];
     note("slot " + std::to_string(slot) + " has moved");
     ++run.configuration;
@@ -199,6 +202,7 @@ void World::readmit(uint32_t index) {
 
 /// Starts a move for each stable slot with a vacant place, to fill that place.
 void World::fill_places() {
+  if (profile_.power_failures != 0) return follow_restarts();
   bool again = false;
   bool has_changed = false;
   for (cluster::SlotRun& run : pool().slots) {

@@ -377,6 +377,14 @@ Profile draw_profile(base::Random& random, Mix mix) {
   return profile;
 }
 
+void add_power_failures(base::Random& random, Profile& profile) {
+  if (profile.is_flawless) return;
+  profile.loses_memory = profile.damages_fence = profile.breaks_effects = false;
+  profile.restarts = 0;
+  profile.power_failures = Draw(random).small(1, 2, 4);
+  profile.unreliable = static_cast<uint32_t>(random.below(profile.backends));
+}
+
 std::string describe(const Profile& p) {
   const auto text = [](const char* name, int64_t value) {
     return std::string(name) + "=" + std::to_string(value) + " ";

@@ -93,6 +93,10 @@ struct Profile {
   bool has_slow_slot_requests = false;  ///< they wait for a second, as in the program
   bool damages_fence = false;           ///< backend 0 gets a fence with a nonexistent configuration
 
+  // Only for worlds with synced logs.
+  uint32_t power_failures = 0;
+  uint32_t unreliable = 0;  ///< the backend whose log may be older after a restart
+
   // Only for byzantine worlds.
   uint32_t liar = 0;  ///< a backend
   bool liar_stalls = false;
@@ -111,6 +115,8 @@ struct Profile {
 
 /// `mix` may be kAny.
 Profile draw_profile(base::Random& random, Mix mix);
+/// Replaces the losses of data by power failures.
+void add_power_failures(base::Random& random, Profile& profile);
 std::string describe(const Profile& profile);
 
 }  // namespace quorate::quorum_simulation

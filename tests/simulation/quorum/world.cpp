@@ -47,13 +47,14 @@ std::optional<std::string> read_after_its_time(const History& history, base::Dur
 
 }  // namespace
 
-World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
+World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power)
     : EventQueue({}, verbose), random_(seed), profile_(draw_profile(random_, mix)) {
+  if (fails_power) add_power_failures(random_, profile_);
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
   const bool is_byzantine = mix == Mix::kByzantine;
   // In the first cluster version, owners write no marks.
-  if (has_transactions(mix) || is_byzantine || seed % 4 != 0)
+  if (has_transactions(mix) || is_byzantine || fails_power || seed % 4 != 0)
     map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;
@@ -75,6 +76,7 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     in_map.spec.name = "b" + std::to_string(i);
     in_map.run_id = run_id_of(i, 0);
     in_map.incarnation = {1, i + 1};
+    if (fails_power) in_map.persistence = cluster::Persistence::kAlways;
     map_.backends.emplace(in_map.serial, in_map);
   }
   cluster::SlotReplicas replica_set;
@@ -127,6 +129,10 @@ void World::run() {
       waiting_us;
   for (uint32_t i = 0; i < profile_.faults; ++i) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { fault(); });
+  }
+  for (uint32_t i = 0; i < profile_.power_failures; ++i) {
+    after(std::chrono::microseconds(random_.between(0, span_us)),
+          [this] { prepare_power_failure(); });
   }
   if (profile_.damages_fence) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { damage_fence(); });

@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "consensus/base/random.h"
+#include "consensus/cluster/cluster_change.h"
 #include "proxy/drill/canary/history.h"
 #include "proxy/quorum/coordinator.h"
 #include "tests/simulation/kit/event_queue.h"
@@ -61,7 +62,8 @@ std::string run_id_of(uint32_t backend, uint64_t process);
 class World : private kit::EventQueue {
  public:
   /// With `runs_scripts`, backends also run the real scripts. The world is otherwise the same.
-  World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts);
+  /// With `fails_power`, they sync every write, and restart with their logs (power.cpp).
+  World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power);
   /// Throws a Violation if a check fails.
   void run();
 
@@ -265,6 +267,17 @@ class World : private kit::EventQueue {
   bool is_forgotten_elsewhere(uint32_t backend, const std::string& key) const;
   void check_members(bool are_forgotten);
 
+  // power.cpp: restarts with synced logs
+  /// Applies the change to the map, unless that refuses it. publish() must follow.
+  bool commit(const cluster::Change& change);
+  void prepare_power_failure();
+  void fail_power();
+  void restart_with_log(uint32_t backend);
+  void follow_restarts();
+  bool readmit_synced();
+  bool refill_slots();
+  bool has_all_replicas(const cluster::SlotReplicas& replica_set) const;
+
   base::Random random_;
   Profile profile_;
   bool is_calm_ = false;
@@ -290,6 +303,7 @@ class World : private kit::EventQueue {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
+  bool is_following_ = false;  // a step of follow_restarts() is due
   uint32_t open_slot_requests_ = 0;
   bool are_swapped_ = false;                   // two servers have each other's address
   std::map<std::string, std::string> states_;  // by key and version

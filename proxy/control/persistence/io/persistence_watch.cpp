@@ -2,9 +2,11 @@
 
 #include <chrono>
 #include <utility>
+#include <variant>
 
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/control/plan/server_plan.h"
 
 namespace quorate::control {
@@ -22,6 +24,21 @@ bool has_persistence_record(const cluster::ClusterMap& map, const cluster::Backe
   const cluster::Pool& pool = map.pools.at(backend.pool);
   return pool.spec.protocol == cluster::Protocol::kRedis && !pool.is_released() &&
          backend.state != cluster::BackendState::kRemoved;
+}
+
+/// A synced log decides whether a quorum pool recovers by itself.
+void log_synced_logs(const cluster::ClusterMap& before, const cluster::NotePersistence& change) {
+  for (const cluster::NotePersistence::Server& server : change.servers) {
+    if (!changes_record(before, server)) continue;
+    const cluster::Backend& backend = before.backends.at(server.backend);
+    const cluster::PoolSpec& pool = before.pools.at(backend.pool).spec;
+    const bool syncs = server.persistence == cluster::Persistence::kAlways;
+    if (!pool.is_quorum() || syncs == (backend.persistence == cluster::Persistence::kAlways))
+      continue;
+    common::log_info(
+        syncs ? "backend syncs every write" : "backend has stopped syncing every write",
+        {{"pool", pool.name}, {"backend", backend.spec.address}});
+  }
 }
 
 }  // namespace
@@ -92,8 +109,11 @@ void PersistenceWatch::propose(member::Membership& membership) {
   while (!notes_.empty() && change.servers.size() < kMaxPersistenceNotes)
     change.servers.push_back(std::move(notes_.extract(notes_.begin()).mapped()));
   is_proposing_ = true;
-  membership.request(cluster::Change(std::move(change)),
-                     [this](const group::Outcome&) { is_proposing_ = false; });
+  membership.request(cluster::Change(change), [this, change, before = topology_.shared_map()](
+                                                  const group::Outcome& outcome) {
+    is_proposing_ = false;
+    if (std::holds_alternative<group::Done>(outcome)) log_synced_logs(*before, change);
+  });
 }
 
 }  // namespace quorate::control

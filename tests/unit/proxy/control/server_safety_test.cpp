@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "backends/redis/placement_guard.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "proxy/control/inspection/server_facts.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
@@ -19,7 +20,7 @@
 #include "proxy/control/shards/cache_command.h"
 #include "proxy/control/shards/forgery.h"
 #include "proxy/control/shards/progress_table.h"
-#include "tests/unit/consensus/cluster/maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::control::server_safety {
 namespace {
@@ -86,6 +87,29 @@ TEST_CASE("unmarked data at two backends' addresses is admitted for neither, whi
     CHECK((!output.task && !output.proposal));
     CHECK(output.new_refusal.starts_with("is the same server as"));
   }
+}
+
+TEST_CASE("data that stays keeps its marker, and a flushed server does not get that marker again") {
+  cluster::ClusterMap map{.cluster = {7, 7}, .cluster_version = cluster::kNewestClusterVersion};
+  cluster::done(map, cluster::pool_of(3));
+  cluster::Backend& backend = map.backends.begin()->second;
+  backend.run_id = "run";
+  const cluster::Nonce marker{5, 5};
+  AdmitResult found{.backend = backend.serial,
+                    .who = {.run_id = "run", .process = "run", .keys = 1, .all_keys = 1},
+                    .marker = redis::acceptor::to_text(marker)};
+  ReplicaAdmission admission([] { return cluster::Nonce{1, 1}; });
+  const ReplicaAdmission::Input input{map, true, [](cluster::BackendSerial) { return true; }};
+  REQUIRE(admission.on_result(input, found).task);  // the trial of the commands
+  const auto task = admission.on_result(input, found).task;
+  REQUIRE(task);
+  CHECK((task->action == AdmitTask::Action::kAdmit && task->keeps && task->next == marker));
+  CHECK_FALSE(change_since_check(*task, found));
+  AdmitResult restarted = found;
+  restarted.who.run_id = restarted.who.process = "new";
+  CHECK(change_since_check(*task, restarted));
+  found.marker.clear();
+  CHECK(change_since_check(*task, found));
 }
 
 TEST_CASE(

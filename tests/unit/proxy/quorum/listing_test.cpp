@@ -270,6 +270,17 @@ TEST_CASE("a SCAN whose slots have other replicas, or another process, is to beg
   CHECK(sorted(pool.scan("10")) == hundred());
 }
 
+TEST_CASE("a SCAN also begins again after a restart that has kept the incarnation") {
+  Pool pool(3);
+  pool.map().cluster_version = 4;
+  pool.rebuild();
+  for (const std::string& key : hundred()) pool.put(key, "abc");
+  const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();
+  pool.map().backends.at(cluster::named(pool.map(), "c")).run_id = "x";
+  pool.rebuild();
+  CHECK(pool.ask({"SCAN", cursor}).starts_with("-TRYAGAIN keys have moved"));
+}
+
 TEST_CASE("a locked key is listed by what it holds after the lock") {
   Pool pool(3);
   pool.put("made", "abc", 1, acceptor::Type::kNone);

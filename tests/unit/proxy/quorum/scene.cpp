@@ -468,6 +468,15 @@ void Scene::lose_memory(uint32_t backend) {
   publish();
 }
 
+void Scene::readmit(uint32_t backend) {
+  for (cluster::SlotReplicas& replica_set : map_.pools.at(kPool).replica_sets) {
+    for (cluster::SlotReplicas::Place& place : replica_set.places) {
+      if (place.backend == serial_of(backend)) place = {{}, place.joined, place.backend};
+    }
+  }
+  publish();
+}
+
 void Scene::outdo(uint32_t backend) {
   const base::Term term = base::Term::of(table_->slot(slot_).configuration, 9, 77);
   const acceptor::Request install{{kPool, slot_, backends_[backend].incarnation, {}},

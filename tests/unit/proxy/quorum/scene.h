@@ -120,6 +120,8 @@ class Scene {
   void end_move();
   /// Restarts the backend without its data.
   void lose_memory(uint32_t backend);
+  /// Restarts the backend with its synced log. Its place is reserved for it.
+  void readmit(uint32_t backend);
   /// Delivers a late install from a dead session, which outbids the owner on this backend.
   void outdo(uint32_t backend);
   void tell(uint32_t proxy);

@@ -316,6 +316,23 @@ TEST_CASE("quorum: a slot has not moved while its new replicas lack something") 
   CHECK(scene.slot_requests(SlotRequest::kEndMove) == 0);
 }
 
+TEST_CASE("quorum: a readmitted server keeps its keys until its place is given up") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.readmit(2);
+  scene.raise_configuration();
+  scene.tell(0);
+  const uint64_t sweeps = scene.counters(0).sweeps;
+  scene.pass(20s);
+  REQUIRE(scene.counters(0).sweeps > sweeps);
+  CHECK(scene.backend(2).metas().contains("{k}"));
+  scene.begin_move({0, 1});
+  scene.end_move();
+  scene.tell(0);
+  scene.pass(20s);
+  CHECK(scene.backend(2).metas().empty());
+}
+
 TEST_CASE("quorum: a key is dropped at a former replica, also if it took that long to refuse") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");

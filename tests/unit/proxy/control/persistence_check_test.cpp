@@ -1,0 +1,69 @@
+// What the leader records about the persistence of a server.
+#include "proxy/control/persistence/persistence_check.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "backends/wire/resp_write.h"
+#include "tests/unit/consensus/cluster/maps.h"
+
+namespace quorate::control::persistence_looks {
+namespace {
+
+using cluster::Persistence;
+
+struct WatchedServer {
+  WatchedServer() {
+    map.cluster_version = 4;
+    map.backends.begin()->second.run_id = "run";
+  }
+
+  /// Returns the record after one look. `info` has lines of INFO.
+  Persistence look(std::string_view appendonly, const std::string& info = "") {
+    std::vector<std::string> replies;
+    for (const std::string_view value : {std::string_view(), appendonly, {"always"}, {"no"}})
+      replies.push_back(appendonly == "denied" ? "-NOPERM\r\n"
+                                               : wire::encode_command({"name", value}));
+    replies.push_back("$0\r\n" + info + "\r\nrun_id:run\r\n");
+    replies.emplace_back("$0\r\n\r\n");
+    const cluster::Backend& backend = map.backends.begin()->second;
+    now += std::chrono::seconds(1);
+    if (const auto note = check.on_look(map, backend, replies, now))
+      cluster::done(map, cluster::NotePersistence{{*note}});
+    return backend.persistence;
+  }
+
+  cluster::ClusterMap map = cluster::map_with_pool(cluster::OnEject::kKeep);
+  PersistenceCheck check;
+  base::Instant now{};
+};
+
+TEST_CASE("a log counts after its first rewrite, and as synced only while its writes succeed") {
+  WatchedServer server;
+  CHECK(server.look("no") == Persistence::kNone);
+  CHECK(server.look("yes", "aof_rewrite_scheduled:1") == Persistence::kNone);
+  CHECK(server.look("yes", "aof_rewrite_in_progress:1") == Persistence::kNone);
+  CHECK(server.look("yes", "run_id:another") == Persistence::kNone);
+  CHECK(server.look("yes") == Persistence::kAlways);
+  const cluster::Index index = server.map.index;
+  CHECK(server.look("yes", "aof_rewrite_in_progress:1") == Persistence::kAlways);
+  CHECK(server.map.index == index);
+  CHECK(server.look("yes", "aof_last_write_status:err") == Persistence::kUnsyncedLog);
+  CHECK(server.look("denied") == Persistence::kUnknown);
+  CHECK(server.check.is_refused());
+}
+
+TEST_CASE(
+    "a server whose persistence keeps changing causes few commits, and keeps the low record") {
+  WatchedServer server;
+  const cluster::Index index = server.map.index;
+  for (int i = 0; i < 60; ++i) {
+    server.look("yes");
+    CHECK(server.look("no") == Persistence::kNone);
+  }
+  CHECK(server.map.index - index < 30);
+}
+
+}  // namespace
+}  // namespace quorate::control::persistence_looks
