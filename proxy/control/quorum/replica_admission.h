@@ -5,10 +5,9 @@
 //   the backend has no incarnation    write a new marker, then AdmitBackend
 //   marker and incarnation differ     as above (after FLUSHALL, or a lost AdmitBackend)
 //   it restarted with a synced log    ReadmitBackend: it keeps its data and its marker
-//   it restarted with other data      DismissBackend, then empty it. It may have the only copy, so
-//   a
-//                                     majority of the other replicas must be intact. If it has
-//                                     files, these replicas save before that
+//   it restarted with other data      DismissBackend, then empty it. It may have the only copy,
+//                                     so a majority of the other replicas must be intact. If it
+//                                     has files, these replicas save before that
 //   a frozen slot's servers are back  ThawSlots, if that loses nothing
 //   the server evicted keys, or       DismissBackend: the server's data no longer counts
 //     replicates another server
