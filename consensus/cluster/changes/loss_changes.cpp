@@ -71,7 +71,9 @@ void drop_old_losses(Pool& pool) {
   Losses& losses = pool.losses;
   const auto rank = [&losses](const Loss& loss) {
     if (!loss.findings.is_final()) return 2;
-    return loss.is_expected || loss.number <= losses.acknowledged ? 0 : 1;
+    // Only cluster version 4 has proofs, so an older map drops the same records as before.
+    const bool is_proved = loss.proof.index != 0 && loss.findings.stage == LossStage::kHarmless;
+    return loss.is_expected || is_proved || loss.number <= losses.acknowledged ? 0 : 1;
   };
   while (losses.records.size() > std::max(kLossesKept, 2 * pool.shards.size())) {
     const auto oldest =

@@ -270,6 +270,9 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
   std::vector<Incident> worst_first = incidents.active;
   std::stable_partition(worst_first.begin(), worst_first.end(),
                         [](const Incident& one) { return one.kind == IncidentKind::kStopped; });
+  // Every proxy has a loss from its map, perhaps for days, so a loss must not hide the others.
+  std::stable_partition(worst_first.begin(), worst_first.end(),
+                        [](const Incident& one) { return one.kind != IncidentKind::kLoss; });
   for (const Incident& one : worst_first) {
     if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
     summary.incidents.push_back(

@@ -635,6 +635,7 @@ class Copies(HintsTest):
                 "--yes",
                 NEW_ADDRESS=self.redis().address,
             )
+        self.acknowledge_loss(member)
         self.fill(member.proxy)
 
     @covers("server_setup")

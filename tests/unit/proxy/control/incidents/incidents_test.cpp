@@ -3,6 +3,7 @@
 #include <string>
 
 #include "consensus/cluster/shard_name.h"
+#include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/loss_report.h"
 #include "proxy/control/phrases.h"
 #include "proxy/control/timeline/timeline.h"
@@ -67,6 +68,15 @@ TEST_CASE(
   CHECK(count_unacknowledged_losses(scene.map, pool) == 1);
   scene.change(cluster::AcknowledgeLosses{pool.serial, 1});
   CHECK(scene.incidents().active.empty());
+}
+
+TEST_CASE("a loss does not hide an observer's own incident from the other proxies") {
+  IncidentList list;
+  list.active.push_back({.kind = IncidentKind::kLoss, .pool = "p", .why = "loss"});
+  list.active.push_back({.kind = IncidentKind::kSlow, .pool = "p", .why = "slow"});
+  const group::HealthSummary summary = summary_for_peers(list, relay::ServingPlan{});
+  REQUIRE(summary.incidents.size() == 2);
+  CHECK(summary.incidents.front().why == "slow");
 }
 
 TEST_CASE("a proxy that starts does not say that all is well before it knows the processes") {
