@@ -49,12 +49,12 @@ void check_quorum_backends(const PoolSettings& pool, const TableFindings& table)
   check_own_servers(pool, table);
 }
 
-/// Checks the servers of one shard, given by their indexes in `pool.backends`.
 bool waits_for_replicas(const PoolSettings& pool) {
   return pool.consistency == Consistency::kAll ||
          std::ranges::count(pool.rules, Consistency::kAll, &RuleSettings::consistency) > 0;
 }
 
+/// Checks the servers of one shard, given by their indexes in `pool.backends`.
 void check_shard(const PoolSettings& pool, const TableFindings& table,
                  const std::vector<size_t>& servers) {
   const BackendSettings& first = pool.backends[servers.front()];
