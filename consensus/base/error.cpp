@@ -50,7 +50,7 @@ constexpr auto kWordsOfKinds = [] {
       {kDiskIsStalled, "*the disk failed: it is stalled*"},
       {kDataDirIsEmpty, "*the disk failed: data_dir is empty*"},
       {kSetBack, "*data_dir was set back to an earlier state*"},
-      {kLeftOut, "*quorate member recover has left the member out*"},
+      {kLeftOut, "*the cluster has gone on without the member*"},
       {kStopped, "*the member has stopped*"},
 
       {kAwaitsFounders, "a new cluster needs all its founders*"},

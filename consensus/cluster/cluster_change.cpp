@@ -10,7 +10,14 @@ namespace quorate::cluster {
 namespace {
 
 /// Refuses a change whose field `pool`, `backend`, `session` or `lease` names nothing in the map.
+/// In a superseded map, no pool or backend changes any more.
 steps::Verdict check_exists(const ClusterMap& map, const auto& change) {
+  constexpr bool kNamesPool = requires { change.pool; };
+  constexpr bool kNamesBackend = requires { change.backend; };
+  constexpr bool kDefinesPool = requires { change.only_if_absent; };
+  if constexpr (kNamesPool || kNamesBackend || kDefinesPool) {
+    if (auto refusal = steps::check_not_superseded(map)) return refusal;
+  }
   if constexpr (requires { map.pools.contains(change.pool); }) {
     if (!map.pools.contains(change.pool)) return steps::no_such("pool");
   } else if constexpr (requires { change.backend; }) {

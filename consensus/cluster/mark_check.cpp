@@ -54,7 +54,8 @@ MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
     check.has_copies = has_shard_replicas(spec.consistency) && (shard->is_open() || shard->is_new);
     check.needs_mark = check.has_copies && is_redis;
     const bool is_unchecked = shard->primary == ShardServer{backend.serial};
-    check.is_pending = check.needs_mark && is_unchecked;
+    check.is_pending =
+        check.needs_mark && (is_unchecked || shard->is_recovering() || map.is_superseded());
     check.refuses_replica = is_redis && is_unchecked && !map.pools.at(backend.pool).is_released();
   }
   if (check.has_copies) return check;

@@ -4,6 +4,7 @@
 
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/recovery.h"
 
 namespace quorate::failover {
 namespace {
@@ -31,6 +32,11 @@ std::optional<std::string> refusal_for_data(const cluster::Shard& shard, const S
   if (server.keys == 0) return std::nullopt;
   const std::string flush = advice_to_empty(server);
   const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (is_ahead_of_recovery(shard, backend, server)) {
+    return "may have writes that its primary lacks, because the shard has gone on without it after "
+           "quorate member recover: " +
+           flush;
+  }
   if (is_protected(shard, backend, server)) {
     return "has keys that its primary lost in a restart: " + flush;
   }
@@ -73,6 +79,7 @@ uint64_t offset_of_data(const ServerState& server) {
 bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
                   const ServerState& server) {
   if (server.keys == 0) return false;
+  if (is_ahead_of_recovery(shard, backend, server)) return true;
   const uint64_t offset = offset_of_data(server);
   const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     if (server.view != one.to_view)

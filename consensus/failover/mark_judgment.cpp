@@ -105,7 +105,10 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool was_counted = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     return one.to_view == seen.view && one.sequence != 0;
   });
-  if ((shard.sequence_since == 0 || seen.view < shard.sequence_since) && !was_counted)
+  // So does the data that a forced recovery has chosen.
+  const bool is_of_choice = shard.recovery.sequence != 0 && seen.view == shard.recovery.mark.view;
+  if ((shard.sequence_since == 0 || seen.view < shard.sequence_since) && !was_counted &&
+      !is_of_choice)
     seen.sequence = 0;
 }
 

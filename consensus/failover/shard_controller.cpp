@@ -7,6 +7,7 @@
 #include "consensus/failover/admission.h"
 #include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
+#include "consensus/failover/recovery.h"
 
 namespace quorate::failover {
 namespace {
@@ -30,7 +31,11 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
     if (servers_.notice_primary_term()) primary_term_ = {};
     primary_ = shard.primary.backend;
     stepped_at_ = now;
-    if (servers_.may_decide())
+    for (const cluster::BackendSerial backend : servers_.backends()) {
+      if (const uint32_t generation = newer_generation_at(servers_, backend))
+        taken_ = {backend, generation};
+    }
+    if (taken_.generation == 0 && !map.is_superseded() && servers_.may_decide())
       has_shard_replicas(pool.spec.consistency) ? decide() : give_servers_back();
     due_ = servers_.close(servers_in_cluster);
   }
@@ -39,12 +44,14 @@ void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_clu
 
 void ShardController::decide() {
   if (propose_mark_key(servers_) || note_fitness(servers_) || reinstate_eligible(servers_)) return;
+  if (recover_shard(servers_)) return keep_servers(servers_, primary_term_.offsets);
   const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
   if (is_switchover) primary_term_.switchover.step(servers_);
   if (is_switchover || primary_term_.promotion.step(servers_))
     return keep_servers(servers_, primary_term_.offsets);
   primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
   primary_term_.mark_keeper.step(servers_);
+  fence_older_generation(servers_);
   keep_servers(servers_, primary_term_.offsets);
   primary_term_.fencing.step(servers_);
   primary_term_.switchover.consider(servers_);
@@ -115,6 +122,7 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
       report.join_refusal = refusal_for_mark(map, named->second, seen);
     }
   }
+  if (backend == taken_.backend) report.newer_generation = taken_.generation;
   report.is_mark_changed =
       backend == primary_ && primary_term_.mark_keeper.is_mark_changed(stepped_at_);
   if (backend != primary_ && poll_status.seen && poll_status.seen->is_linked) {

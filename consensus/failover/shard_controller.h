@@ -1,5 +1,5 @@
 // ShardController: the failover of one shard. It asks its parts in the order of urgency: who is the
-// primary (Switchover, Promotion), who is waited for (InSyncReplicas), the mark
+// primary (recovery.h, Switchover, Promotion), who is waited for (InSyncReplicas), the mark
 // (MarkKeeper), the servers' state (managed_servers.h), who joins (ReplicaSync), and which proxies
 // must be kept out (Fencing). All parts begin anew with each primary term.
 //
@@ -53,6 +53,12 @@ class ShardController {
     Fencing fencing;
   };
 
+  /// A server that a newer generation has taken. The whole shard is then left alone.
+  struct Taken {
+    cluster::BackendSerial backend{};
+    uint32_t generation = 0;
+  };
+
   void decide();
   void give_servers_back();
 
@@ -60,6 +66,7 @@ class ShardController {
   std::string name_;
   ShardServers servers_;
   PrimaryTerm primary_term_;
+  Taken taken_;
   cluster::BackendSerial primary_{};
   raft::Index stepped_ = 0;
   base::Instant stepped_at_{};

@@ -25,6 +25,8 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
   }
   out << "begin    generation " << report.generation << ", every number and epoch raised\n"
       << "may lose changes that the removed members acknowledged but this member never received\n"
+      << "may lose writes that only servers have which do not answer; these servers keep their "
+         "keys\n"
       << "may keep changes that this member received but that were never acknowledged\n"
       << "first    make sure that the removed members never run again: empty their data_dir\n";
 }

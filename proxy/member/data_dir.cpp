@@ -39,6 +39,8 @@ raft::MemberId founder_id(const config::ClusterSettings& settings) {
 }
 
 constexpr const char* kDiskIdFile = "disk-id";
+constexpr const char* kSetBackFile = "set-back";
+constexpr const char* kLeftOutFile = "left-out";
 constexpr const char* kFoundersFile = "founders";  ///< a line "NAME DISK-ID" for each founder
 
 storage::Status remove_if_present(storage::Directory& directory, const std::string& name) {
@@ -214,15 +216,30 @@ storage::Status save_stored_indexes(storage::Directory& directory, const std::st
   return storage::replace_file(directory, kStoredIndexesFile, bytes);
 }
 
-storage::Status mark_as_set_back(storage::Directory& directory) {
-  const auto file = directory.create(std::string(kSetBackFile));
+bool is_final_stop(base::ErrorKind kind) {
+  return kind == base::ErrorKind::kSetBack || kind == base::ErrorKind::kLeftOut;
+}
+
+storage::Status record_final_stop(storage::Directory& directory, base::ErrorKind kind) {
+  const auto file =
+      directory.create(kind == base::ErrorKind::kSetBack ? kSetBackFile : kLeftOutFile);
   if (!file) return base::Failure{file.error()};
   return directory.sync();
 }
 
-bool is_marked_as_set_back(storage::Directory& directory) {
+std::optional<base::Error> final_stop_in(storage::Directory& directory) {
   const auto names = directory.list();
-  return names && std::ranges::find(names.value(), kSetBackFile) != names.value().end();
+  const auto has = [&](std::string_view name) {
+    return names && std::ranges::find(names.value(), name) != names.value().end();
+  };
+  if (has(kLeftOutFile)) return base::error_of(base::ErrorKind::kLeftOut);
+  if (has(kSetBackFile)) return base::error_of(base::ErrorKind::kSetBack);
+  return std::nullopt;
+}
+
+storage::Status forget_final_stops(storage::Directory& directory) {
+  const storage::Status done = remove_if_present(directory, kSetBackFile);
+  return done ? remove_if_present(directory, kLeftOutFile) : done;
 }
 
 std::optional<storage::Error> try_disk(storage::Directory& directory) {

@@ -40,10 +40,13 @@ storage::Status write_founder(DataDir& found, const config::ClusterSettings& set
 /// Stores the identity, and deletes the disk id: a disk id must not outlast a lost log.
 storage::Status take_identity(storage::Directory& directory, const Identity& identity);
 
-/// An empty file of this name says that the directory was set back to an earlier state.
-inline constexpr std::string_view kSetBackFile = "set-back";
-storage::Status mark_as_set_back(storage::Directory& directory);
-bool is_marked_as_set_back(storage::Directory& directory);
+/// Returns true for kSetBack and kLeftOut, after which a member never votes under its id again.
+bool is_final_stop(base::ErrorKind kind);
+/// Records such a stop by an empty file, `set-back` or `left-out`. REQUIRES: is_final_stop(kind).
+storage::Status record_final_stop(storage::Directory& directory, base::ErrorKind kind);
+/// Returns the stop that the directory records, or nullopt.
+std::optional<base::Error> final_stop_in(storage::Directory& directory);
+storage::Status forget_final_stops(storage::Directory& directory);
 
 storage::Status save_stored_indexes(storage::Directory& directory, const std::string& bytes);
 

@@ -18,8 +18,7 @@ std::optional<base::Result<DataDir, base::Error>> read_if_writable(
   if (!opened && opened.error().kind == storage::ErrorKind::kLocked) return std::nullopt;
   if (!opened) return base::Failure{disk_failure(opened.error())};
   storage::Directory& directory = *opened.value();
-  if (is_marked_as_set_back(directory))
-    return base::Failure{base::error_of(base::ErrorKind::kSetBack)};
+  if (auto stop = final_stop_in(directory)) return base::Failure{*std::move(stop)};
   // The disk may only be unmounted for its repair, so no new log may begin here.
   if (const auto identity = read_identity(directory); is_member && identity && !identity.value()) {
     return base::Failure{base::error_of(base::ErrorKind::kDataDirIsEmpty)};
@@ -46,9 +45,8 @@ LogOpener::Opened LogOpener::open(bool may_be_locked) {
       return std::optional<DataDir>();
     return base::Failure{storage::to_string(directory.error())};
   }
-  if (is_marked_as_set_back(*directory.value()))
-    stopped_ = base::error_of(base::ErrorKind::kSetBack);
-  if (has_stopped_by(base::ErrorKind::kSetBack)) return base::Failure{stopped_->text};
+  if (auto stop = final_stop_in(*directory.value())) stopped_ = std::move(stop);
+  if (stopped_ && is_final_stop(stopped_->kind)) return base::Failure{stopped_->text};
   auto found = read_data_dir(std::move(directory).value(), settings_);
   if (!found) return base::Failure{found.error()};
   return std::optional(std::move(found).value());
@@ -87,13 +85,13 @@ bool LogOpener::is_locked() const {
 std::string LogOpener::refusal_for_peers() const {
   using enum base::ErrorKind;
   const base::ErrorKind kind = stopped_.value_or(base::Error()).kind;
-  if (kind == kDiskIsStalled || kind == kSetBack) return base::text_of(kind);
+  if (kind == kDiskIsStalled || is_final_stop(kind)) return base::text_of(kind);
   if (kind == kDiskIsFull) return base::text_of(kDiskIsFull, {""});
   return is_of_disk(kind) ? base::text_of(kDiskFailed, {""}) : base::text_of(kStopped);
 }
 
 bool LogOpener::on_voter_stopped(const base::Error& why) {
-  const bool is_of_directory = is_of_disk(why.kind) || why.kind == base::ErrorKind::kSetBack;
+  const bool is_of_directory = is_of_disk(why.kind) || is_final_stop(why.kind);
   if (is_of_directory || stopped_) stopped_ = why;
   return is_of_directory;
 }

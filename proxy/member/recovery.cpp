@@ -135,7 +135,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
   report.last_index =
       durable.entries.empty() ? report.snapshot_index : durable.entries.back()->index;
   const Since2026 since(now);
-  report.generation = std::max(map.generation + 1, since.seconds);
+  report.generation = std::max({map.generation + 1, map.newer_generation + 1, since.seconds});
   for (const auto& [id, member] : map.members) {
     if (id == self.id) {
       report.kept = described(member);
@@ -171,7 +171,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
     if (done) done = opened.value().storage->sync();
   }
   // The member is alone in its new group, so its forgotten votes do not matter any more.
-  if (done && is_marked_as_set_back(directory)) done = directory.remove(std::string(kSetBackFile));
+  if (done) done = forget_final_stops(directory);
   if (!done) return Failure{storage::to_string(done.error())};
   return report;
 }

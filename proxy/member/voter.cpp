@@ -35,6 +35,12 @@ bool is_about_sender(const Question& question, const peer::Hello& sender) {
   return true;
 }
 
+/// Returns true if a recovered cluster has retired the id. Ids are never used again.
+bool is_left_out(const cluster::ClusterMap& map, raft::MemberId member) {
+  return map.generation > 1 && raft::number(member) != 0 &&
+         raft::number(member) < map.next_member && !map.members.contains(member);
+}
+
 }  // namespace
 
 // ---- Start.
@@ -165,6 +171,13 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.on_undelivered = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
   };
+  // Raft follows any leader with a higher term, so an older generation's must not reach it.
+  upcalls.is_left_out = [this](raft::MemberId member) {
+    return group_ && is_left_out(group_->map(), member);
+  };
+  upcalls.on_left_out = [this] {
+    if (group_ && !group_->status().removed) stop_member(base::error_of(base::ErrorKind::kLeftOut));
+  };
   upcalls.on_member_failed = std::bind_front(&Voter::on_refused, this);
   upcalls.on_observer_connected = [this](group::ConnectionId connection,
                                          const cluster::Program& program) {
@@ -242,13 +255,7 @@ Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pie
 void Voter::pump() {
   again_ = true;
   if (pumping_ || !runs()) return;
-  if (group_->was_set_back()) {
-    if (const storage::Status done = mark_as_set_back(directory_); !done) {
-      common::log_error("cannot mark data_dir as set back; do not start this member with it again",
-                        {{"why", storage::to_string(done.error())}});
-    }
-    return stop_member(base::error_of(base::ErrorKind::kSetBack));
-  }
+  if (group_->was_set_back()) return stop_member(base::error_of(base::ErrorKind::kSetBack));
   pumping_ = true;
   while (std::exchange(again_, false) && stopped_.empty()) {
     group::Output output = group_->take_output();
@@ -333,6 +340,13 @@ bool Voter::adopt_cluster() {
 void Voter::stop_member(const base::Error& why) {
   if (!stopped_.empty()) return;
   stopped_ = why.text;
+  if (is_final_stop(why.kind)) {
+    if (const storage::Status done = record_final_stop(directory_, why.kind); !done) {
+      common::log_error(
+          "cannot record the stop in data_dir; do not start this member with it again",
+          {{"why", storage::to_string(done.error())}});
+    }
+  }
   common::log_error("member stopped; the pools are still served", {{"why", why.text}});
   joiner_.stop();
   port_->close();
@@ -535,7 +549,8 @@ MemberStatus Voter::member_status() const {
   member_status.term = status.raft.term;
   member_status.applied = group_->map().index;
   member_status.behind = status.raft.commit - std::min(status.raft.commit, member_status.applied);
-  member_status.leads = status.leads;
+  // The leader of a superseded map only keeps the log, and does none of the work at the servers.
+  member_status.leads = status.leads && !map_->is_superseded();
   member_status.has_observer_without_session =
       std::ranges::count(status.observers, cluster::SessionId{}, &group::ObserverStatus::session) !=
       0;

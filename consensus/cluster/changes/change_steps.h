@@ -258,6 +258,16 @@ void begin_proof(const ClusterMap& map, Pool& pool, const Shard& before);
 /// Notes that some proxy can no longer be asked what it has written.
 void forget_writer(ClusterMap& map);
 
+// ---- Forced recovery (recovery_changes.cpp).
+
+/// Voids what the map says about the pool's copies. REQUIRES: the map has the new generation, and
+/// the views are about to be raised by `raise`.
+void begin_recovery(const ClusterMap& map, Pool& pool, uint32_t raise);
+/// Appends a Loss if `next` begins the first primary term, unless its data is provably complete.
+/// REQUIRES: before.is_recovering().
+void end_recovery(const ClusterMap& map, Pool& pool, const Shard& before, Shard& next);
+Verdict check_not_superseded(const ClusterMap& map);
+
 // ---- Text.
 
 inline bool fits(const std::string& text) { return text.size() <= kMaxNameBytes; }

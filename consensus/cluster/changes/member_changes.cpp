@@ -111,6 +111,8 @@ Verdict check(const ClusterMap& map, const Recover& change) {
 
 Applied carry_out(ClusterMap& map, const Recover& change) {
   map.generation = change.generation;
+  map.superseded_at.clear();
+  map.newer_generation = 0;
   map.next_session = std::max(map.next_session, change.least_session);
   map.epoch += change.raise_epochs_by;
   for (auto& [serial, pool] : map.pools) {
@@ -118,6 +120,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
     if (pool.spec.is_quorum()) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
+    begin_recovery(map, pool, change.raise_configurations_by);
     raise_views(pool, change.raise_configurations_by);
     restart_rollout(pool);
     abandon_migration(map, pool);
@@ -133,7 +136,7 @@ Verdict check(const ClusterMap& map, const NoteSuperseded& change) {
   };
   const bool is_newer = change.generation > map.generation ||
                         (!slots.empty() && std::ranges::all_of(slots, is_passed));
-  if (is_newer && !map.is_superseded()) return std::nullopt;
+  if (is_newer) return std::nullopt;
   return refuse(RefusalKind::kConflict, "the server shows nothing that the map does not know");
 }
 

@@ -155,6 +155,12 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard) &&
            fits(one.own_diskless_load);
   };
+  const ForcedRecovery& recovery = shard.recovery;
+  if (!fits(recovery.chosen.run_id) || !fits(recovery.mark.origin.pool) ||
+      !fits(recovery.mark.origin.part) || !fits(recovery.stream.replid) ||
+      !fits(recovery.former_stream.replid)) {
+    return "the notes about the recovery of the shard are too long";
+  }
   if (!fits(shard.replid) || shard.managed.size() > kMaxManaged ||
       std::max(shard.unverified.size(), shard.given_up.size()) > kMaxShardServers ||
       shard.rollbacks.size() > kRollbacksKept || !std::ranges::all_of(shard.managed, is_short)) {
@@ -299,8 +305,10 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
   const uint64_t epoch = change_ring(map, change.pool, [&] {
     Shard& shard =
         *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
-    record_loss(map, map.pools.at(change.pool), shard, change.next);
-    begin_proof(map, map.pools.at(change.pool), shard);
+    if (!shard.is_recovering()) {
+      record_loss(map, map.pools.at(change.pool), shard, change.next);
+      begin_proof(map, map.pools.at(change.pool), shard);
+    }
     record_outside_writes(map, map.pools.at(change.pool), change);
     const Shard before = std::exchange(shard, change.next);
     shard.writers_known_since = before.writers_known_since;
@@ -310,6 +318,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
       if (map.cluster_version >= 4) note_in_sync_set(before, shard);
     }
     carry_copies_over(map, map.pools.at(change.pool), before, shard);
+    if (before.is_recovering()) end_recovery(map, map.pools.at(change.pool), before, shard);
     if (shard.is_open()) shard.is_new = false;
     ++shard.index;
   });

@@ -196,6 +196,12 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
     incident.advice =
         fmt::format("stop {}, remove it, empty its data_dir, and start it again", name);
     incident.command = "quorate member remove " + name + admin_option;
+  } else if (base::tells_of(text, base::ErrorKind::kLeftOut)) {
+    incident.why = base::text_of(base::ErrorKind::kLeftOut) +
+                   " (quorate member recover, or quorate member remove)";
+    incident.advice = fmt::format(
+        "stop {}, empty its data_dir, and start it again; it then joins as a new member", name);
+    incident.command.clear();
   } else if (base::tells_of(text, base::ErrorKind::kDataDirIsEmpty)) {
     incident.why = base::text_of(base::ErrorKind::kDataDirIsEmpty);
     incident.advice = fmt::format(
@@ -327,6 +333,19 @@ std::optional<Finding> no_id(const Situation& situation) {
   return Finding{std::move(incident), Certainty::kPassing};
 }
 
+Finding superseded_map(const Situation& situation) {
+  return {{.kind = IncidentKind::kRemoved,
+           .severity = Severity::kDown,
+           .what = "has a map that is superseded, and leaves the servers alone",
+           .why = situation.map.superseded_at +
+                  " shows that a newer map is or was in use: quorate member recover has left this "
+                  "proxy's voters out, or their data_dir was set back",
+           .advice = "if a recovered member runs, stop each of these voters, empty its data_dir, "
+                     "and start it again; otherwise stop them all, and see the plan of",
+           .command = "quorate member recover --config " + situation.config_file},
+          Certainty::kAgreed};
+}
+
 Finding leader_loss(const Situation& situation) {
   const ClusterCondition& condition = situation.cluster;
   const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
@@ -431,6 +450,8 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   const ClusterCondition& condition = situation.cluster;
   std::vector<Finding> findings;
   if (condition.is_alone) return findings;
+  // The advice about leaders and members would only keep the superseded cluster alive.
+  if (situation.map.is_superseded()) return {superseded_map(situation)};
   if (!condition.has_leader || condition.is_removed || !condition.stopped.empty())
     findings.push_back(leader_loss(situation));
   if (condition.is_disk_stalled) findings.push_back(stalled_disk());

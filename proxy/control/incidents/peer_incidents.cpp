@@ -319,6 +319,11 @@ void ReadinessCheck::on_incidents(const IncidentList& incidents, const Situation
     reason_ = lack->sentence();
     return;
   }
+  if (situation.map.is_superseded() ||
+      base::tells_of(situation.cluster.stopped, base::ErrorKind::kLeftOut)) {
+    reason_ = "the cluster has gone on without this proxy";
+    return;
+  }
   const FleetComparison comparison(incidents, situation);
   const uint64_t now_ms = situation.now_ms;
   if (!comparison.refuses()) {

@@ -180,6 +180,10 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
   if (found == map.backends.end()) return {};
   const cluster::Backend& backend = found->second;
   Seen& seen = seen_[result.backend];
+  seen.is_ahead = input.leads && map.cluster_version >= 4 &&
+                  result.mark.origin == origin_of(map, backend) &&
+                  result.mark.fence > mark_of(map, backend).fence;
+  if (seen.is_ahead) return step_aside(input, backend, result.mark.fence);
   const redis::Identity& who = result.who;
   const bool is_known = !who.process.empty();
   const bool is_other = is_known && redis::mismatch(who, backend.run_id) &&
@@ -254,6 +258,24 @@ ReplicaAdmission::Output ReplicaAdmission::on_result(const Input& input,
   }
   if (!base::differ_only_in_digits(before, seen.refusal)) output.new_refusal = seen.refusal;
   return output;
+}
+
+ReplicaAdmission::Output ReplicaAdmission::step_aside(const Input& input,
+                                                      const cluster::Backend& backend,
+                                                      uint32_t configuration) {
+  const cluster::ClusterMap& map = input.map;
+  Seen& seen = seen_[backend.serial];
+  seen.held_at = {};
+  seen.returned_as.clear();
+  seen.has_failed = false;
+  seen.refusal =
+      "has the mark of a newer map, so it is left alone; if no other server shows that, replace it";
+  const auto ahead = std::ranges::count_if(map.backends_in(backend.pool), [&](const auto* one) {
+    return seen_.contains(one->serial) && seen_.at(one->serial).is_ahead;
+  });
+  // A faulty server must not be able to stop the cluster.
+  if (may_lie(map, backend) && ahead <= map.pools.at(backend.pool).spec.replicas / 2) return {};
+  return propose(input, backend, cluster::NoteSuperseded{backend.serial, 0, configuration});
 }
 
 bool ReplicaAdmission::is_foreign(const Input& input, const cluster::Backend& backend,

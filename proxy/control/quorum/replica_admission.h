@@ -12,6 +12,7 @@
 //   the server evicted keys, or       DismissBackend: the server's data no longer counts
 //     replicates another server
 //   the server is foreign             no change: its data is neither used nor deleted (data_mark.h)
+//   its mark is newer than the map    NoteSuperseded: another generation uses the server
 //   the server is unfit for replicas  no change; the operator sees the reason
 //   two backends are one server       no change: admission would delete the other backend's keys
 //
@@ -130,8 +131,9 @@ class ReplicaAdmission {
     std::string marker;         ///< likewise
     cluster::Nonce own_marker;  ///< that marker, unless it belongs to another backend
     std::string tried_as;       ///< the process that has all commands that the pool needs
-    std::string refused;  ///< why a try or an admission has failed; it stands until the next one
-    Asked asked;          ///< the latest check
+    std::string refused;    ///< why a try or an admission has failed; it stands until the next one
+    Asked asked;            ///< the latest check
+    bool is_ahead = false;  ///< the last answer's mark had a higher configuration than the map
     bool proposing = false;
     base::Instant changes_paid_until{};  ///< each proposal adds kTimePerChange
     base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
@@ -154,6 +156,8 @@ class ReplicaAdmission {
   /// Returns the recovery of the pool's frozen slots that lose nothing, or nullopt.
   std::optional<cluster::Change> automatic_recovery(const cluster::ClusterMap& map,
                                                     cluster::PoolSerial pool) const;
+  /// Handles a server whose mark has a configuration that the map has not reached.
+  Output step_aside(const Input& input, const cluster::Backend& backend, uint32_t configuration);
   /// Takes the next step at a server that is not refused. REQUIRES: this member is the leader.
   Output go_on(const Input& input, const cluster::Backend& backend, const AdmitResult& result,
                bool holds);

@@ -215,6 +215,11 @@ void PeerPort::on_established(PeerLink& link) {
       return;
     case Purpose::kQuestion: link.send_question(); return;
     case Purpose::kIncoming:
+      if (upcalls_.is_left_out && upcalls_.is_left_out(remote.member)) {
+        const std::string why = base::text_of(base::ErrorKind::kLeftOut);
+        (void)link.connection()->send(peer::FrameKind::kRefusal, why, common::monotonic_now());
+        return expel(link, "handshake", remote.name + ": " + why);
+      }
       if (upcalls_.on_accepted) upcalls_.on_accepted(remote);
       return expect(remote.member);
     case Purpose::kDrill: return;
@@ -367,6 +372,8 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
       if (was_established && upcalls_.on_member_lost) upcalls_.on_member_lost(link.member());
       if (!was_established && upcalls_.on_member_failed)
         upcalls_.on_member_failed(link.member(), why);
+      if (was_established && upcalls_.on_left_out && base::tells_of(why, base::ErrorKind::kLeftOut))
+        upcalls_.on_left_out();
       break;
     }
     case Purpose::kVoter:

@@ -56,6 +56,10 @@ class PeerPort final : private io::Stream::Listener {
     /// Called when messages to a member found no connection. Forwards are not affected, and the
     /// member may be connected again by now.
     std::function<void(raft::MemberId member)> on_undelivered;
+    /// Returns true for a caller whose id the cluster has retired. The caller is told so after the
+    /// handshake, because it may believe only a peer that has proved the secret.
+    std::function<bool(raft::MemberId member)> is_left_out;
+    std::function<void()> on_left_out;  ///< a dialed member has told that to this one
     /// Called when a dialed connection ends before its handshake is complete.
     std::function<void(raft::MemberId member, const std::string& why)> on_member_failed;
     std::function<void(group::ConnectionId, const cluster::Program&)> on_observer_connected;

@@ -223,7 +223,7 @@ void Handover::demote(base::Instant now) {
 void Handover::open_log(base::Instant now) {
   member::LocalMember& local_member = member_->parts.local_member;
   const bool has_stopped = local_member.stopped().has_value();
-  if (has_stopped && (on_voting_ || local_member.stopped()->kind == base::ErrorKind::kSetBack))
+  if (has_stopped && (on_voting_ || member::is_final_stop(local_member.stopped()->kind)))
     return end_log_takeover(local_member.stopped()->text);
   // The new process of an upgrade has no clients yet, so it may wait for the disk.
   const auto opened = on_voting_ ? local_member.open_log() : local_member.reopen_log(now);

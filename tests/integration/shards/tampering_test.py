@@ -500,7 +500,8 @@ class Marks(TamperingTest):
         self.ok(run(QUORATE, "member", "recover", "--force", "--config", recovered.config))
         recovered.start()
         wait_until(lambda: setting(servers[0], CLAIM).split("-")[2] != "1", "the claim of the new generation")
-        self.assert_yields(leader, recovered, servers, "newer generation")
+        wait_until(lambda: "a newer map" in leader.cli("status").stdout, "the older generation to notice")
+        self.assert_yields(leader, recovered, servers, "")
         self.assertTrue(all(one.runs() for one in others))
 
     @slow

@@ -12,6 +12,8 @@ add_test(NAME simulation/shards/copies
          COMMAND shards_simulation --mix copies --seeds ${seeds} --allow-zero)
 add_test(NAME simulation/shards/tampering
          COMMAND shards_simulation --mix tampering --seeds ${tampered} --allow-zero)
+add_test(NAME simulation/shards/recover
+         COMMAND shards_simulation --mix recover --seeds ${again} --allow-zero)
 add_test(NAME simulation/shards/power
          COMMAND shards_simulation --mix power --seeds ${tampered} --allow-zero)
 

@@ -15,9 +15,15 @@ constexpr std::array<const char*, std::variant_size_v<failover::ServerAction>> k
     "write view", "set limits", "invite",       "replicaof",        "lock", "detach", "failover to",
     "abort",      "release",    "kill clients", "set diskless load"};
 
+bool changes_role_or_mark(const failover::ServerAction& action) {
+  return std::holds_alternative<failover::WriteView>(action) ||
+         std::holds_alternative<failover::ReplicaOf>(action) ||
+         std::holds_alternative<failover::Detach>(action);
+}
+
 }  // namespace
 
-Leader::Leader(Site& site, size_t number)
+Leader::Leader(Site& site, size_t number, const Map& older)
     : site_(site),
       scheduler_(site.scheduler),
       number_(number),
@@ -25,7 +31,8 @@ Leader::Leader(Site& site, size_t number)
         return cluster::Nonce{scheduler_.draw(), 1};
       }),
       cut_until_(site.servers.size()) {
-  map_ = site.map;
+  is_of_older_generation_ = older != nullptr;
+  map_ = older != nullptr ? older : site.map;
   hear({}, [] {});
 }
 
@@ -60,6 +67,14 @@ void Leader::step() {
 }
 
 void Leader::propose(failover::ShardProposal proposal) {
+  if (is_of_older_generation_) {
+    return hear(scheduler_.between(1ms, 8ms), [this, proposal = std::move(proposal)] {
+      auto next = std::make_shared<cluster::ClusterMap>(*map_);
+      const bool is_applied = cluster::apply(*next, map_->index + 1, proposal.change).ok();
+      map_ = std::move(next);
+      failover_.on_proposal_end(proposal.ticket, is_applied, scheduler_.now());
+    });
+  }
   // A former leader's proposal may reach its successor. An answer may be lost.
   const Duration delay = is_former_ ? scheduler_.between(1ms, 500ms) : scheduler_.between(1ms, 8ms);
   scheduler_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
@@ -145,6 +160,8 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   }
   const bool is_overtaken =
       connection.watched != server.touches() && is_conditional(command->action);
+  if (is_of_older_generation_ && !is_overtaken && changes_role_or_mark(command->action))
+    scheduler_.violate("an older generation takes a server back");
   const std::string error = is_overtaken ? "" : server.obey(*command, named);
   if (is_overtaken) scheduler_.count(kOvertakenCommands);
   if (is_former_) scheduler_.count(kFormerLeadersCommands);

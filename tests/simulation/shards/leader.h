@@ -13,7 +13,9 @@ namespace quorate::shard_simulation {
 
 class Leader {
  public:
-  Leader(Site& site, size_t number);
+  /// With `older`, the leader is of a generation that has gone on from that map by itself. It must
+  /// change no role and no mark.
+  Leader(Site& site, size_t number, const Map& older = nullptr);
 
   void on_commit();
   void depose() { is_former_ = true; }
@@ -53,6 +55,7 @@ class Leader {
   std::vector<Instant> cut_until_;
   Instant frozen_until_{};
   Instant wake_ = base::kNever;
+  bool is_of_older_generation_ = false;
   bool is_former_ = false;
   bool is_stopped_ = false;
 };

@@ -39,6 +39,7 @@ int main(int argc, char** argv) {
     const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
     chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
     if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
+    if (value == mix_of_recoveries().name) chosen = &mix_of_recoveries();
     if (value == mix_of_deadly_requests().name) chosen = &mix_of_deadly_requests();
     if (value == mix_of_power_failures().name) chosen = &mix_of_power_failures();
     if (value == mix_of_copies().name) chosen = &mix_of_copies();

@@ -59,6 +59,7 @@ enum class Fault : uint8_t {
   kOutliveSnapshot,
   kOutliveReplicas,  ///< the primary loses its replicas for 2 s, and then dies
   kPowerFailure,     ///< all servers and proxies; the servers boot in any order, with their files
+  kLoseMajority,     ///< a forced recovery from an old map; later the older generation runs again
   kRecover,          ///< after a failover the group goes back to the map before it
 };
 
@@ -111,6 +112,7 @@ inline const char* to_string(Fault fault) {
                                         "outlive snapshot",
                                         "outlive replicas",
                                         "power failure",
+                                        "lose majority",
                                         "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
   return kNames.at(static_cast<size_t>(fault));
@@ -237,6 +239,15 @@ inline const Mix& mix_of_copies() {
        kEjectPrimary, kFreeze, kDrain, kReplace, kDeafenProxy, kLoseLink, kDeposeLeader},
       2,
       4};
+  return mix;
+}
+
+/// `member recover` goes on with an old map. Only `--mix` chooses this mix.
+inline const Mix& mix_of_recoveries() {
+  using enum Fault;
+  static const Mix mix = {
+      "recover",
+      {kLoseMajority, kLoseMajority, kSave, kBreakLink, kKillPrimary, kEjectPrimary, kKillLeader}};
   return mix;
 }
 

@@ -62,6 +62,7 @@ void World::strike(Fault fault) {
     case Fault::kKillFailoverTarget: return kill_failover_target();
     case Fault::kGiveUpPrimary: return give_up_primary(server);
     case Fault::kPowerFailure: return fail_power();
+    case Fault::kLoseMajority: return lose_majority();
     case Fault::kRecover: return recover();
     case Fault::kSwapWithNeighbour: return swap_addresses(server, nullptr, until);
     case Fault::kSwapInShard: return swap_addresses(server, &site_.primary(), until);
@@ -413,6 +414,10 @@ void World::recover() {
   strike_server(scheduler_.one_in(2) ? Fault::kEjectPrimary : Fault::kKillPrimary, site_.primary(),
                 until);
   scheduler_.run_for(fault_length());
+  recover_by_force(earlier);
+}
+
+void World::recover_by_force(const Map& earlier) {
   // All members are stopped for a recovery.
   leaders_.back().stop();
   for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);

@@ -122,6 +122,7 @@ void Site::recover(const Map& earlier) {
                                 .raise_configurations_by = 1'000};
   if (!cluster::apply(*next, map->index + 1, change)) scheduler.violate("the recovery was refused");
   scheduler.count(kRecoveries);
+  if (!shard_in(map).is_recovering()) lost_ = map;
   announce(std::move(next));
 }
 
@@ -207,8 +208,9 @@ void Site::check_copies(const Map& plan, size_t element) {
 }
 
 void Site::review() {
-  const cluster::Shard& shard = shard_in(map);
   for (const Server* server : servers) check_positions(*server);
+  // Until a recovery has chosen, the lost map tells which servers must have all writes.
+  const cluster::Shard& shard = shard_in(shard_in(map).is_recovering() ? lost_ : map);
   if (mode() == cluster::Consistency::kNone) oracle.forget_original();
   if (works_as_none()) {
     oracle.promise_nothing();

@@ -116,6 +116,8 @@ void World::define_pool(Consistency mode) {
 void World::on_emptying(const Server& server, const Server& source) {
   if (site_.map->pools.empty()) return;
   if (tampering_client_) tampering_client_->on_emptying(server);
+  if ((server.elements() & of_lost_majority_ & ~source.elements()).any())
+    scheduler_.violate("a join has deleted writes that a forced recovery has missed");
   if (const auto outside = written_outside_.extract(&server);
       outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()] &&
       !site_.oracle.is_admitted(outside.mapped())) {

@@ -62,12 +62,19 @@ class World {
   void give_up_primary(const Server& successor);
   void time_failover();
   void recover();
+  void recover_by_force(const Map& earlier);
   void restart(Server& server);
   void swap_addresses(Server& server, Server* other, Instant until);
   void drain_for_long();
   void strengthen();
   void miss_fence(Proxy& proxy);
   Duration fault_length();
+
+  // lost_majority.cpp
+  void lose_majority();
+  void prove_calm_recovery();
+  /// `untouched` is a server that the new generation cannot reach, or nullptr.
+  void run_older_generation(const Map& lost, const Server* untouched);
 
   // power_failure.cpp
   void fail_power();
@@ -85,7 +92,10 @@ class World {
   std::vector<Health> health_;
   std::vector<cluster::ServerLimits> own_limits_;
   std::deque<Leader> leaders_;
+  std::deque<Leader> older_leaders_;  // of a generation that a recovery has left out
   std::deque<Proxy> proxies_;
+  Elements
+      of_lost_majority_;  // what its primary had acknowledged; no join may delete the last copy
   std::optional<TamperingClient> tampering_client_;  // if the mix has one
   size_t next_element_ = kForeignKeys + 1;
   Instant faults_end_{};

@@ -99,12 +99,14 @@ void ShardService::note_join_refusals(member::Membership& membership, base::Inst
   next_refusals_ = now + base::paced({}, topology_.map().backends.size(), kTimePerRefusal);
   std::erase_if(next_notes_, [&](const auto& entry) { return entry.second <= now; });
   std::vector<cluster::NoteJoinRefusal> notes;
+  cluster::NoteSuperseded superseded;
   for (const auto& [serial, backend] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
     const bool has_notes =
         !pool.shards.empty() || topology_.map().cluster_version >= (pool.spec.is_quorum() ? 3 : 4);
     if (!has_notes) continue;
     const failover::ServerReport report = report_of(serial);
+    if (report.newer_generation != 0) superseded = {serial, report.newer_generation};
     // `status` advises `pool adopt` at once, and that command reads the map.
     const cluster::Origin& found = report.foreign.origin;
     const bool is_urgent = found && found != backend.join_refusal.foreign.origin;
@@ -135,6 +137,8 @@ void ShardService::note_join_refusals(member::Membership& membership, base::Inst
   for (cluster::NoteJoinRefusal& note : notes) {
     membership.request(cluster::Change(std::move(note)), [](const group::Outcome&) {});
   }
+  if (superseded.generation != 0)
+    membership.request(cluster::Change(superseded), [](const group::Outcome&) {});
 }
 
 }  // namespace quorate::control

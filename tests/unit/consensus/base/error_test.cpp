@@ -31,7 +31,7 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kDiskIsStalled, "refused: the disk failed: it is stalled"},
     {kDataDirIsEmpty, "the disk failed: data_dir is empty"},
     {kSetBack, "a:1: data_dir was set back to an earlier state"},
-    {kLeftOut, "refused: quorate member recover has left the member out"},
+    {kLeftOut, "refused: the cluster has gone on without the member"},
     {kStopped, "refused: the member has stopped"},
     {kAwaitsFounders, "a new cluster needs all its founders; b at a:1: no answer"},
     {kServersAreMarked, "the servers belong to another cluster: a:1"},

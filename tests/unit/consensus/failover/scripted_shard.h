@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
@@ -60,6 +61,12 @@ class ScriptedShard {
     misses[kA] = Miss::kRefused;
     map.backends.at(kA).state = cluster::BackendState::kEjected;
     b.is_linked = false;
+  }
+
+  /// A new leader has no polls.
+  void change_leader() {
+    std::destroy_at(&failover_);
+    std::construct_at(&failover_, [] { return cluster::Nonce{1, 1}; });
   }
 
   void pass(base::Duration time) {

@@ -112,6 +112,35 @@ TEST_CASE("data that stays keeps its marker, and a flushed server does not get t
   CHECK(change_since_check(*task, found));
 }
 
+TEST_CASE("a server with a newer map's mark gets no task, and one faulty server stops nothing") {
+  for_all<1>([](bool is_byzantine) {
+    cluster::ClusterMap map = cache_map();
+    cluster::Pool& pool = map.pools.begin()->second;
+    pool.spec.consistency =
+        is_byzantine ? cluster::Consistency::kByzantine : cluster::Consistency::kQuorum;
+    pool.spec.replicas = 3;
+    pool.slots = {{.count = cluster::kSlots, .configuration = 5}};
+    pool.replica_sets.resize(1);
+    ReplicaAdmission admission([] { return cluster::Nonce{1, 1}; });
+    const auto check = [&](const cluster::Backend& backend) {
+      const ReplicaAdmission::Output output =
+          admission.on_result({map, true, [](cluster::BackendSerial) { return true; }},
+                              {.backend = backend.serial,
+                               .who = {.run_id = "new", .process = "new"},
+                               .mark = {.fence = 6, .origin = origin_of(map, backend)}});
+      CHECK(!output.task);
+      return output.proposal;
+    };
+    CHECK(check(map.backends.begin()->second).has_value() == !is_byzantine);
+    const cluster::Change change = check(map.backends.rbegin()->second).value();
+    CHECK(std::holds_alternative<cluster::NoteSuperseded>(change));
+    CHECK(!validate(map, change));
+    // A leader's map may only have been behind.
+    pool.slots.front().configuration = 6;
+    CHECK(validate(map, change));
+  });
+}
+
 TEST_CASE(
     "a memcached with the data of another backend gets no command, and a flush renews the mark") {
   const cluster::ClusterMap map = cache_map();

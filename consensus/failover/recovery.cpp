@@ -1,0 +1,236 @@
+#include "consensus/failover/recovery.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/admission.h"
+#include "consensus/failover/managed_servers.h"
+#include "consensus/failover/mark_judgment.h"
+#include "consensus/failover/promotion.h"
+
+namespace quorate::failover {
+namespace {
+
+constexpr std::chrono::seconds kWaitForPrimary{1};
+
+/// A server that could become the primary after a forced recovery.
+struct Survivor {
+  cluster::BackendSerial backend{};
+  const ServerState* seen = nullptr;
+  uint32_t view = 0;
+  bool is_running_copy =
+      false;  ///< the process was in sync as far as the map knows, and still runs
+};
+
+/// Returns where the server's writes end.
+cluster::StreamEnd end_of_writes(const ServerState& seen) {
+  // Expired keys move the offset of a server that has loaded a snapshot, and was not used since.
+  const bool is_unused =
+      seen.offset == seen.former_end || (!seen.has_known_data && seen.settings.claim.view == 0);
+  if (!seen.is_replica && !seen.former_replid.empty() && is_unused)
+    return {seen.former_replid, seen.former_end};
+  return {seen.replid, seen.offset};
+}
+
+bool has_newer_writes(const Survivor& one, const Survivor& other) {
+  // The polls come at different times, so a replica can seem to be ahead of its primary.
+  if (one.seen->replid == other.seen->replid && one.seen->is_replica != other.seen->is_replica)
+    return other.seen->is_replica;
+  if (one.view != other.view) return one.view > other.view;
+  const cluster::StreamEnd own = end_of_writes(*one.seen);
+  const cluster::StreamEnd others = end_of_writes(*other.seen);
+  if (own.replid == others.replid && own.offset != others.offset) return own.offset > others.offset;
+  return std::tuple(one.seen->sequence, one.is_running_copy) >
+         std::tuple(other.seen->sequence, other.is_running_copy);
+}
+
+/// Returns no server unless `seen` has the shard's data, and may be promoted.
+Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend,
+                     const ServerState& seen) {
+  const cluster::Shard& shard = servers.shard();
+  const bool is_authentic_mark = seen.mark.layout == 0 || is_authentic(seen.mark, shard.mark_key);
+  const uint32_t view = is_authentic_mark ? seen.view : 0;
+  // Eviction may have taken the mark.
+  const uint32_t view_by_stream = shares_history(shard, seen) ? shard.recovery.known_view : 0;
+  if (backend == shard.primary.backend && servers.sound_primary() != nullptr)
+    return {backend, &seen, view != 0 ? view : view_by_stream, true};
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  const bool is_same_process = known != nullptr && known->server.run_id == seen.run_id;
+  const bool was_in_sync = is_same_process && shard.is_in_sync_set(backend);
+  const bool has_data = view != 0 || (was_in_sync && view_by_stream != 0 && seen.keys != 0);
+  const bool is_forbidden =
+      backend != shard.primary.backend &&
+      (refusal_for_promotion(seen) || servers.map().backends.at(backend).by_operator);
+  if (!has_data || is_forbidden || (known != nullptr && known->has_diverged)) return {};
+  return {backend, &seen, view != 0 ? view : view_by_stream,
+          was_in_sync || (is_same_process && view >= shard.recovery.known_view)};
+}
+
+/// Returns true if the servers show that the older generation has used no other primary than
+/// `best`, and has moved no keys away. Either would have raised the fence in a mark.
+bool is_provably_complete(const ShardServers& servers, const Survivor& best) {
+  const cluster::Shard& shard = servers.shard();
+  if (best.seen != servers.sound_primary() || shard.has_pending_rollback()) return false;
+  return std::ranges::all_of(servers.backends(), [&](cluster::BackendSerial backend) {
+    const ServerState* seen = servers.seen(backend);
+    const cluster::ManagedServer* known = shard.find_managed(backend);
+    if (seen == nullptr || seen->is_foreign) return false;
+    if (seen->is_replica && seen->replid == best.seen->replid) return true;
+    return known != nullptr && known->server.run_id == seen->run_id && seen->view != 0 &&
+           seen->mark.fence <= shard.recovery.known_view;
+  });
+}
+
+/// The choice is recorded first, because the promotion overwrites the mark that the data has.
+void propose_choice(ShardServers& servers, const Survivor& best) {
+  const ServerState& seen = *best.seen;
+  // In a view that the map does not know, the sequence number may not have counted each write.
+  const bool has_sequence = seen.view <= servers.shard().recovery.known_view &&
+                            !servers.pool().spec.has_keys_with(cluster::Consistency::kAsync);
+  cluster::Shard next = servers.shard();
+  // An earlier choice may have got the next view, and must then count as data from before.
+  next.view = std::max(next.view, seen.view) + 2;
+  next.recovery = {
+      .generation = next.recovery.generation,
+      .known_view = next.recovery.known_view,
+      .last_view = next.view,
+      .chosen = {best.backend, seen.run_id},
+      .mark = seen.view == best.view && seen.view != 0 ? seen.mark : cluster::DataMark(),
+      .sequence = has_sequence ? seen.sequence : 0,
+      .stream = {seen.replid, seen.offset},
+      .former_stream = {seen.former_replid, seen.former_end},
+      .is_complete = is_provably_complete(servers, best)};
+  servers.propose(std::move(next));
+}
+
+/// Returns true while the server may still show its data.
+bool may_still_answer(const ShardServers& servers, cluster::BackendSerial backend) {
+  const cluster::Shard& shard = servers.shard();
+  if (const ServerState* seen = servers.seen(backend)) {
+    return shard.find_managed(backend) != nullptr &&
+           (seen->is_loading || seen->is_switching_over || (seen->is_replica && seen->hides_view));
+  }
+  const PollStatus& poll_status = servers.poll_status(backend);
+  if (!poll_status.miss) return true;
+  // `min_up` may keep a dead primary from being ejected.
+  return backend == shard.primary.backend &&
+         servers.state_of(backend) != cluster::BackendState::kEjected &&
+         (servers.answers_others(backend) ||
+          poll_status.silent_from > servers.now() - kWaitForPrimary);
+}
+
+bool is_contained_in_choice(const cluster::ForcedRecovery& recovery, const ServerState& server) {
+  const cluster::StreamEnd end = end_of_writes(server);
+  for (const cluster::StreamEnd* chosen : {&recovery.stream, &recovery.former_stream}) {
+    if (!end.replid.empty() && end.replid == chosen->replid) return end.offset <= chosen->offset;
+  }
+  const cluster::DataMark& mark = recovery.mark;
+  if (mark.view == 0 || generation_of(server.mark) != generation_of(mark)) return false;
+  // Each primary term raises the fence, so the views from there on are of one primary.
+  if (server.view != mark.view)
+    return mark.fence != 0 && server.view >= mark.fence && server.view < mark.view;
+  return server.sequence != 0 && server.sequence <= recovery.sequence;
+}
+
+}  // namespace
+
+bool recover_shard(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  if (!shard.is_recovering()) return false;
+  const cluster::ShardServer& chosen = shard.recovery.chosen;
+  if (std::ranges::count(servers.backends(), chosen.backend) != 0 &&
+      !servers.poll_status(chosen.backend).miss) {
+    const ServerState* seen = servers.seen(chosen.backend);
+    if (seen == nullptr) return true;
+    if (seen->run_id == chosen.run_id && !seen->is_foreign && !seen->is_loading) {
+      promote(servers, chosen.backend, *seen);
+      return true;
+    }
+  }
+  Survivor best;
+  bool has_seen_all = true;
+  bool has_running_copy = false;
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    if (may_still_answer(servers, backend)) return true;
+    const ServerState* seen = servers.seen(backend);
+    const bool is_there = seen != nullptr && !seen->is_foreign;
+    has_seen_all = has_seen_all && is_there;
+    const Survivor one = is_there ? survivor_at(servers, backend, *seen) : Survivor();
+    if (one.seen == nullptr) continue;
+    has_running_copy = has_running_copy || one.is_running_copy;
+    if (best.seen == nullptr || has_newer_writes(one, best)) best = one;
+  }
+  if (best.seen == nullptr || !(has_seen_all || has_running_copy)) return false;
+  propose_choice(servers, best);
+  return true;
+}
+
+bool is_ahead_of_recovery(const cluster::Shard& shard, cluster::BackendSerial backend,
+                          const ServerState& server) {
+  const cluster::ForcedRecovery& recovery = shard.recovery;
+  if (recovery.generation == 0 || shard.is_recovering() || server.keys == 0 ||
+      backend == shard.primary.backend ||
+      mutated(cluster::ShardMutation::kOverwriteOlderGeneration)) {
+    return false;
+  }
+  if (server.view == 0) {
+    const cluster::ManagedServer* known = shard.find_managed(backend);
+    return known != nullptr && known->protected_above == cluster::kMaxShardNumber;
+  }
+  const uint32_t generation = generation_of(server.mark);
+  const bool is_from_before =
+      server.view <= recovery.last_view || (generation != 0 && generation < recovery.generation);
+  const bool follows_primary = server.is_replica && server.replid == shard.replid;
+  return is_from_before && !follows_primary && !is_contained_in_choice(recovery, server);
+}
+
+void fence_older_generation(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  if (shard.recovery.generation == 0 || servers.sound_primary() == nullptr ||
+      mutated(cluster::ShardMutation::kLeaveOlderMark)) {
+    return;
+  }
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    const ServerState* seen = servers.seen(backend);
+    if (seen == nullptr || seen->view == 0 || !seen->first_error.empty() || seen->is_syncing ||
+        seen->is_switching_over || shard.find_replica(backend) != nullptr ||
+        servers.state_of(backend) == cluster::BackendState::kDraining ||
+        !is_ahead_of_recovery(shard, backend, *seen)) {
+      continue;
+    }
+    const cluster::ManagedServer* known = shard.find_managed(backend);
+    const bool needs_fence = seen->mark.fence <= shard.recovery.last_view;
+    if (known == nullptr || known->protected_above != 0 || (needs_fence && known->fence == 0)) {
+      cluster::Shard next = shard;
+      begin_managing(servers, next, backend, *seen);
+      cluster::ManagedServer& one = *next.find_managed(backend);
+      // The new mark changes the data, so from now on the map says that it is protected.
+      one.protected_above = 0;
+      if (needs_fence) one.fence = shard.fence;
+      return servers.propose(std::move(next));
+    }
+    // A replica takes no mark, and its own primary could empty it.
+    if (seen->is_replica && servers.clear(backend)) servers.command(backend, Detach{});
+  }
+}
+
+uint32_t newer_generation_at(const ShardServers& servers, cluster::BackendSerial backend) {
+  const ServerState* seen = servers.seen(backend);
+  const bool is_used = backend == servers.shard().primary.backend ||
+                       servers.shard().find_managed(backend) != nullptr;
+  if (seen == nullptr || !seen->is_foreign || !is_used ||
+      mutated(cluster::ShardMutation::kIgnoreGeneration) ||
+      mutated(cluster::ShardMutation::kIgnoreNewerGeneration)) {
+    return 0;
+  }
+  if (is_of_newer_generation(servers.map(), seen->settings.claim))
+    return seen->settings.claim.generation;
+  const uint32_t generation = generation_of(seen->mark);
+  return generation > servers.map().generation && is_authentic(seen->mark, servers.shard().mark_key)
+             ? generation
+             : 0;
+}
+
+}  // namespace quorate::failover
