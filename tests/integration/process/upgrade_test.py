@@ -314,7 +314,7 @@ class Settings(WithClients):
         self.upgrade_all(proxy)
         wait_until(lambda: proxy.backend_state(other.address) == "up", "the other backend")
         self.assertEqual(proxy.backend_state(server.address), "ejected")
-        self.rewrite(proxy, '"localhost:1"', '"localhost:2"')
+        self.rewrite(proxy, '"localhost:1"', '{ address = "localhost:1", weight = 2 }')
         self.assertIn("the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
         wait_until(lambda: proxy.backend_state(server.address) == "up", "the file's pool")
 
