@@ -20,7 +20,7 @@ PARSERS = {
     "backends/redis/handshake.cpp",  # the replies to HELLO and CONFIG GET
     "backends/redis/pipeline.h",  # cuts the arguments off a server's error
     "backends/redis/redirection.h",  # the error of a killed script
-    "backends/redis/save_barrier.cpp",  # the refusal of a second save
+    "backends/redis/persistence/save_barrier.cpp",  # the refusal of a second save
     "backends/redis/shard_command.cpp",  # cuts a password off a server's error
     "proxy/client/keys/server.cpp",  # the errors of servers that pass by themselves
     "proxy/config/parser/syntax.cpp",  # the complaints of toml++

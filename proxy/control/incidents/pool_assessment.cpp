@@ -8,8 +8,8 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/base/random.h"
+#include "consensus/cluster/changes/shard_recovery.h"
 #include "consensus/cluster/shard_name.h"
-#include "consensus/cluster/shard_recovery.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/redis/save_barrier.h"
+#include "backends/redis/persistence/save_barrier.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_change.h"
 

@@ -8,7 +8,7 @@ foreach(part attempt routes runner)
 endforeach()
 quorate_test_program(migration_simulation_mutant ${sources} ${root}/consensus/raft/configuration.cpp
   ${root}/backends/redis/connection_names.cpp ${root}/backends/redis/handshake.cpp
-  ${root}/backends/redis/info.cpp ${root}/backends/redis/save_barrier.cpp)
+  ${root}/backends/redis/info.cpp ${root}/backends/redis/persistence/save_barrier.cpp)
 target_compile_definitions(migration_simulation_mutant PRIVATE QUORATE_MUTATIONS)
 # The linker drops the rest of the handshake, which would need more of backends/.
 target_compile_options(migration_simulation_mutant PRIVATE ${COMPILE_QUICKLY} -ffunction-sections)

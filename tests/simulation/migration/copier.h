@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/redis/save_barrier.h"
+#include "backends/redis/persistence/save_barrier.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/migration/migration_routes.h"
 #include "tests/simulation/migration/site.h"

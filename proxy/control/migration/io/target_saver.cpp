@@ -4,7 +4,7 @@
 #include <map>
 #include <thread>
 
-#include "backends/redis/persistence.h"
+#include "backends/redis/persistence/persistence.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::control {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "backends/redis/save_barrier.h"
+#include "backends/redis/persistence/save_barrier.h"
 #include "proxy/client/keys/keyspace.h"
 #include "proxy/control/migration/copier_task.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "backends/redis/persistence.h"
+#include "backends/redis/persistence/persistence.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_tree.h"

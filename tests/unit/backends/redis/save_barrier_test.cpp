@@ -1,4 +1,4 @@
-#include "backends/redis/save_barrier.h"
+#include "backends/redis/persistence/save_barrier.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "consensus/cluster/shard_recovery.h"
+#include "consensus/cluster/changes/shard_recovery.h"
 
 #include <algorithm>
 

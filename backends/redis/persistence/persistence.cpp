@@ -1,4 +1,4 @@
-#include "backends/redis/persistence.h"
+#include "backends/redis/persistence/persistence.h"
 
 namespace quorate::redis {
 
