@@ -23,6 +23,7 @@ namespace quorate::control {
 namespace {
 
 constexpr const char* kAfterRenaming = "  (when quorate apply changes its name)";
+constexpr const char* kOnlyForClients = "  (only the name that clients ask for)";
 /// The agreed keys that have no row in agreed_settings().
 constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backends",
                                      "compress",    "encrypt",  "lease", "near_cache"};
@@ -78,6 +79,14 @@ bool adds_dns_name(const config::Change& change, const config::Settings& wanted)
     }
   }
   return false;
+}
+
+/// Returns true if the change is of a sentinel_name that only emulate_sentinel uses.
+bool renames_emulated_primary(const config::Change& change, const config::Settings& wanted) {
+  return std::ranges::any_of(wanted.pools, [&change](const config::PoolSettings& pool) {
+    return pool.discovery == config::Discovery::kNone &&
+           change.path == "pool." + pool.name + ".sentinel_name";
+  });
 }
 
 void add_listener_lines(const config::Settings& running, const config::PoolSettings& pool,
@@ -172,6 +181,7 @@ void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolici
 }  // namespace
 
 bool redirects_pool(const std::string& line) {
+  if (line.ends_with(kOnlyForClients)) return false;
   const std::string path = line.substr(0, line.find(": "));
   return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
          std::ranges::any_of(std::array{"].db", ".discovery", ".sentinel_name", ".resolve"},
@@ -220,6 +230,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
     } else {
       lines.push_back(is_grouped ? line_in_cluster(change, running.cluster, map, drift)
                                  : config::render(change));
+      if (renames_emulated_primary(change, wanted)) lines.back() += kOnlyForClients;
     }
   }
   for (const config::PoolSettings& pool : wanted.pools) {

@@ -157,6 +157,11 @@ class InCluster(ApplyTest):
         self.ok(member.proxy.reload("--allow-hidden-keys"))
         self.assertEqual(self.found_keys(member.proxy), 0)
 
+    def test_another_name_for_an_emulated_sentinel_hides_no_keys(self):
+        member, _ = self.one_server()
+        self.edit([member], emulate_sentinel=True, sentinel_name="other")
+        self.assertIn("only the name that clients ask for", self.ok(member.proxy.reload()))
+
     def test_a_backend_that_has_left_the_file_keeps_its_database(self):
         address = self.redis().address
         entries = [{"address": address, "name": "a"}, {"address": address, "name": "b", "db": 1}]
