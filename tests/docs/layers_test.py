@@ -100,10 +100,13 @@ class Layers(unittest.TestCase):
         ):
             folders = tuple(f"{word}/" for word in arguments.split())
             excepted = re.search(r'EXCEPT "?([\w|]+)', arguments)
+            only = re.search(r"ONLY (\w+)", arguments)
             lines = sum(
                 (ROOT / source).read_text().count("\n")
                 for source in SOURCES
-                if source.startswith(folders) and not (excepted and re.search(f"/({excepted[1]})/", source))
+                if source.startswith(folders)
+                and not (excepted and re.search(f"/({excepted[1]})/", source))
+                and (not only or f"/{only[1]}/" in source)
             )
             self.assertLessEqual(lines, MAX_LINES_IN_LIBRARY, name)
 
