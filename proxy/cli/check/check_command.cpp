@@ -241,8 +241,8 @@ void note_power_failure(const config::PoolSettings& pool, const std::vector<Back
       copies.push_back({check.backend.shard_name(), *check.persistence});
   }
   err << options.file << ": note: "
-      << control::power_failure_cost(pool.name, pool.protocol, pool.consistency, pool.prefixes,
-                                     copies)
+      << control::power_failure_cost(pool.name, pool.protocol, pool.consistency,
+                                     pool.prefix_rules(), copies)
       << "\n";
 }
 

@@ -134,8 +134,8 @@ std::string power_failure_note(const config::PoolSettings& pool,
   copies.reserve(servers.size());
   for (const config::BackendSettings& server : servers)
     copies.push_back({server.shard_name(), control::inspect_persistence(pool, server)});
-  return control::power_failure_cost(pool.name, pool.protocol, pool.consistency, pool.prefixes,
-                                     copies);
+  return control::power_failure_cost(pool.name, pool.protocol, pool.consistency,
+                                     pool.prefix_rules(), copies);
 }
 
 /// One run of the command. A step that fails throws backup::Error.
