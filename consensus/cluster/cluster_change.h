@@ -90,6 +90,7 @@ struct ReleasePool {
 struct AddBackend {
   PoolSerial pool{};
   BackendSpec spec;
+  BackendSerial replaces{};  ///< see Backend::replaces
 };
 enum class Cause : uint8_t {
   kEvidence,        ///< the health checks of a majority of the voters

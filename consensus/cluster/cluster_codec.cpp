@@ -208,7 +208,7 @@ struct Format {
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
     if (io.version() >= 4)
-      io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves);
+      io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves, m.replaces);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -252,7 +252,10 @@ struct Format {
   static void fields(auto& io, Is<ReleasePool> auto& m) {
     io(m.pool, m.stage, m.epoch, m.shard_indexes);
   }
-  static void fields(auto& io, Is<AddBackend> auto& m) { io(m.pool, m.spec); }
+  static void fields(auto& io, Is<AddBackend> auto& m) {
+    io(m.pool, m.spec);
+    if (io.version() >= 4) io(m.replaces);
+  }
   static void fields(auto& io, Is<EjectBackend> auto& m) {
     io(m.backend, m.cause, m.was_steady, m.agreeing_voters);
   }

@@ -331,6 +331,9 @@ struct Backend {
   /// tells what the server's files can hold (changes/persistence_changes.cpp).
   Persistence persistence = Persistence::kUnknown;
   Saves saves{};
+  /// The server of the same shard that was to leave when this one was added, or 0. That server does
+  /// not raise Shard::min_copies.
+  BackendSerial replaces{};
 
   bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;

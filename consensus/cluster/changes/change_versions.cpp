@@ -95,7 +95,9 @@ ClusterVersion version_needed(const BackendSpec& backend) {
   return backend.shard.empty() && backend.replicate_from.empty() ? kFirstClusterVersion : 3;
 }
 
-ClusterVersion version_needed(const AddBackend& change) { return version_needed(change.spec); }
+ClusterVersion version_needed(const AddBackend& change) {
+  return change.replaces != BackendSerial{} ? 4 : version_needed(change.spec);
+}
 
 ClusterVersion version_needed(const OpenSession& change) {
   return change.zone.empty() ? kFirstClusterVersion : 3;

@@ -338,6 +338,7 @@ Applied carry_out(ClusterMap& map, const AddBackend& change) {
   BackendSerial serial{};
   const uint64_t epoch = change_ring(map, change.pool, [&] {
     serial = add_backend(map, change.pool, change.spec, BackendState::kJoining);
+    map.backends.at(serial).replaces = change.replaces;
   });
   return {number(serial), epoch};
 }

@@ -70,7 +70,7 @@ void note_in_sync_set(const Shard& before, Shard& next) {
 }
 
 uint32_t min_copies_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
-                       size_t servers) {
+                       const std::vector<const Backend*>& servers) {
   if (map.cluster_version < 4 || pool.predates_min_copies || pool.spec.is_becoming_none ||
       !pool.spec.has_keys_with(Consistency::kAll)) {
     return 1;
@@ -78,8 +78,11 @@ uint32_t min_copies_of(const ClusterMap& map, const Pool& pool, const Shard& sha
   if (pool.spec.min_copies != 0) return pool.spec.min_copies;
   // A third server counts once it has been in sync beside the two others. So it stops no write of a
   // pair while it is filled, and neither does the replacement of one of the pair's servers.
-  const bool has_had_three = shard.is_new || shard.min_copies > 1 || shard.copies_in_sync() >= 3;
-  return has_had_three && servers >= 3 ? 2 : 1;
+  const auto staying = std::ranges::count_if(servers, [&](const Backend* one) {
+    return std::ranges::count(servers, one->serial, &Backend::replaces) == 0;
+  });
+  const bool has_three = staying >= 3 && (shard.is_new || shard.copies_in_sync() >= 3);
+  return has_three || (shard.min_copies > 1 && servers.size() >= 3) ? 2 : 1;
 }
 
 /// Returns false if the primary may have got writes that count since `server` was dropped, or if
@@ -226,9 +229,9 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
 
 void settle_copies(const ClusterMap& map, Pool& pool) {
   if (pool.shards.empty()) return;
-  std::map<std::string_view, size_t> servers;
+  std::map<std::string_view, std::vector<const Backend*>> servers;
   for (const Backend* backend : map.backends_in(pool.serial))
-    ++servers[shard_name_of(backend->spec)];
+    servers[shard_name_of(backend->spec)].push_back(backend);
   for (Shard& shard : pool.shards) {
     shard.min_copies = min_copies_of(map, pool, shard, servers[shard.name]);
     // A SetShard that is on its way must not reinstate such a server.

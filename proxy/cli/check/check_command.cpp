@@ -25,6 +25,7 @@
 #include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/persistence/power_failure_cost.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/control/shards/shard_report.h"
 
 namespace quorate::cli {
 namespace {
@@ -170,7 +171,7 @@ Inspection inspect(const BackendCheck& check) {
 }
 
 /// Notes that the cluster lowers the server's min-replicas-to-write, unless min_copies replaces it.
-void note_min_replicas(BackendCheck& check, size_t servers) {
+void note_min_replicas(BackendCheck& check, size_t servers, size_t smallest_shard) {
   const config::PoolSettings& pool = *check.pool;
   const failover::ServerState& seen = *check.found.shard.seen;
   const uint32_t replicas = seen.settings.limits.min_replicas;
@@ -183,11 +184,8 @@ void note_min_replicas(BackendCheck& check, size_t servers) {
       seen.settings.limits.max_lag_s == 0) {
     return;
   }
-  check.found.note += fmt::format(
-      "{}has min-replicas-to-write {}, but its shard goes on with fewer replicas: to stop writes "
-      "then, use {}min_copies = {}",
-      check.found.note.empty() ? "" : "; it ", replicas, waits ? "" : "consistency \"all\" and ",
-      replicas + 1);
+  if (!check.found.note.empty()) check.found.note += "; it ";
+  check.found.note += control::note_on_min_replicas(replicas, waits, smallest_shard);
 }
 
 void compare_shards(std::vector<BackendCheck>& checks) {
@@ -196,10 +194,16 @@ void compare_shards(std::vector<BackendCheck>& checks) {
     if (check.pool->protocol != config::Protocol::kRedis || !check.pool->has_shards()) continue;
     shards[{check.pool->name, check.backend.shard_name()}].push_back(&check.found);
   }
-  for (const auto& [name, servers] : shards) compare_servers_of_shard(servers);
+  std::map<std::string_view, size_t> smallest;  // by pool
+  for (const auto& [name, servers] : shards) {
+    compare_servers_of_shard(servers);
+    size_t& fewest = smallest.try_emplace(name.first, servers.size()).first->second;
+    fewest = std::min(fewest, servers.size());
+  }
   for (BackendCheck& check : checks) {
     if (!check.found.shard.seen) continue;
-    note_min_replicas(check, shards.at({check.pool->name, check.backend.shard_name()}).size());
+    note_min_replicas(check, shards.at({check.pool->name, check.backend.shard_name()}).size(),
+                      smallest.at(check.pool->name));
   }
 }
 

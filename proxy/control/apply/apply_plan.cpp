@@ -169,7 +169,9 @@ class PoolSteps {
     cluster::PoolSpec next = now_.wanted;
     if (!is_last) {
       next.min_up = std::min(next.min_up, current.min_up);
-      next.min_copies = std::min(next.min_copies, current.min_copies);
+      // A min_copies of 0 means 1 or 2, so it ranks between them.
+      const auto rank = [](uint32_t copies) { return copies == 0 ? 3U : 2 * copies; };
+      if (rank(current.min_copies) < rank(next.min_copies)) next.min_copies = current.min_copies;
       if (next.on_eject != cluster::OnEject::kKeep && current.on_eject != cluster::OnEject::kSpare)
         next.on_eject = current.on_eject;
     }
@@ -378,15 +380,18 @@ class PoolSteps {
       leaving.pop_back();
     };
     size_t count = node.current->servers.size();
+    size_t replaced = 0;
     for (const cluster::BackendSpec& server : node.wanted->servers) {
       if (node.current->find(server.address) != nullptr) continue;
       if (++count > cluster::kMaxShardServers && !leaving.empty()) remove_one();
+      const std::string replaces = replaced < leaving.size() ? leaving[replaced++] : "";
       const bool is_taken = simulator_.map().find_backend(agreed().serial, server.name) != nullptr;
       add({.action = "backend add",
            .name = is_taken ? "" : name_for(server.name, server.address),
            .address = server.address,
            .zone = server.zone,
            .shard = node.current->name,
+           .replaces = replaces,
            .replicate_from = server.replicate_from});
     }
     while (!leaving.empty()) remove_one();

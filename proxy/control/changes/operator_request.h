@@ -26,7 +26,8 @@ struct OperatorRequest {
   std::string address{};
   std::string new_name{};
   std::string zone{};
-  std::string shard{};  ///< the shard that a new server joins, or one of its servers
+  std::string shard{};     ///< the shard that a new server joins, or one of its servers
+  std::string replaces{};  ///< with `shard`: the server that `apply` removes after this addition
   std::string replicate_from{};
   std::string on_eject{};
   std::string consistency{};
@@ -65,12 +66,12 @@ struct OperatorRequest {
               omit_empty(zone), omit_empty(new_name), flatten(numbers),
               omit_empty(named("set", texts)), omit_empty(fingerprint), omit_empty(on_eject),
               omit_empty(without), omit_empty(shard_replicas), omit_empty(shard),
-              omit_empty(replicate_from), omit_empty(consistency), omit_empty(prefix),
-              omit_empty(named("prefixes", listed_prefixes)), omit_empty(to_pool),
-              omit_empty(spare), omit_empty(force), omit_empty(named("no_rewrite", skips_rewrite)),
-              omit_empty(dry_run), omit_empty(whole_shard),
-              omit_empty(named("skip_check", skips_check)), omit_empty(no_migrate),
-              omit_empty(named("no_save", skips_saves)),
+              omit_empty(replaces), omit_empty(replicate_from), omit_empty(consistency),
+              omit_empty(prefix), omit_empty(named("prefixes", listed_prefixes)),
+              omit_empty(to_pool), omit_empty(spare), omit_empty(force),
+              omit_empty(named("no_rewrite", skips_rewrite)), omit_empty(dry_run),
+              omit_empty(whole_shard), omit_empty(named("skip_check", skips_check)),
+              omit_empty(no_migrate), omit_empty(named("no_save", skips_saves)),
               omit_empty(named("keep_orphans", keeps_orphans)),
               omit_empty(named("delete_orphans", deletes_orphans)), omit_empty(bounded_loss))
   bool operator==(const OperatorRequest&) const = default;

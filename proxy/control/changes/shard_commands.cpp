@@ -166,8 +166,9 @@ class ShardPlanner {
   // ---- Adding.
 
   /// Adds the server at `address` with `spec`. The spec gets the address, and a name if it has
-  /// none.
-  PlanError add_server(const std::string& address, cluster::BackendSpec& spec) {
+  /// none. `leaving` is the server that the new one replaces, or nullptr.
+  PlanError add_server(const std::string& address, cluster::BackendSpec& spec,
+                       const Backend* leaving) {
     const auto parsed = config::parse_address(address);
     if (!parsed.ok()) return parsed.error();
     spec.address = parsed.value().text();
@@ -182,7 +183,9 @@ class ShardPlanner {
     } else if (parsed.value().is_unix() && pool_.spec.protocol == cluster::Protocol::kRedis) {
       return "Redis cannot replicate over a unix socket: give --replicate-from host:port";
     }
-    return then_do(cluster::AddBackend{pool_.serial, spec});
+    cluster::AddBackend addition{pool_.serial, spec};
+    if (leaving != nullptr && map_.cluster_version >= 4) addition.replaces = leaving->serial;
+    return then_do(addition);
   }
 
   /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
@@ -195,6 +198,8 @@ class ShardPlanner {
     if (names_one && addresses.size() > 1) {
       return "--name, --zone and --replicate-from describe one server: add the others with --shard";
     }
+    const Backend* leaving =
+        request_.replaces.empty() ? nullptr : map_.find_backend(pool_.serial, request_.replaces);
     for (const std::string& address : addresses) {
       cluster::BackendSpec spec{.name = command_.steps.empty() ? request_.name : "",
                                 .zone = request_.zone,
@@ -202,7 +207,7 @@ class ShardPlanner {
                                 .spare = request_.spare,
                                 .shard = shard,
                                 .replicate_from = request_.replicate_from};
-      if (auto problem = add_server(address, spec)) return problem;
+      if (auto problem = add_server(address, spec, leaving)) return problem;
       if (shard.empty()) shard = spec.name;
       if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     }
@@ -379,6 +384,12 @@ class ShardPlanner {
              (known->has_diverged ||
               (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining));
     });
+    // An eligible replica has every acknowledged write.
+    std::stable_partition(servers.begin(), servers.end(), [&](const Backend* one) {
+      return std::ranges::any_of(shard.eligible, [&](const cluster::ShardServer& eligible) {
+        return eligible.backend == one->serial && one->run_id.starts_with(eligible.run_id);
+      });
+    });
     const auto failover_target = std::ranges::find_if(servers, [&](const Backend* one) {
       const cluster::ShardReplica* replica = shard.find_replica(one->serial);
       return one->serial != primary.serial && !one->join_refusal.foreign.origin &&
@@ -431,7 +442,7 @@ class ShardPlanner {
                               .weight = old.spec.weight,
                               .shard = shard.name,
                               .replicate_from = request_.replicate_from};
-    if (auto problem = add_server(request_.address, spec)) return problem;
+    if (auto problem = add_server(request_.address, spec, &old)) return problem;
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " +

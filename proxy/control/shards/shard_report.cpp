@@ -93,6 +93,14 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
   return lines;
 }
 
+std::string note_on_min_replicas(uint32_t replicas, bool waits, size_t servers) {
+  const std::string note = fmt::format(
+      "has min-replicas-to-write {}, but its shard goes on with fewer replicas", replicas);
+  if (servers <= replicas) return note + ": a shard of the pool has too few servers to demand that";
+  return fmt::format("{}: to stop writes then, use {}min_copies = {}", note,
+                     waits ? "" : "consistency \"all\" and ", replicas + 1);
+}
+
 std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
                                          const cluster::Pool& pool) {
   if (!has_shard_replicas(pool.spec.consistency)) return {};
@@ -106,6 +114,18 @@ std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
         "min_copies to 2, or to 1 to keep that, and run quorate apply",
         name));
   }
+  const bool has_default = waits && map.cluster_version >= 4 && pool.spec.min_copies == 0 &&
+                           !pool.predates_min_copies && !pool.spec.is_becoming_none;
+  size_t smallest = cluster::kMaxShardServers;
+  for (const cluster::Shard& shard : pool.shards) {
+    const size_t servers = cluster::servers_of(map, pool, shard).size();
+    smallest = std::min(smallest, servers);
+    if (!has_default || servers < 3 || shard.min_copies > 1 || !lines.empty()) continue;
+    lines.push_back(fmt::format(
+        "pool {}: shard {} has {} servers, but acknowledges writes with one copy until three are "
+        "in sync. A server that is being replaced does not count",
+        name, cluster::shown_shard_name(shard.name), servers));
+  }
   for (const cluster::Shard& shard : pool.shards) {
     for (const cluster::ManagedServer& one : shard.managed) {
       const auto server = map.backends.find(one.server.backend);
@@ -113,11 +133,8 @@ std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
           one.own.max_lag_s == 0 || one.own.min_replicas < (waits ? shard.min_copies : 1)) {
         continue;
       }
-      lines.push_back(fmt::format(
-          "pool {}: {} has min-replicas-to-write {}, but its shard goes on with fewer replicas: "
-          "to stop writes then, use {}min_copies = {}",
-          name, one.address, one.own.min_replicas, waits ? "" : "consistency \"all\" and ",
-          one.own.min_replicas + 1));
+      lines.push_back(fmt::format("pool {}: {} {}", name, one.address,
+                                  note_on_min_replicas(one.own.min_replicas, waits, smallest)));
       return lines;
     }
   }

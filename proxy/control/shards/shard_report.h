@@ -35,8 +35,11 @@ std::optional<std::string> join_refusal_text(const cluster::JoinRefusal& join_re
 /// Returns a line for each shard that lacks a second copy, and for each server with a refusal.
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
                                         const cluster::Pool& pool, uint64_t unix_seconds);
-/// Returns a line if the pool keeps the min_copies of 1 from before cluster version 4, and one if
-/// it acknowledges writes that a server's own min-replicas-to-write would refuse.
+/// Returns the words about a server whose min-replicas-to-write is `replicas`, in a pool that needs
+/// fewer. `waits`: the pool has consistency "all". `servers`: those of the pool's smallest shard.
+std::string note_on_min_replicas(uint32_t replicas, bool waits, size_t servers);
+/// Returns a line if a shard of three servers needs only one copy although min_copies is not set,
+/// and one if the pool acknowledges writes that a server's own min-replicas-to-write would refuse.
 std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map, const cluster::Pool& pool);
 /// Returns the pool's lines of /readyz?verbose; none for a pool without replicas.
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,

@@ -115,7 +115,9 @@ class PowerFailures(IncidentTest):
         self.assertIn("no such loss", member.cli("pool", "acknowledge", str(second + 1), "--yes").stderr)
         self.assertIn(f"loss {second} is newer", self.ok(member.cli("pool", "acknowledge", str(first), "--dry-run")))
         self.ok(member.cli("pool", "acknowledge", str(first), "--yes"))
-        self.ok(member.cli("pool", "set", "--consistency", "async", "--yes"))
+        to_async = "pool", "set", "--consistency", "async"
+        wait_until(lambda: member.cli(*to_async, "--dry-run").returncode == 0, "a healthy shard")
+        self.ok(member.cli(*to_async, "--yes"))
         member.kill()
         member.start().proxy.wait_until_ready()
         self.assertEqual([one.get("unacknowledged") for one in pool_of(member)["failovers"]["newest"]], [None, True])

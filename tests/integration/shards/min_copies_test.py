@@ -107,6 +107,26 @@ class MinCopies(FaultsTest):
         self.assertEqual(adder.errors, [])
 
     @slow
+    def test_a_pair_needs_one_copy_while_a_server_is_replaced(self):
+        (servers,) = shards = self.shard_servers(copies=3)
+        first, second, third = servers
+        (member,) = self.found_with_shards([[first, second]])
+        self.ok(member.cli("backend", "replace", first.address, third.address, "--yes", "--no-wait"))
+        self.wait_for_copies(member, shards)
+        self.assertEqual(self.min_copies(member), 1)
+        self.assertIn("acknowledges writes with one copy", member.cli("status").stderr)
+        self.ok(member.cli("backend", "remove", first.address, "--yes"))
+        self.assertEqual(self.min_copies(member), 1)
+        self.assertNotIn("acknowledges writes with one copy", member.cli("status").stderr)
+
+    @slow
+    def test_no_hint_names_more_copies_than_a_shard_has_servers(self):
+        (member,) = self.found_with_shards(self.shard_servers(options=("--min-replicas-to-write", "2")))
+        words = "too few servers to demand that"
+        wait_until(lambda: words in run(QUORATE, "check", "--online", member.config).stderr, "the note")
+        self.assertIn(words, member.cli("status").stderr)
+
+    @slow
     def test_a_pool_from_cluster_version_3_keeps_one_copy_and_says_so(self):
         (servers,) = shards = self.shard_servers(copies=3)
         pool = {"consistency": "all", "backends": [[one.address for one in servers]]}

@@ -233,12 +233,12 @@ inline const Mix& mix_of_power_failures() {
 /// Shards fall below their min_copies. Only `--mix` chooses this mix.
 inline const Mix& mix_of_copies() {
   using enum Fault;
-  static const Mix mix = {
-      "copies",
-      {kOutliveReplicas, kOutliveReplicas, kCutLink, kCutLink, kBreakLink, kKill, kKillPrimary,
-       kEjectPrimary, kFreeze, kDrain, kReplace, kDeafenProxy, kLoseLink, kDeposeLeader},
-      2,
-      4};
+  static const Mix mix = {"copies",
+                          {kOutliveReplicas, kOutliveReplicas, kCutLink, kCutLink, kBreakLink,
+                           kKill, kKillPrimary, kEjectPrimary, kFreeze, kDrain, kReplace,
+                           kDeafenProxy, kLoseLink, kDeposeLeader, kChangeMode},
+                          2,
+                          4};
   return mix;
 }
 

@@ -262,6 +262,7 @@ void World::outlive_replicas() {
   const bool is_calm = scheduler_.one_in(2);
   if (is_calm) repair();
   const cluster::Shard before = shard_in(site_.map);
+  const auto earlier_losses = pool_in(site_.map).losses.count;  // another mode may have had some
   faults_end_ = std::max(faults_end_, scheduler_.now() + 4s);
   for (size_t i = 0; i < server_count_; ++i) {
     if (site_.servers[i] != &site_.primary()) site_.servers[i]->cut(scheduler_.now() + 3s);
@@ -272,7 +273,7 @@ void World::outlive_replicas() {
   scheduler_.run_for(1200ms);
   if (shard_in(site_.map).since == before.since)
     scheduler_.violate("a shard waits for its primary, although a replica has all writes");
-  if (!pool_in(site_.map).losses.records.empty() &&
+  if (pool_in(site_.map).losses.count > earlier_losses &&
       pool_in(site_.map).losses.records.back().findings.stage != cluster::LossStage::kHarmless)
     scheduler_.violate("trouble on one host is recorded as a loss");
 }

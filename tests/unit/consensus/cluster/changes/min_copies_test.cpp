@@ -70,6 +70,32 @@ TEST_CASE("a third server raises min_copies once all three are in sync, until on
   CHECK(one.shard().min_copies == 1);
 }
 
+TEST_CASE("a replacement changes min_copies neither in a pair nor in a shard of three") {
+  for (const uint32_t servers : {2U, 3U}) {
+    OneShard one(servers);
+    const std::string others = servers == 2 ? "b" : "bc";
+    one.set_in_sync("a" + others);
+    done(one.map,
+         AddBackend{one.pool().serial, OneShard::spec_of_server('d'), named(one.map, "a")});
+    CHECK(decode_map(encode(one.map)).value() == one.map);
+    one.set_in_sync("ad" + others);
+    CHECK(one.shard().min_copies == servers - 1);
+    one.set_in_sync("d");
+    CHECK(one.shard().min_copies == servers - 1);
+  }
+}
+
+TEST_CASE("a server counts again when its replacement is removed") {
+  OneShard one(2);
+  one.set_in_sync("ab");
+  done(one.map, AddBackend{one.pool().serial, OneShard::spec_of_server('c'), named(one.map, "a")});
+  done(one.map, DrainBackend{named(one.map, "c"), true});
+  done(one.map, RemoveBackend{named(one.map, "c")});
+  done(one.map, AddBackend{one.pool().serial, OneShard::spec_of_server('d')});
+  one.set_in_sync("abd");
+  CHECK(one.shard().min_copies == 2);
+}
+
 TEST_CASE("a pool from cluster version 3 keeps one copy until an operator sets min_copies") {
   OneShard one(3, 3);
   one.set_in_sync("abc");

@@ -18,15 +18,19 @@ config::Settings pool_with_keys(const std::string& keys) {
   return loaded.value().settings;
 }
 
-/// Returns the commands, with "!" before one that hides keys; or the refusal.
-std::string steps_between(const std::string& from, const std::string& to) {
+cluster::ClusterMap map_with_pool(const std::string& from) {
   cluster::ClusterMap map;
   for (const cluster::Change& change : std::initializer_list<cluster::Change>{
            cluster::FoundCluster{{1, 1}}, cluster::RaiseVersion{cluster::kNewestClusterVersion},
            seed_of(pool_with_keys(from).pools.front(), {})}) {
     REQUIRE(cluster::apply(map, map.index + 1, change).ok());
   }
-  const auto plan = plan_apply(pool_with_keys(to), map, {});
+  return map;
+}
+
+/// Returns the commands, with "!" before one that hides keys; or the refusal.
+std::string steps_between(const std::string& from, const std::string& to) {
+  const auto plan = plan_apply(pool_with_keys(to), map_with_pool(from), {});
   if (!plan.ok()) return plan.error();
   std::string text;
   for (ApplyStep step : plan.value().steps) {
@@ -64,6 +68,24 @@ TEST_CASE("a shard gets its new servers before it loses old ones, unless it is f
                       "consistency = 'all'\nbackends = [['d:1', 'e:1', 'b:1']]") ==
         "backend add d:1 --shard a:1; backend remove c:1; backend add e:1 --shard a:1; "
         "backend remove a:1; ");
+}
+
+TEST_CASE("the addition to a pair names the server that leaves afterwards") {
+  const auto plan =
+      plan_apply(pool_with_keys("consistency = 'all'\nbackends = [['a:1', 'c:1']]"),
+                 map_with_pool("consistency = 'all'\nbackends = [['a:1', 'b:1']]"), {});
+  REQUIRE(plan.ok());
+  REQUIRE(plan.value().steps.size() == 2);
+  CHECK(plan.value().steps.front().request.replaces == "b:1");
+}
+
+TEST_CASE("a min_copies of 1 comes before a removal, and the default after it") {
+  const std::string three = "consistency = 'all'\nbackends = [['a:1', 'b:1', 'c:1']]\n";
+  const std::string pair = "consistency = 'all'\nbackends = [['a:1', 'b:1']]\n";
+  CHECK(steps_between(three, pair + "min_copies = 1") ==
+        "pool set --min-copies 1; backend remove c:1; ");
+  CHECK(steps_between(three + "min_copies = 1", pair) ==
+        "backend remove c:1; pool set --min-copies 0; ");
 }
 
 TEST_CASE("a pool gets stronger before its replicas change, and weaker afterwards") {
