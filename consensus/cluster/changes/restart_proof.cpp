@@ -26,6 +26,10 @@ bool may_be_proved(const Loss& loss) {
          (loss.proof.is_synced || loss.proof.knows_writers);
 }
 
+bool may_be_disproved(const Loss& loss) {
+  return loss.findings.stage == LossStage::kHarmless && loss.proof.is_synced;
+}
+
 bool is_proved_harmless(const ClusterMap& map, const Loss& loss) {
   if (loss.proof.is_synced) return true;
   if (!loss.proof.knows_writers || map.members.empty() || !have_all_checked(map, loss))
@@ -97,7 +101,15 @@ Applied carry_out(ClusterMap& map, const NoteOwnWrites& change) {
     const auto loss = std::ranges::find(records, missing.number, &Loss::number);
     if (loss == records.end()) continue;
     loss->proof.knows_writers = false;
-    if (missing.is_certain) loss->proof.is_synced = false;
+    if (!missing.is_certain) continue;
+    const bool is_disproved = may_be_disproved(*loss);
+    loss->proof.is_synced = false;
+    if (!is_disproved) continue;
+    loss->findings.stage = LossStage::kEstimated;
+    loss->findings.remark = "a proxy has found that an acknowledged write is missing";
+    loss->findings.bounds.until = loss->findings.unix_seconds;
+    // The acknowledgement of a newer loss did not mean this one, so it needs a new number.
+    if (loss->number <= pool->second.losses.acknowledged) add_loss(pool->second, *loss);
   }
   return {number(session.id), 0};
 }

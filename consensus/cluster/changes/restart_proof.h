@@ -15,6 +15,8 @@ namespace quorate::cluster {
 
 /// Returns true if the record is not harmless, but may still be proved so.
 bool may_be_proved(const Loss& loss);
+/// Returns true if the record is harmless by a synced log. A proxy that was away may know better.
+bool may_be_disproved(const Loss& loss);
 /// Returns true if no acknowledged write is missing, by all that the map knows.
 bool is_proved_harmless(const ClusterMap& map, const Loss& loss);
 /// Returns true while the leader should wait for the proxies' notes before it judges the record.

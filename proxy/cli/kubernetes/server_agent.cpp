@@ -88,13 +88,11 @@ class Agent {
     return run_change(options, no_input, err_, err_) == kExitOk;
   }
 
-  /// Returns true when the server is seen in service. A later drain is an operator's, and stays.
+  /// Returns true when no drain is left to end. A later drain is an operator's, and stays.
   bool end_drain() {
     const auto status = current_status(options_.admin);
     if (!status) return false;
-    const admin::BackendReply* server = find_server(*status, options_.address);
-    if (server == nullptr || server->state != admin::BackendStatus::kDraining) return true;
-    return change("backend ready");
+    return !has_drain_to_end(*status, options_.address) || change("backend ready");
   }
 
   void renew_certificate() {

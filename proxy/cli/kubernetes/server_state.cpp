@@ -72,8 +72,9 @@ StopStep step_in_shard(const PoolReply& pool, const BackendReply& server) {
 
 }  // namespace
 
-const BackendReply* find_server(const admin::StatusReply& status, const std::string& address) {
-  return locate(status, address).server;
+bool has_drain_to_end(const admin::StatusReply& status, const std::string& address) {
+  const auto [pool, server] = locate(status, address);
+  return server != nullptr && has_copies(*pool) && server->state == admin::BackendStatus::kDraining;
 }
 
 std::optional<std::string> why_unready(const admin::StatusReply& status, const std::string& address,

@@ -10,9 +10,9 @@
 
 namespace quorate::cli::kubernetes {
 
-/// Returns nullptr if no pool has the server.
-const admin::BackendReply* find_server(const admin::StatusReply& status,
-                                       const std::string& address);
+/// Returns true if the server has a drain that its pod ends at the start. In a pool without copies,
+/// only an operator drains.
+bool has_drain_to_end(const admin::StatusReply& status, const std::string& address);
 
 /// Returns why the server is no full copy of its keys, or nullopt. A server that no pool has is
 /// ready, because Helm adds it only then. `run_id` is that of the running Redis, or empty if

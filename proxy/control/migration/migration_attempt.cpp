@@ -139,7 +139,8 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   is_version_4_ = map.cluster_version >= 4;
   if (auto lost = lost_nodes(pool); !lost.empty()) return stop_cleanup(map, pool, std::move(lost));
   max_pause_ = std::chrono::milliseconds(pool.migration->max_pause_ms);
-  skips_saves_ = pool.migration->skips_saves;
+  // Version 3 can neither repeat a failed save nor go on without one, so it asks for none.
+  skips_saves_ = pool.migration->skips_saves || !is_version_4_;
   if (state_ == MigrationState::kPaused && now >= paused_at_ + max_pause_) {
     resume(task_ == CopierStep::kAwaitReplicas ? "a replica is slow"
            : task_ == CopierStep::kCopyChanges ? "the last round is slow, or a server hangs"
@@ -150,6 +151,10 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   if (task_ && (first == nullptr || *first != Proposal::kResume)) return {};
   if (waits_until_ && now < *waits_until_) return {};
   waits_until_.reset();
+  if (awaits_weak_target(map, pool)) {
+    waits_until_ = now + kBetweenRounds;
+    return {};
+  }
   if (next_saver() == nullptr) {
     show_save({}, {});
     const auto* task = steps_.empty() ? nullptr : std::get_if<CopierStep>(&steps_.front());
@@ -157,6 +162,7 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   }
   if (steps_.empty()) {
     steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
+    list_savers(map);
     weak_target_ = weak_target(map, pool);
   }
   const Step step = steps_.front();
@@ -241,13 +247,46 @@ std::optional<std::string> MigrationAttempt::weak_target(const cluster::ClusterM
   if (pool.migration->is_forced) return std::nullopt;
   std::vector<NodePersistence> nodes;
   for (const MigrationRoutes::Node& node : routes_->nodes()) {
-    nodes.push_back({cluster::server_of_node(map, pool, node.name)->spec.address});
-    for (const cluster::Backend* server : cluster::servers_of(map, pool_, node.name))
-      nodes.back().persistence = std::max(nodes.back().persistence, server->persistence);
+    cluster::Persistence of_all = cluster::Persistence::kUnknown;
+    cluster::Persistence of_savers = cluster::Persistence::kUnknown;
+    for (const cluster::Backend* server : cluster::servers_of(map, pool_, node.name)) {
+      of_all = std::max(of_all, server->persistence);
+      const auto is_it = [&](const Saver& one) { return one.server.backend == server->serial; };
+      if (std::ranges::any_of(savers_, is_it)) of_savers = std::max(of_savers, server->persistence);
+    }
+    nodes.push_back(
+        {cluster::server_of_node(map, pool, node.name)->spec.address, of_all, of_savers});
   }
-  const std::optional<std::string> why = loss_of_persistence(*routes_, nodes);
+  const bool is_after_cutover = state_ == MigrationState::kCleaning;
+  const std::optional<std::string> why = loss_of_persistence(*routes_, nodes, is_after_cutover);
   if (!why) return std::nullopt;
-  return *why + ". Change its settings; or cancel, and repeat the command with --force";
+  return *why + ". Change its settings" +
+         (pool.shards.empty() ? "" : ", or let its replicas join") +
+         (is_after_cutover ? "; `pool migration --no-save` goes on anyway"
+                           : "; or cancel, and repeat the command with --force");
+}
+
+bool MigrationAttempt::awaits_weak_target(const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool) {
+  if (state_ != MigrationState::kCleaning || steps_.empty()) return false;
+  const auto* next = std::get_if<CopierStep>(&steps_.front());
+  if (next == nullptr || (*next != CopierStep::kSave && *next != CopierStep::kCleanUp))
+    return false;
+  const bool has_waited = weak_target_.has_value();
+  if (has_waited) list_savers(map);
+  weak_target_.reset();
+  if (!skips_saves_) weak_target_ = weak_target(map, pool);
+  if (weak_target_) {
+    show_save({}, *weak_target_);
+    return true;
+  }
+  if (!has_waited) return false;
+  // The earlier saves were those of other servers, or under other settings.
+  show_save({}, {});
+  saved_.clear();
+  if (!pool.shards.empty()) steps_.emplace_front(Proposal::kConfirm);
+  steps_.insert(steps_.begin(), {CopierStep::kAwaitReplicas, CopierStep::kSave});
+  return false;
 }
 
 void MigrationAttempt::list_savers(const cluster::ClusterMap& map) {

@@ -88,9 +88,11 @@ class MigrationAttempt {
   /// Ends the attempt. Returns the proposal that records the loss, unless the map has that record.
   Output stop_cleanup(const cluster::ClusterMap& map, const cluster::Pool& pool,
                       std::vector<std::string> lost);
-  /// Returns why the targets are not good enough for a cutover, or nullopt.
+  /// Returns why the listed savers are not good enough for a cutover or a cleanup, or nullopt.
   std::optional<std::string> weak_target(const cluster::ClusterMap& map,
                                          const cluster::Pool& pool) const;
+  /// Returns true while the next step of a cleanup must wait for a target that persists too little.
+  bool awaits_weak_target(const cluster::ClusterMap& map, const cluster::Pool& pool);
   void list_savers(const cluster::ClusterMap& map);
   /// Returns the server that must save next, or nullptr.
   const Saver* next_saver() const;

@@ -107,23 +107,30 @@ bool MigrationRoutes::is_copy_at(std::string_view key, size_t node) const {
 }
 
 std::optional<std::string> loss_of_persistence(const MigrationRoutes& routes,
-                                               std::span<const NodePersistence> nodes) {
+                                               std::span<const NodePersistence> nodes,
+                                               bool is_after_cutover) {
   const auto text_of = [](const NodePersistence& node) {
     constexpr auto kWords =
         std::to_array({"unknown", "no persistence", "snapshots", "a log that is not synced",
                        "appendfsync everysec", "appendfsync always"});
     return node.address + " (" + kWords.at(static_cast<size_t>(node.persistence)) + ")";
   };
+  // After the cutover, the routes point backwards.
+  using Node = MigrationRoutes::Node;
+  const auto is_source = is_after_cutover ? &Node::gets_copies : &Node::is_owner;
+  const auto is_target = is_after_cutover ? &Node::is_owner : &Node::gets_copies;
   const NodePersistence* most = nullptr;  // of the sources
   for (size_t i = 0; i < nodes.size(); ++i) {
-    if (routes.nodes()[i].is_owner && (most == nullptr || nodes[i].persistence > most->persistence))
+    if (routes.nodes()[i].*is_source &&
+        (most == nullptr || nodes[i].persistence > most->persistence))
       most = &nodes[i];
   }
   for (size_t i = 0; most != nullptr && i < nodes.size(); ++i) {
-    const cluster::Persistence own = nodes[i].persistence;
-    if (routes.nodes()[i].gets_copies && own != cluster::Persistence::kUnknown &&
+    const cluster::Persistence own = nodes[i].of_savers.value_or(nodes[i].persistence);
+    if (routes.nodes()[i].*is_target && own != cluster::Persistence::kUnknown &&
         own < most->persistence) {
-      return "the target " + text_of(nodes[i]) + " persists less than the source " + text_of(*most);
+      return "the target " + text_of({nodes[i].address, own}) + " persists less than the source " +
+             text_of(*most);
     }
   }
   return std::nullopt;

@@ -64,12 +64,15 @@ class MigrationRoutes {
 struct NodePersistence {
   std::string address{};  ///< of its primary
   cluster::Persistence persistence{};
+  /// The same for only those servers that save the migrated keys. nullopt if all of them do.
+  std::optional<cluster::Persistence> of_savers{};
 };
 
 /// Returns a sentence that names a target which persists less than a source, or nullopt. A node
 /// whose persistence is unknown does not count. REQUIRES: `nodes` has an entry for each node of
-/// `routes`, and these routes are from before the cutover.
+/// `routes`.
 std::optional<std::string> loss_of_persistence(const MigrationRoutes& routes,
-                                               std::span<const NodePersistence> nodes);
+                                               std::span<const NodePersistence> nodes,
+                                               bool is_after_cutover = false);
 
 }  // namespace quorate::control

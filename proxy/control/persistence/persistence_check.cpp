@@ -19,6 +19,8 @@ namespace {
 constexpr base::Duration kTimePerRaise = std::chrono::seconds(30);
 constexpr int kRaisesAtOnce = 8;
 constexpr base::Duration kBetweenFailedSaves = std::chrono::seconds(10);
+/// Each save costs a fork, and the server may have failed for lack of memory.
+constexpr base::Duration kLongestBetweenFailedSaves = std::chrono::seconds(60);
 
 }  // namespace
 
@@ -48,7 +50,9 @@ redis::Pipeline ask_for_persistence(const redis::CommandNames& names) {
 
 bool PersistenceCheck::repeats_save(base::Instant now) {
   if (!std::exchange(has_failed_save_, false) || now < next_save_) return false;
-  next_save_ = now + kBetweenFailedSaves;
+  save_backoff_ = std::clamp<base::Duration>(2 * save_backoff_, kBetweenFailedSaves,
+                                             kLongestBetweenFailedSaves);
+  next_save_ = now + save_backoff_;
   return true;
 }
 
@@ -64,6 +68,7 @@ std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
   has_failed_save_ = seen == cluster::Persistence::kSnapshots &&
                      info["rdb_last_bgsave_status"] == "err" &&
                      info["rdb_bgsave_in_progress"] == "0";
+  if (info["rdb_last_bgsave_status"] == "ok") save_backoff_ = {};
   // In a quorum pool, the run_id of the map may have a suffix (redis::Identity::process).
   const std::string_view process = backend.run_id;
   if (process.substr(0, process.find('+')) != info["run_id"] || info["loading"] == "1")

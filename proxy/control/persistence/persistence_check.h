@@ -39,6 +39,7 @@ class PersistenceCheck {
   bool is_refused_ = false;
   bool has_failed_save_ = false;
   base::Instant next_save_{};
+  base::Duration save_backoff_{};      // zero until a save is repeated, and after one has succeeded
   base::Instant raises_paid_until_{};  // each raise adds kTimePerRaise
 };
 

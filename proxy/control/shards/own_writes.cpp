@@ -82,7 +82,7 @@ cluster::NoteOwnWrites OwnWrites::note(const cluster::ClusterMap& map, cluster::
   cluster::NoteOwnWrites note{.session = session, .index = map.index};
   for (const auto& [serial, pool] : map.pools) {
     for (const cluster::Loss& loss : pool.losses.records) {
-      if (!may_be_proved(loss)) continue;
+      if (!may_be_proved(loss) && !may_be_disproved(loss)) continue;
       // The workers drop their positions with the shard, or with the pool's mode.
       const cluster::Shard* shard = pool.find_shard(loss.shard);
       bool is_missing = forgotten_.contains(serial) || shard == nullptr ||
@@ -99,7 +99,8 @@ cluster::NoteOwnWrites OwnWrites::note(const cluster::ClusterMap& map, cluster::
         if (is_of(one, pool, loss.shard))
           compare(one.last.view < loss.view ? one.last : one.before_term);
       }
-      if (is_missing) note.missing.push_back({serial, loss.number, is_certain});
+      if (may_be_disproved(loss) ? is_certain : is_missing)
+        note.missing.push_back({serial, loss.number, is_certain});
     }
   }
   return note;
@@ -132,7 +133,8 @@ cluster::Index newest_open_proof(const cluster::ClusterMap& map) {
   cluster::Index newest = 0;
   for (const auto& [serial, pool] : map.pools) {
     for (const cluster::Loss& loss : pool.losses.records) {
-      if (may_be_proved(loss)) newest = std::max(newest, loss.proof.index);
+      if (may_be_proved(loss) || may_be_disproved(loss))
+        newest = std::max(newest, loss.proof.index);
     }
   }
   return newest;

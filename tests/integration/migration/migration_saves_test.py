@@ -71,6 +71,7 @@ class Saves(MigrationTest):
         self.fail_power(a, [source, target])
         self.wait_for_problem(a, "cleaning", "has restarted since the cutover")
         wait_until(lambda: "older than the cutover" in a.get("/api/v1/timeline")[1], "the record of the loss")
+        wait_until(lambda: "the writes before" in self.incident(a, "loss")["why"], "the end of its span")
         self.assertEqual(len(keys_on(source)), 1000)
         self.ok(a.cli("pool", "migration", "--cancel", "--force", "--yes"))
         self.assert_all_keys(a)

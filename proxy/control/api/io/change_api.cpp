@@ -131,7 +131,8 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
   const MigrationConsent consent{
       .accepts_orphans = request.keeps_orphans || request.deletes_orphans,
       .is_forced = request.force,
-      .skips_saves = request.skips_saves};
+      .skips_saves = request.skips_saves,
+      .has_saves = map.cluster_version >= 4};
   return [site, consent] {
     MigrationSurvey survey = survey_migration(site, consent);
     std::vector<ServerCheck::Failure> findings = {

@@ -249,11 +249,19 @@ class Surveyor {
       if (!node.node().gets_copies || consent.skips_saves) continue;
       saves = saves || cluster::has_files(nodes[index].persistence);
       if (nodes[index].persistence != cluster::Persistence::kUnknown) continue;
+      if (!consent.has_saves) {
+        saves = true;  // it may have files
+        continue;
+      }
       survey_.lines.push_back(nodes[index].address +
                               " does not answer CONFIG GET, so the migration may wait until "
                               "somebody makes it save; --no-save does not wait");
     }
-    if (saves) {
+    if (saves && !consent.has_saves) {
+      survey_.lines.emplace_back(
+          "below cluster version 4 the targets are not made to save, so a power failure soon after "
+          "the migration can lose the migrated keys");
+    } else if (saves) {
       survey_.lines.emplace_back(
           "the targets save one at a time, before the pause and before the sources delete their "
           "copies");

@@ -19,6 +19,7 @@ struct MigrationConsent {
   bool accepts_orphans = false;  ///< it is known what happens to the keys that a target has already
   bool is_forced = false;        ///< a target may persist less than a source
   bool skips_saves = false;
+  bool has_saves = true;  ///< false below cluster version 4
 };
 
 MigrationSurvey survey_migration(const MigrationSite& site, MigrationConsent consent);

@@ -56,6 +56,12 @@ bool has_former_primary(const cluster::Loss& loss) {
          loss.cause != cluster::LossCause::kRejoin;
 }
 
+/// Returns true if the loss has no former primary, and no write after the record can be missing.
+bool has_ended_with_record(const cluster::Loss& loss) {
+  return loss.cause == cluster::LossCause::kLostQuorum ||
+         loss.cause == cluster::LossCause::kMigration;
+}
+
 }  // namespace
 
 void LossTracker::on_not_leading() {
@@ -92,6 +98,7 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
                                                           : known;
       if (!findings || !add_bounds(pool, loss, measurement, now, *findings)) continue;
       if (findings->unix_seconds == 0) findings->unix_seconds = unix_seconds;
+      if (has_ended_with_record(loss)) findings->bounds.until = findings->unix_seconds + 1;
       if (!findings->file.empty()) findings->member = membership.member_status().member;
       measurement.next_proposal = now + kLossRetryPause;
       proposals.push_back({serial, loss.number, std::move(*findings)});

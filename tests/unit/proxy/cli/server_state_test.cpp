@@ -58,6 +58,15 @@ TEST_CASE_FIXTURE(PodScene, "a server stops at once if no wait can help") {
   CHECK(step("a") == Action::kStop);
 }
 
+TEST_CASE_FIXTURE(PodScene, "a pod that starts ends a drain, except in a pool without copies") {
+  a.state = admin::BackendStatus::kDraining;
+  CHECK(has_drain_to_end(status, "a"));
+  CHECK_FALSE(has_drain_to_end(status, "b"));
+  CHECK_FALSE(has_drain_to_end(status, "d"));
+  pool.settings.consistency = cluster::Consistency::kNone;
+  CHECK_FALSE(has_drain_to_end(status, "a"));
+}
+
 TEST_CASE_FIXTURE(PodScene, "a server of a quorum pool stops when all others have their slots") {
   pool.settings.consistency = cluster::Consistency::kQuorum;
   pool.replication.emplace();

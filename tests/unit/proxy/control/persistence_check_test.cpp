@@ -22,7 +22,7 @@ struct WatchedServer {
   /// Returns the record after one look. `info` has lines of INFO.
   Persistence look(std::string_view appendonly, const std::string& info = "") {
     std::vector<std::string> replies;
-    for (const std::string_view value : {std::string_view(), appendonly, {"always"}, {"no"}})
+    for (const std::string_view value : {save_rules, appendonly, {"always"}, {"no"}})
       replies.push_back(appendonly == "denied" ? "-NOPERM\r\n"
                                                : wire::encode_command({"name", value}));
     replies.push_back("$0\r\n" + info + "\r\nrun_id:run\r\n");
@@ -35,6 +35,7 @@ struct WatchedServer {
   }
 
   cluster::ClusterMap map = cluster::map_with_pool(cluster::OnEject::kKeep);
+  std::string_view save_rules;
   PersistenceCheck check;
   base::Instant now{};
 };
@@ -63,6 +64,24 @@ TEST_CASE(
     CHECK(server.look("no") == Persistence::kNone);
   }
   CHECK(server.map.index - index < 30);
+}
+
+TEST_CASE("a failed save is repeated ever more rarely, until one has succeeded") {
+  WatchedServer server;
+  server.save_rules = "3600 1";
+  const auto seconds_until_save = [&server] {
+    int seconds = 1;
+    for (; seconds < 100; ++seconds) {
+      server.look("no", "rdb_last_bgsave_status:err\r\nrdb_bgsave_in_progress:0");
+      if (server.check.repeats_save(server.now)) break;
+    }
+    return seconds;
+  };
+  for (const int expected : {1, 10, 20, 40, 60, 60}) CHECK(seconds_until_save() == expected);
+  server.look("no", "rdb_last_bgsave_status:ok");
+  CHECK_FALSE(server.check.repeats_save(server.now));
+  seconds_until_save();
+  CHECK(seconds_until_save() == 10);
 }
 
 }  // namespace

@@ -131,6 +131,26 @@ TEST_CASE("a log that is synced with each write needs no proxy, but yields to on
   CHECK_FALSE(scene.may_be_harmless());
 }
 
+TEST_CASE("a proxy that comes back late and misses a write takes the proof of a synced log back") {
+  RestartScene scene;
+  scene.sync_each_write();
+  scene.restart();
+  done(scene.map, NoteLoss{scene.pool().serial, 1, {LossStage::kHarmless, 1}});
+  uint64_t incident = 1;
+  SUBCASE("nothing is acknowledged") {}
+  SUBCASE("an acknowledgement has passed the record") {
+    done(scene.map, AcknowledgeLosses{scene.pool().serial, 1});
+    incident = 2;
+  }
+  scene.object(false);
+  CHECK(newest_unacknowledged_loss(scene.map, scene.pool()) == 0);
+  scene.object(true);
+  scene.object(true);
+  CHECK(newest_unacknowledged_loss(scene.map, scene.pool()) == incident);
+  scene.all_agree();
+  CHECK_FALSE(scene.may_be_harmless());
+}
+
 TEST_CASE("a synced log proves nothing if an operator has given a server up") {
   RestartScene scene;
   scene.sync_each_write();

@@ -70,6 +70,18 @@ TEST_CASE(
   CHECK(scene.incidents().active.empty());
 }
 
+TEST_CASE("the hint acknowledges no loss that the leader has not examined") {
+  IncidentScene scene(3);
+  cluster::Pool& pool = scene.map.pools.begin()->second;
+  pool.losses = {.records = {{.number = 1}, {.number = 2}, {.number = 3}}, .count = 3};
+  scene.change(cluster::NoteLoss{pool.serial, 3, {.stage = cluster::LossStage::kEstimated}});
+  CHECK(scene.incident().command.empty());
+  scene.change(cluster::NoteLoss{pool.serial, 1, {.stage = cluster::LossStage::kEstimated}});
+  CHECK(scene.incident().command == "quorate pool acknowledge 1 -p p");
+  scene.change(cluster::NoteLoss{pool.serial, 2, {.stage = cluster::LossStage::kEstimated}});
+  CHECK(scene.incident().command == "quorate pool acknowledge 3 -p p");
+}
+
 TEST_CASE("a loss does not hide an observer's own incident from the other proxies") {
   IncidentList list;
   list.active.push_back({.kind = IncidentKind::kLoss, .pool = "p", .why = "loss"});

@@ -28,5 +28,78 @@ TEST_CASE("an attempt fails if a target begins a new primary term with the same 
   CHECK(attempt.failure() == "b:1 has been promoted again");
 }
 
+/// The shard a has a log, and is replaced by the shard b. The runner's tasks all succeed.
+struct WeakTargetScene {
+  WeakTargetScene() {
+    start(map, migration_to(map, {{"b", 1, "b"}}));
+    for (const char* name : {"a", "b"}) {
+      Shard shard = *pool_in(map).find_shard(name);
+      shard.since = ++shard.view;
+      shard.primary.run_id = name;
+      done(map, SetShard{kPool, shard});
+      backend(name).persistence = Persistence::kAlways;
+    }
+    map.cluster_version = 4;
+  }
+
+  Backend& backend(const std::string& name) {
+    return map.backends.at(map.find_backend(kPool, name)->serial);
+  }
+  /// Returns true if the attempt gives this task within 100 steps. The map gets no proposal.
+  bool reaches(control::MigrationAttempt& attempt, control::CopierStep step) {
+    for (int i = 0; i < 100; ++i) {
+      now += std::chrono::milliseconds(200);
+      const auto output = attempt.advance(map, pool_in(map), now);
+      if (output.proposal) attempt.on_outcome(group::Done{.epoch = attempt.epoch()}, now);
+      if (!output.task) continue;
+      attempt.on_result({}, now);
+      if (output.task->step == control::CopierStep::kSave) ++saves;
+      if (output.task->step == step) return true;
+    }
+    return false;
+  }
+
+  ClusterMap map = idle_map("a", Consistency::kAsync);
+  MigrationProgress progress;
+  base::Instant now{};
+  int saves = 0;
+};
+
+TEST_CASE("a replica that does not save is not the persistence of a target") {
+  WeakTargetScene scene;
+  Backend replica = scene.backend("b");  // of the same shard, but not in sync
+  replica.serial = BackendSerial{99};
+  scene.map.backends[replica.serial] = replica;
+  scene.backend("b").persistence = Persistence::kNone;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  CHECK_FALSE(scene.reaches(attempt, control::CopierStep::kSave));
+  CHECK(scene.progress.problem.starts_with("the target b:1 (no persistence) persists less"));
+}
+
+TEST_CASE("version 3 waits for no save, because it has no way to go on without one") {
+  WeakTargetScene scene;
+  scene.map.cluster_version = 3;
+  scene.map.pools.at(kPool).migration->state = MigrationState::kCleaning;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  for (const auto step : {control::CopierStep::kAwaitReplicas, control::CopierStep::kCleanUp})
+    REQUIRE(scene.reaches(attempt, step));
+  CHECK(scene.saves == 0);
+}
+
+TEST_CASE("a cleanup waits while a target persists less, and the target then saves again") {
+  WeakTargetScene scene;
+  // Before the cutover, the routes lead from a to b. So a is the target of this cleanup.
+  scene.map.pools.at(kPool).migration->state = MigrationState::kCleaning;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  REQUIRE(scene.reaches(attempt, control::CopierStep::kSave));
+  scene.backend("a").persistence = Persistence::kNone;
+  CHECK_FALSE(scene.reaches(attempt, control::CopierStep::kCleanUp));
+  CHECK(scene.progress.problem.starts_with("the target a:1 (no persistence) persists less"));
+  scene.backend("a").persistence = Persistence::kAlways;
+  CHECK(scene.reaches(attempt, control::CopierStep::kSave));
+  CHECK(scene.reaches(attempt, control::CopierStep::kCleanUp));
+  CHECK(scene.progress.problem.empty());
+}
+
 }  // namespace
 }  // namespace quorate::cluster::migrations

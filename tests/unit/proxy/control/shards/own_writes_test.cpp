@@ -58,6 +58,17 @@ TEST_CASE("a proxy compares its last write before the restart with the data") {
   CHECK(scene.says({7, kKept + 2}, {6, kKept + 1}) == "unknown");
 }
 
+TEST_CASE("a proxy objects to the finished proof of a synced log only if it is certain") {
+  OwnWritesScene scene;
+  cluster::Loss& loss = scene.map.pools.begin()->second.losses.records.front();
+  loss.findings.stage = cluster::LossStage::kHarmless;
+  CHECK(newest_open_proof(scene.map) == 0);
+  loss.proof.is_synced = true;
+  CHECK(newest_open_proof(scene.map) == 7);
+  CHECK(scene.says({5, kKept + 1}) == "lost");
+  CHECK(scene.says({5, cluster::WritePosition::kAnywhere}) == "kept");
+}
+
 TEST_CASE("a proxy that cannot be asked may have written anywhere in the views that it knew") {
   OwnWritesScene scene;
   scene.own.add_unknown_writer(scene.in_view(4));
