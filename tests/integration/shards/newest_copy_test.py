@@ -44,7 +44,7 @@ class NewestCopy(FaultsTest, IncidentTest):
         member, servers = self.fail_power(options, newest)
         best, other = servers[newest], servers[1 - newest]
         other.start()
-        self.incident(member.proxy, "unavailable:p", "quorate pool recover")
+        self.incident(member.proxy, "unavailable:p", "go on with the newest data")
         best.start()
         self.assertEqual(self.through(member, "MGET", "last", "k1"), [b"write", None])
         self.wait_until_replicates(member, other, best)
@@ -60,7 +60,7 @@ class NewestCopy(FaultsTest, IncidentTest):
                 self.boots_last(options, newest)
 
     def recover(self, member):
-        incident = self.incident(member.proxy, "unavailable:p", "quorate pool recover")
+        incident = self.incident(member.proxy, "unavailable:p", "go on with the newest data")
         self.assertIn("loses the writes that only", self.ok(self.follow(incident)))
         self.ok(member.cli("pool", "recover", "--yes"))
 

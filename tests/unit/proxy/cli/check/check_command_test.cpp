@@ -145,8 +145,10 @@ TEST_CASE("online, every backend is visited, and one problem is a failure") {
                    pool("memcached", "memcached", at(memcached.socket())));
   const Outcome good = check({.file = folder.path("good.toml"), .online = true});
   CHECK(good.exit_code == kExitOk);
-  CHECK(good.err.empty());
+  CHECK(std::ranges::count(good.err, '\n') == 4);
   for (const char* name : {"plain", "locked", "user", "memcached"}) {
+    CHECK(good.err.find(std::string("note: a power failure would cost pool ") + name +
+                        " all its") != std::string::npos);
     CHECK_MESSAGE(says(good.out, name, "ok"), good.out);
   }
   CHECK(good.out.find("\tmaster\tnoeviction\tok\n") != std::string::npos);
