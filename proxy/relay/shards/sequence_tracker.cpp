@@ -23,7 +23,7 @@ SequenceTracker::Next SequenceTracker::on_view(Round round, std::optional<uint32
   // Such a round releases nothing, so the AckTracker repeats it.
   if (!view || *view > view_) return Next::kNothing;
   if (first_ == 0 || round < first_) return Next::kNothing;
-  if (has_sequence_ && numbered_ != round) return Next::kRepeat;
+  if (has_sequence_ && numbered_ != round) return Next::kOneMoreRound;
   first_ = round < last_ ? round + 1 : 0;
   if (!has_sequence_) return Next::kNothing;
   if (!number_ && mutated(MarkerMutation::kFailedIncrementCounts)) return Next::kNothing;

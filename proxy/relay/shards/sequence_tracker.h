@@ -40,8 +40,8 @@ class SequenceTracker {
 
   enum class Next : uint8_t {
     kNothing,
-    kRepeat,     ///< a write has waited for a round without INCR, and needs another one
-    kDeleteKey,  ///< INCR has failed, so the key would make an older copy look equal
+    kOneMoreRound,  ///< a write has waited for a round without INCR, and needs another one
+    kDeleteKey,     ///< INCR has failed, so the key would make an older copy look equal
   };
   /// Takes the primary's answer to the GET of a round. `view` is empty if it has shown none.
   [[nodiscard]] Next on_view(Round round, std::optional<uint32_t> view);
