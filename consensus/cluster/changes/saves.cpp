@@ -45,9 +45,17 @@ std::vector<const Backend*> successors_of(const ClusterMap& map, const Backend& 
   }
   std::ranges::sort(others, {}, &Backend::serial);
   others.erase(std::unique(others.begin(), others.end()), others.end());
-  std::erase_if(others,
-                [&](const Backend* one) { return one == &server || !has_current_data(map, *one); });
+  std::erase_if(others, [&](const Backend* one) {
+    return one->serial == server.serial || !has_current_data(map, *one);
+  });
   return others;
+}
+
+/// Returns true if there are servers, and each is known to keep less on disk than `level` does.
+bool all_persist_less(const std::vector<const Backend*>& servers, Persistence level) {
+  return !servers.empty() && std::ranges::all_of(servers, [&](const Backend* one) {
+    return one->persistence != Persistence::kUnknown && one->persistence < level;
+  });
 }
 
 /// Returns the gate that opens when the servers of `request` have finished the request `number`.
@@ -135,7 +143,7 @@ SaveGate gate_of_move(const ClusterMap& map, const Pool& pool, const SlotRun& ru
     (before.contains(place.backend) ? staying : arriving).push_back(&one->second);
   }
   RequestSave request{.pool = pool.serial};
-  if (!arriving.empty()) request.least = leaving;
+  if (!arriving.empty() || all_persist_less(staying, leaving)) request.least = leaving;
   for (const Backend* one : arriving.empty() ? staying : arriving) {
     if (one->saves.skipped_in != pool.epoch) request.servers.push_back(one->serial);
   }
@@ -145,11 +153,7 @@ SaveGate gate_of_move(const ClusterMap& map, const Pool& pool, const SlotRun& ru
 
 bool persists_most(const ClusterMap& map, const Backend& server) {
   const std::vector<const Backend*> others = successors_of(map, server);
-  return has_files(server.persistence) && !others.empty() &&
-         std::ranges::all_of(others, [&](const Backend* one) {
-           return one->persistence != Persistence::kUnknown &&
-                  one->persistence < server.persistence;
-         });
+  return has_files(server.persistence) && all_persist_less(others, server.persistence);
 }
 
 namespace steps {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/admin_client.h"
@@ -42,6 +43,7 @@ bool cannot_save(const admin::StatusReply& status, const std::string& pool) {
 void await_saves(CommandRun& run, const std::string& pool, bool outwaits_problems) {
   admin::ChangeReply done;
   run.retry_policy.run([&] { done = request_saves(run.options.admin, pool); });
+  bool has_advised = false;
   for (bool is_over = !done.awaits; !is_over;) {
     std::this_thread::sleep_for(kBetweenSavePolls);
     run.retry_policy.run([&] {
@@ -50,7 +52,15 @@ void await_saves(CommandRun& run, const std::string& pool, bool outwaits_problem
       const auto save = cli::unfinished_save(*status, pool, done.index.value_or(0));
       is_over = !save;
       if (is_over) return;
-      if (!outwaits_problems && cannot_save(*status, pool)) throw Error(*save);
+      if (cannot_save(*status, pool)) {
+        if (!outwaits_problems) throw Error(*save);
+        if (!std::exchange(has_advised, true)) {
+          run.progress.note(
+              "a server cannot save, and this command waits for it. To go on without that save, "
+              "run in another terminal: quorate pool save -p " +
+              pool + " --force");
+        }
+      }
       run.progress.show("waiting: " + *save);
     });
   }
@@ -62,7 +72,9 @@ void try_to_save(CommandRun& run, const PoolAccess& pool) {
       await_saves(run, name, false);
     } catch (const Error& error) {
       run.progress.note("warning: the keys of pool " + name +
-                        " may not be on disk yet, so keep their source: " + error.what());
+                        " may not be on disk yet, so keep their source: " + error.what() +
+                        ". quorate status reports an open save until the server saves, or until "
+                        "quorate pool save --force");
     }
   }
 }

@@ -12,9 +12,12 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/requirements.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "consensus/failover/managed_servers.h"
 #include "proxy/cli/table.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
 #include "proxy/config/login.h"
@@ -98,6 +101,7 @@ struct BackendCheck {
   std::optional<RedisRole> named_as;  ///< set if a seed has named this server
   Inspection found;
   std::optional<cluster::Persistence> persistence{};  ///< set if the server has keys of the pool
+  std::optional<std::string> forbidden_save{};  ///< the command that would make the server save
 };
 
 /// Adds a check for each address of the entry, or one check that has already failed.
@@ -207,6 +211,24 @@ void compare_shards(std::vector<BackendCheck>& checks) {
   }
 }
 
+/// Returns the command by which the cluster makes the server save, if the server forbids it. The
+/// command is only queued in a transaction, which ends with the connection.
+std::optional<std::string> forbidden_save_of(const BackendCheck& check) {
+  const cluster::Persistence persistence = check.persistence.value_or(cluster::Persistence::kNone);
+  if (!has_files(persistence) || persistence == cluster::Persistence::kAlways ||
+      check.pool->discovery != config::Discovery::kNone) {
+    return std::nullopt;
+  }
+  client::BlockingClient server(check.backend.address, check.pool->protocol,
+                                {.user = check.backend.user, .password = check.backend.password},
+                                check.pool->limits.connect_timeout);
+  if (!server.ok() || !server.exchange(redis::kBeginTrial).starts_with("+OK")) return std::nullopt;
+  const std::string command = has_log(persistence) ? "BGREWRITEAOF" : "BGSAVE";
+  const std::string reply = server.exchange(wire::encode_command({command}));
+  if (reply.starts_with("-NOPERM") || reply.starts_with("-ERR unknown command")) return command;
+  return std::nullopt;
+}
+
 // Inspects several backends at a time, so that their timeouts overlap.
 void inspect_all(std::vector<BackendCheck>& checks) {
   std::atomic<size_t> next{0};
@@ -218,6 +240,7 @@ void inspect_all(std::vector<BackendCheck>& checks) {
                         checks[i].found);
       if (checks[i].found.ok() && checks[i].found.role != "sentinel")
         checks[i].persistence = control::inspect_persistence(*checks[i].pool, checks[i].backend);
+      checks[i].forbidden_save = forbidden_save_of(checks[i]);
     }
   };
   std::vector<std::jthread> threads;
@@ -269,6 +292,11 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     if (!check.found.note.empty()) {
       err << options.file << ": note: " << row[1] << " " << config::printable(check.found.note)
           << "\n";
+    }
+    if (check.forbidden_save) {
+      err << options.file << ": warning: " << row[1] << " has persistence, but forbids "
+          << *check.forbidden_save
+          << "; a removal, a repair or a key rotation would wait for its save\n";
     }
     // Programs find the state in the sixth field, with or without TLS.
     if (has_tls)

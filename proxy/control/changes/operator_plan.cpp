@@ -125,6 +125,8 @@ void remove_afterwards(OperatorCommand& command, const OperatorRequest& request,
                           .name = backend.spec.name};
   if (accepts_less_persistence(request) && has_files(backend.persistence))
     removal.texts["persistence"] = "any";
+  // This command has asked for its own save: see save_before_removal().
+  if (request.texts.contains("save")) removal.texts["save"] = "requested";
   command.then = common::write_json(removal);
 }
 

@@ -35,7 +35,12 @@ OrMessage<OperatorCommand> plan_save(const OperatorRequest& request, const clust
 
 void save_before_removal(OperatorCommand& command, const OperatorRequest& request,
                          const cluster::ClusterMap& map, const cluster::Backend& server) {
-  const cluster::SaveGate gate = cluster::gate_of_files(map, server);
+  // A server of a shard gets writes until it leaves. So the save of an earlier command, which may
+  // be days old, does not count.
+  cluster::Backend leaving = server;
+  if (!map.pools.at(server.pool).spec.is_quorum() && !request.texts.contains("save"))
+    leaving.saves.awaited = 0;
+  const cluster::SaveGate gate = cluster::gate_of_files(map, leaving);
   if (gate.is_open) return;
   if (request.force) {
     command.consequences.push_back(
@@ -48,7 +53,9 @@ void save_before_removal(OperatorCommand& command, const OperatorRequest& reques
   if (gate.request) command.steps.emplace_back(cluster::Change(*gate.request));
   command.pool = map.pools.at(server.pool).spec.name;
   command.awaits = {.saves = true};
-  remove_afterwards(command, request, map, server);
+  OperatorRequest after_save = request;
+  after_save.texts["save"] = "requested";
+  remove_afterwards(command, after_save, map, server);
 }
 
 }  // namespace quorate::control

@@ -203,19 +203,45 @@ TEST_CASE_FIXTURE(SavingPool, "a server that cannot save stops no other, and nee
 TEST_CASE_FIXTURE(SavingPool, "a server with files leaves its shard after the others have saved") {
   make_shard();
   const OperatorRequest removal{.action = "backend remove", .name = "b"};
+  OperatorCommand first;
   for (int repeated = 0; repeated < 2; ++repeated) {
-    const OperatorCommand first = command(removal);
+    first = command(removal);
     CHECK(first.awaits.saves);
     CHECK(parse_operator_request(first.then)->name == "b");
     CHECK(backend("b").state == cluster::BackendState::kUp);
   }
   run(3s);
   CHECK(servers["a"].saves + servers["c"].saves == 2);
-  CHECK(command(removal).then.empty());
+  CHECK(command(*parse_operator_request(first.then)).then.empty());
   CHECK_FALSE(has("b"));
   // A primary does not even switch over before that.
   command({.action = "backend remove", .name = "a"});
   CHECK(backend("a").state == cluster::BackendState::kUp);
+}
+
+TEST_CASE_FIXTURE(SavingPool, "the save of an interrupted removal does not count for a later one") {
+  make_shard();
+  const OperatorRequest removal{.action = "backend remove", .name = "b"};
+  command(removal);
+  run(3s);
+  for (auto& [name, server] : servers) server.memory = 2;
+  const OperatorCommand later = command(removal);
+  REQUIRE(later.awaits.saves);
+  CHECK(command(*parse_operator_request(later.then)).awaits.saves);
+  run(3s);
+  CHECK(servers["a"].file + servers["c"].file == 4);
+  command(*parse_operator_request(later.then));
+  CHECK_FALSE(has("b"));
+}
+
+TEST_CASE_FIXTURE(SavingPool,
+                  "the removal of a primary needs no second save after its switchover") {
+  make_shard();
+  const OperatorCommand saving = command({.action = "backend remove", .name = "a"});
+  run(3s);
+  const OperatorCommand switchover = command(*parse_operator_request(saving.then));
+  CHECK_FALSE(switchover.awaits.saves);
+  CHECK(switchover.then == saving.then);
 }
 
 TEST_CASE_FIXTURE(SavingPool, "the server that persists most leaves its shard only by force") {
@@ -253,6 +279,17 @@ TEST_CASE_FIXTURE(SavingPool, "a slot leaves a server with files after its new r
     command({.action = "pool save", .force = true});
     CHECK(move_ends(1s));
     begin_move("a", "d");
+    CHECK(move_ends(1s));
+  }
+  SUBCASE("remaining replicas that all persist less need an operator") {
+    set("b", Persistence::kNone);
+    set("c", Persistence::kNone);
+    CHECK_FALSE(move_ends(300ms));
+    restart(map, "d");
+    servers["d"] = {};
+    CHECK_FALSE(move_ends(1min));
+    CHECK(waits_for().starts_with("b:1 persists less"));
+    command({.action = "pool save", .force = true});
     CHECK(move_ends(1s));
   }
   SUBCASE("the others save if the new replica has lost its data") {
