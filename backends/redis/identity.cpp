@@ -9,6 +9,13 @@
 
 namespace quorate::redis {
 
+bool has_begun_log_rewrite(const Info& info) {
+  // CONFIG RESETSTAT clears aof_rewrites, but not this field.
+  const std::string_view seconds = info["aof_last_rewrite_time_sec"];
+  return (!seconds.empty() && seconds != "-1") || info["aof_rewrite_in_progress"] == "1" ||
+         info["aof_rewrite_scheduled"] == "1";
+}
+
 Identity read_identity(std::string_view info) {
   const Info fields(info);
   Identity identity;
@@ -33,7 +40,7 @@ Identity read_identity(std::string_view info) {
   identity.keys = info_number(info_attribute(fields["db0"], "keys"));
   identity.all_keys = fields.keys();
   identity.loading = fields["loading"] == "1";
-  identity.has_log = fields["aof_enabled"] == "1";
+  identity.has_log = fields["aof_enabled"] == "1" && !has_begun_log_rewrite(fields);
   return identity;
 }
 

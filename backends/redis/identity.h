@@ -16,6 +16,7 @@
 #include <string_view>
 
 #include "backends/link/greeting.h"
+#include "backends/redis/info.h"
 
 namespace quorate::redis {
 
@@ -33,8 +34,12 @@ struct Identity {
   uint64_t keys = 0;      ///< the number of keys in database 0
   uint64_t all_keys = 0;  ///< in all databases
   bool loading = false;
-  bool has_log = false;  ///< `appendonly yes`
+  bool has_log = false;  ///< the process has started from its append-only file, and still writes it
 };
+
+/// Returns true if the process has begun a rewrite of its append-only file. `CONFIG SET appendonly
+/// yes` always begins one, so such a process may have started from a snapshot.
+bool has_begun_log_rewrite(const Info& info);
 
 /// Parses the reply to INFO, in RESP2 or RESP3.
 Identity read_identity(std::string_view info);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "backends/redis/connection_names.h"
+#include "backends/redis/identity.h"
 #include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
@@ -72,6 +73,7 @@ void take_info(failover::ServerState& seen, const Info& info) {
   seen.is_cluster = info["cluster_enabled"] == "1";
   seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
   seen.appends = info["aof_enabled"] == "1";
+  seen.has_new_log = has_begun_log_rewrite(info);
   seen.keys = info.keys();
   take_modules(seen.software, info);
   if (seen.mark.origin && seen.keys != 0) --seen.keys;

@@ -89,6 +89,8 @@ struct ServerState {
   bool is_loading = false;  ///< loading:1 or async_loading:1
   bool appends = false;     ///< aof_enabled:1
   uint64_t keys = 0;        ///< in all databases, without the cluster's own
+  /// The process has begun to rewrite its append-only file, so it may have started from a snapshot.
+  bool has_new_log = false;
 
   cluster::DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
   bool does_mark_expire = false;

@@ -209,7 +209,7 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
   }
   const bool has_sequence = shard.mark_key && view == best.view;
   note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0,
-                       has_sequence && best.appends});
+                       has_sequence && best.appends && !best.has_new_log});
   return next;
 }
 

@@ -121,7 +121,7 @@ class Describer {
   }
   std::string operator()(const ThawSlots& c) const {
     return "recover the frozen slots of " + name_of(c.pool) +
-           (c.is_automatic ? " without a loss: their servers are back with synced logs"
+           (c.is_automatic ? " from the synced logs of their servers"
                            : " from the copies that are left");
   }
   std::string operator()(const RaiseVersion& c) const {

@@ -221,8 +221,7 @@ RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster
     description.losses.push_back(fmt::format("{} of {} slots{}", count, cluster::kSlots, loss));
   };
   add(slots.with_majority,
-      " have a majority again: only writes that their servers had not yet stored on disk are lost "
-      "(none with appendfsync always)");
+      " have a majority again: only writes that their servers had not yet stored on disk are lost");
   add(slots.with_minority, ": acknowledged writes that no remaining copy has are lost for good");
   add(slots.empty, " begin empty: all their keys are lost");
   if (after.losses.count != before.losses.count) {

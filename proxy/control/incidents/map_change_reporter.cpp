@@ -68,6 +68,7 @@ uint32_t count_frozen_slots(const cluster::Pool& pool) {
   return slots;
 }
 
+/// Nothing tells the age of a log, so the event does not promise that no write is lost.
 /// A recovery with a loss has its record instead, from cluster version 4 on.
 void tell_recovery(const cluster::ClusterMap& map, const cluster::Pool& before,
                    const cluster::Pool& pool, uint64_t now_ms, EventBatch& batch) {
@@ -78,7 +79,7 @@ void tell_recovery(const cluster::ClusterMap& map, const cluster::Pool& before,
   batch.events.push_back({.time_ms = now_ms,
                           .kind = EventKind::kInUse,
                           .pool = pool.spec.name,
-                          .text = fmt::format("{} slots of {} have recovered without a loss",
+                          .text = fmt::format("{} slots of {} have recovered from synced logs",
                                               were_frozen - are_frozen, pool.spec.name)});
 }
 

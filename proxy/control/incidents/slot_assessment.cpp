@@ -17,6 +17,21 @@
 #include "proxy/control/quorum/faulty_servers.h"
 
 namespace quorate::control {
+namespace {
+
+/// Returns true if a recovery has given some slots empty places, which enlarge their quorum.
+bool has_enlarged_quorum(const cluster::Pool& pool) {
+  const auto is_added = [](const cluster::SlotReplicas::Place& place) {
+    return place.backend == cluster::BackendSerial{} && place.former == cluster::BackendSerial{};
+  };
+  return std::ranges::any_of(pool.slots, [&](const cluster::SlotRun& run) {
+    const cluster::SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
+    return std::cmp_greater(replica_set.count, pool.spec.replicas) &&
+           std::ranges::any_of(replica_set.all(), is_added);
+  });
+}
+
+}  // namespace
 
 /// Returns false also for a server that should serve and is not in use, such as a silent one. A
 /// server that is being filled is a copy of the slots that it has got.
@@ -108,18 +123,23 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
         fmt::format("{} of {} slots lost a majority of their copies", frozen, cluster::kSlots);
     incident.advice = "start the servers with their data; or see what a recovery would lose";
   } else {
-    incident.why += fmt::format("{}a majority of {} copies is needed", ids.empty() ? "" : "; ",
-                                agreed.spec.replicas);
+    const bool is_enlarged = has_enlarged_quorum(agreed);
+    incident.why += ids.empty() ? "" : "; ";
+    incident.why += is_enlarged
+                        ? "after a recovery, a majority is not enough until the servers are equal"
+                        : fmt::format("a majority of {} copies is needed", agreed.spec.replicas);
     const auto is_own_fault = [this](auto id) {
       return fails_only_here(situation_, *backends_.at(id));
     };
-    if (std::ranges::any_of(ids, is_own_fault)) {
+    const bool has_own_fault = std::ranges::any_of(ids, is_own_fault);
+    if (has_own_fault) {
       incident.what = "reaches too few servers for " + slots_text(lacking);
       incident.details.emplace_back(
           "an owner that reaches the servers runs the commands on keys; SCAN and SUBSCRIBE fail "
           "here");
     }
-    const bool may_be_lost = base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement);
+    const bool may_be_lost = (is_enlarged && !has_own_fault) ||
+                             base::tells_of(incident.command, base::ErrorKind::kNeedsReplacement);
     if (!ids.empty() && !may_be_lost) return;
     incident.advice = "start the servers again; if they are lost for good";
   }

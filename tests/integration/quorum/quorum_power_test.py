@@ -87,7 +87,7 @@ class PowerFailures(ByzantineTest):
             self.assertTrue(client.ask("GET", KEYS[1]).startswith(b"CLUSTERDOWN"))
         servers[1].start()
         self.assert_recovered(b"new")
-        self.assertIn("4096 slots of p have recovered without a loss", [one["text"] for one in self.timeline()])
+        self.assertIn("4096 slots of p have recovered from synced logs", [one["text"] for one in self.timeline()])
         self.wait_until_the_same(servers)
 
     def test_servers_restart_one_after_another(self):

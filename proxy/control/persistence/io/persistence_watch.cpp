@@ -71,7 +71,12 @@ void PersistenceWatch::visit(const cluster::Backend& backend, Server& server, ba
   server.is_admitted = is_admitted;
   const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
   const config::PoolSettings* own = settings_.find_pool(pool.spec.name);
-  if (own == nullptr && !pool.is_plain_text) return rest(server);
+  if (own == nullptr && !pool.is_plain_text) {
+    // This leader can never look, so it would not notice that the server stops syncing.
+    if (backend.persistence == cluster::Persistence::kAlways)
+      notes_[backend.serial] = {backend.serial, backend.run_id, cluster::Persistence::kUnknown};
+    return rest(server);
+  }
   if (!async_client_.is_open(server.connection)) {
     server.connection = async_client_.open_redis(
         server_plan(own, backend.spec.address, backend.spec.name), kPersistenceLookTimeout,

@@ -55,6 +55,18 @@ TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") 
   CHECK_FALSE(!refusal_for(read_identity("-NOPERM no\r\n")));
 }
 
+TEST_CASE("a server that has turned its log on after its start has not loaded it") {
+  const auto has_log = [](const std::string& fields) {
+    return read_identity(with("async_loading:0", fields)).has_log;
+  };
+  const std::string on = "aof_enabled:1\r\naof_last_rewrite_time_sec:";
+  CHECK(has_log(on + "-1\r\naof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0"));
+  CHECK_FALSE(has_log(on + "-1\r\naof_rewrite_scheduled:1"));
+  CHECK_FALSE(has_log(on + "-1\r\naof_rewrite_in_progress:1"));
+  CHECK_FALSE(has_log(on + "0"));
+  CHECK_FALSE(has_log("aof_enabled:0\r\naof_last_rewrite_time_sec:-1"));
+}
+
 TEST_CASE("only the process that was admitted is the one") {
   const Identity who = read_identity(kInfo);
   CHECK(!mismatch(who, std::string(40, '1')));

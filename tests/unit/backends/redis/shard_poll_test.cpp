@@ -99,6 +99,17 @@ TEST_CASE("the sequence number is no key, and counts only if the leader has begu
   CHECK(seen.server_state.keys == 2);
 }
 
+TEST_CASE("a poll shows that a server has rewritten its log since its start") {
+  auto replies = replies_of_a_replica();
+  for (std::string& reply : replies) {
+    if (reply.find("aof_enabled") != std::string::npos)
+      reply = as_bulk("aof_enabled:1\r\naof_last_rewrite_time_sec:0\r\n");
+  }
+  const auto seen = read_poll({}, replies);
+  REQUIRE(seen.ok());
+  CHECK(seen.value().server_state.has_new_log);
+}
+
 TEST_CASE("a poll shows the process, its view, its link and its settings") {
   const auto seen = read_poll({}, replies_of_a_replica());
   REQUIRE(seen.ok());

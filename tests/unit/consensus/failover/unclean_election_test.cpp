@@ -62,6 +62,17 @@ TEST_CASE("the newest file wins in each order of booting, with fewer keys") {
   }
 }
 
+TEST_CASE("a server with a new log may have started from a snapshot") {
+  for (const bool has_new_log : {false, true}) {
+    PoweredShard site;
+    site.boot(ScriptedShard::kA, 20, 5);
+    site.a.has_new_log = has_new_log;
+    site.boot(ScriptedShard::kB, 10, 9);
+    REQUIRE_FALSE(site.shard().rollbacks.empty());
+    CHECK(site.shard().rollbacks.back().is_from_log == !has_new_log);
+  }
+}
+
 TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes") {
   cluster::BackendSerial missing = kA;
   SUBCASE("the primary") {}
