@@ -225,12 +225,10 @@ uint32_t newer_generation_at(const ShardServers& servers, cluster::BackendSerial
       mutated(cluster::ShardMutation::kIgnoreNewerGeneration)) {
     return 0;
   }
-  if (is_of_newer_generation(servers.map(), seen->settings.claim))
-    return seen->settings.claim.generation;
+  // A claim has no MAC, so it only makes its server foreign.
   const uint32_t generation = generation_of(seen->mark);
-  return generation > servers.map().generation && is_authentic(seen->mark, servers.shard().mark_key)
-             ? generation
-             : 0;
+  const bool is_proven = is_authentic(seen->mark, servers.shard().mark_key);
+  return is_proven && generation > servers.map().generation ? generation : 0;
 }
 
 }  // namespace quorate::failover

@@ -27,8 +27,8 @@ bool is_ahead_of_recovery(const cluster::Shard& shard, cluster::BackendSerial ba
 /// Has Fencing give such servers a mark of this generation, so that an older one leaves them alone.
 void fence_older_generation(ShardServers& servers);
 
-/// Returns the generation that has taken a server of the shard away from this one, or 0. A script
-/// cannot feign that, because it can write neither a claim nor a MAC.
+/// Returns the generation that has taken a server of the shard away from this one, or 0. A server
+/// cannot feign that, because only a mark with a true MAC counts.
 uint32_t newer_generation_at(const ShardServers& servers, cluster::BackendSerial backend);
 
 }  // namespace quorate::failover

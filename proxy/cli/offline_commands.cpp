@@ -28,6 +28,8 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
       << "may lose writes that only servers have which do not answer; these servers keep their "
          "keys\n"
       << "may keep changes that this member received but that were never acknowledged\n"
+      << "warning  this also ends a majority that still works: if `quorate status` at another "
+         "member shows a leader, do not recover\n"
       << "first    make sure that the removed members never run again: empty their data_dir\n";
 }
 

@@ -144,6 +144,10 @@ std::optional<std::string> adopt_slots(ClusterMap& map, Pool& pool,
     highest = std::max(highest, mark.fence);
   }
   if (auto problem = steps::placement_problem(map, pool)) return *problem;
+  if (map.cluster_version >= 4) {
+    // An empty server may have this pool's mark already, which must not be ahead of the new slots.
+    for (const SlotRun& run : pool.slots) highest = std::max(highest, run.configuration);
+  }
   steps::lay_out_slots(map, pool);
   const uint64_t layout = layout_of(map, pool);
   for (const Backend* backend : adopted) {

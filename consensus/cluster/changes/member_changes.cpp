@@ -11,6 +11,8 @@ namespace {
 constexpr uint32_t kMaxSessionFloor = 1u << 31;
 constexpr uint64_t kMaxEpochRaise = uint64_t{1} << 40;
 constexpr uint32_t kMaxConfigurationRaise = 1u << 24;
+/// A recovery numbers its generation by the clock, up to 2^31, and then counts on.
+constexpr uint32_t kMaxCredibleGeneration = (1u << 31) + (1u << 24);
 constexpr uint32_t kMaxLeaseMs = 24 * 3600 * 1000;
 
 bool is_address(const std::string& text) {
@@ -130,6 +132,9 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
 }
 
 Verdict check(const ClusterMap& map, const NoteSuperseded& change) {
+  // The next recovery must exceed this number.
+  if (change.generation > kMaxCredibleGeneration)
+    return refuse(RefusalKind::kInvalid, "no recovery can have begun that generation");
   const std::vector<SlotRun>& slots = map.pools.at(map.backends.at(change.backend).pool).slots;
   const auto is_passed = [&](const SlotRun& run) {
     return run.configuration < change.configuration;

@@ -340,8 +340,9 @@ Finding superseded_map(const Situation& situation) {
            .why = situation.map.superseded_at +
                   " shows that a newer map is or was in use: quorate member recover has left this "
                   "proxy's voters out, or their data_dir was set back",
-           .advice = "if a recovered member runs, stop each of these voters, empty its data_dir, "
-                     "and start it again; otherwise stop them all, and see the plan of",
+           .advice = "if another member was recovered and is ready, stop each of these voters, "
+                     "empty its data_dir, and start it again; otherwise keep every data_dir, stop "
+                     "all voters, and see the plan of",
            .command = "quorate member recover --config " + situation.config_file},
           Certainty::kAgreed};
 }

@@ -31,6 +31,8 @@ constexpr base::Duration kTimePerCheck = 3ms;
 constexpr base::Duration kTimePerChange = 5s;
 constexpr int kChangesAtOnce = 16;
 constexpr size_t kMaxRefusalBytes = 1024;
+/// `member recover` raises all configurations by at least this (member/recovery.cpp).
+constexpr uint64_t kLeastRaiseOfRecovery = 1000;
 
 bool may_lie(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   return !trusts_servers(map.pools.at(backend.pool).spec.consistency);
@@ -90,6 +92,14 @@ std::optional<cluster::Change> readmission_of(const cluster::ClusterMap& map,
   if (cluster::validate(map, change) || mutated(ControlMutation::kEmptySyncedReplica))
     return std::nullopt;
   return change;
+}
+
+/// Returns true if the server has got its mark before the last forced recovery. The lost members
+/// may have moved slots, so that the other replicas lack some of its writes.
+bool is_from_before_recovery(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                             const cluster::DataMark& mark) {
+  return map.cluster_version >= 4 && map.generation > 1 && mark.origin == origin_of(map, backend) &&
+         mark.fence + kLeastRaiseOfRecovery <= quorum_mark(map, backend).fence;
 }
 
 }  // namespace
@@ -273,8 +283,8 @@ ReplicaAdmission::Output ReplicaAdmission::step_aside(const Input& input,
   const auto ahead = std::ranges::count_if(map.backends_in(backend.pool), [&](const auto* one) {
     return seen_.contains(one->serial) && seen_.at(one->serial).is_ahead;
   });
-  // A faulty server must not be able to stop the cluster.
-  if (may_lie(map, backend) && ahead <= map.pools.at(backend.pool).spec.replicas / 2) return {};
+  // These marks have no MAC, and one wrong server must not be able to stop the cluster.
+  if (ahead < 2 || ahead <= map.pools.at(backend.pool).spec.replicas / 2) return {};
   return propose(input, backend, cluster::NoteSuperseded{backend.serial, 0, configuration});
 }
 
@@ -306,6 +316,12 @@ std::string ReplicaAdmission::refusal_of_data(const Input& input, const cluster:
   // The server would refuse admission anyway. This check lets every voter show the reason.
   if (result.marker.empty() && result.who.keys > marks && !result.is_being_emptied && !is_adopted)
     return "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
+  if (!seen.returned_as.empty() && is_from_before_recovery(input.map, backend, result.mark) &&
+      !must_keep_data(input.map, backend) && may_empty(input, backend, seen.returned_at) &&
+      !readmission_of(input.map, backend, result)) {
+    return "may have the only copy of writes from before quorate member recover: " +
+           cluster::advice_to_flush(keys);
+  }
   const cluster::Backend* owner = owner_of_unmarked(input.map, backend, result);
   if (owner == nullptr || is_replaced(input, *owner, seen)) return {};
   return "has the data of " + owner->spec.name + ", whose address is " + owner->spec.address +

@@ -90,9 +90,15 @@ TEST_CASE_FIXTURE(RecoveredShard, "only a true mark of a newer generation supers
   bool is_true = true;
   SUBCASE("true") {}
   SUBCASE("forged") { b.mark.layout ^= 1, is_true = false; }
+  SUBCASE("only a claim") {
+    b.mark = a.mark;
+    b.settings.claim = {map.cluster.high, UINT32_MAX, 0};
+    is_true = false;
+  }
   pass(1s);
   CHECK(report_of(kB).newer_generation == (is_true ? 2 : 0));
   if (!is_true) return;
+  CHECK(validate(map, cluster::NoteSuperseded{kB, UINT32_MAX - 1}));
   done(map, cluster::NoteSuperseded{kB, 2});
   CHECK(validate(map, cluster::SetShard{pool().serial, shard()}));
   done(map, cluster::Recover{.generation = 3});

@@ -12,6 +12,7 @@
 
 #include "backends/redis/placement_guard.h"
 #include "backends/redis/quorum/acceptor.h"
+#include "consensus/cluster/changes/adoption.h"
 #include "proxy/control/inspection/server_facts.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
@@ -112,6 +113,35 @@ TEST_CASE("data that stays keeps its marker, and a flushed server does not get t
   CHECK(change_since_check(*task, found));
 }
 
+TEST_CASE("a server that returns with data from before a forced recovery is not emptied") {
+  for_all<1>([](bool is_from_before) {
+    cluster::ClusterMap map = cluster::with_admitted(
+        {.cluster = {7, 7}, .cluster_version = cluster::kNewestClusterVersion},
+        cluster::pool_of(3));
+    cluster::Backend& backend = map.backends.begin()->second;
+    backend.run_id = "returned";
+    const cluster::DataMark before = quorum_mark(map, backend);
+    cluster::done(map, cluster::Recover{.generation = 2, .raise_configurations_by = 1'000});
+    ReplicaAdmission admission([] { return cluster::Nonce{1, 1}; });
+    // The other replicas count as intact, because no check was begun at a later time.
+    const ReplicaAdmission::Input input{map, true, [](cluster::BackendSerial) { return true; }};
+    for (auto& [serial, other] : map.backends) {
+      if (serial == backend.serial) continue;
+      other.run_id = "of " + other.spec.name;
+      (void)admission.on_result(input, {.backend = serial,
+                                        .who = {.run_id = other.run_id, .process = other.run_id},
+                                        .marker = redis::acceptor::to_text(other.incarnation)});
+    }
+    const ReplicaAdmission::Output output = admission.on_result(
+        input, {.backend = backend.serial,
+                .who = {.run_id = "returned", .process = "returned", .keys = 9, .all_keys = 9},
+                .marker = redis::acceptor::to_text(cluster::Nonce{55, 55}),
+                .mark = is_from_before ? before : quorum_mark(map, backend)});
+    CHECK(output.new_refusal.starts_with("may have the only copy") == is_from_before);
+    CHECK_FALSE(output.proposal.has_value());
+  });
+}
+
 TEST_CASE("a server with a newer map's mark gets no task, and one faulty server stops nothing") {
   for_all<1>([](bool is_byzantine) {
     cluster::ClusterMap map = cache_map();
@@ -131,7 +161,7 @@ TEST_CASE("a server with a newer map's mark gets no task, and one faulty server 
       CHECK(!output.task);
       return output.proposal;
     };
-    CHECK(check(map.backends.begin()->second).has_value() == !is_byzantine);
+    CHECK_FALSE(check(map.backends.begin()->second).has_value());
     const cluster::Change change = check(map.backends.rbegin()->second).value();
     CHECK(std::holds_alternative<cluster::NoteSuperseded>(change));
     CHECK(!validate(map, change));

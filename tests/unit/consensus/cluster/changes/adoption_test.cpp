@@ -62,6 +62,16 @@ TEST_CASE_FIXTURE(LostQuorum,
   check_refused(map, adoption(), words);
 }
 
+TEST_CASE_FIXTURE(LostQuorum, "an adoption never lowers the pool's own configurations") {
+  map.cluster_version = 4;
+  done(map, Recover{.generation = 2, .raise_configurations_by = 500'000});
+  const uint32_t before = run_of(store(map), 0).configuration;
+  find_at("a", mark_of("a"));
+  find_at("b", mark_of("b"));
+  done(map, adoption());
+  CHECK(run_of(store(map), 0).configuration > before);
+}
+
 TEST_CASE_FIXTURE(LostQuorum, "nobody is told to adopt data into a byzantine pool") {
   map = byzantine_map_of(4);
   CHECK(refusal_of_foreign(map, map.backends.at(named(map, "a")), mark_of("a"), 1, "")
