@@ -76,7 +76,7 @@ class Site {
   std::deque<Server> storage_;
   std::vector<Acknowledged> acknowledged_;
   std::map<size_t, cluster::WritePosition> before_writes_;  // by element; of the first attempt
-  Map lost_;  // the last map before a forced recovery
+  Map lost_;                                                // the last map before a forced recovery
 };
 
 }  // namespace quorate::shard_simulation
