@@ -78,6 +78,7 @@ bool waits_for_adopted_copy(const ShardServers& servers, Election& election) {
     if (const ServerState* seen = servers.seen(backend)) {
       return seen->is_foreign && seen->mark.origin == adopted;  // its own report says what to do
     }
+    if (!servers.poll_status(backend).miss) return true;  // a new server was not asked yet
     election.block(backend,
                    "does not answer, and may have newer keys than the other adopted servers: the "
                    "shard waits until it answers, or is removed");
