@@ -216,8 +216,9 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one, Go
   if (one.own != seen->settings.limits && !mutated(cluster::ShardMutation::kKeepLimits)) {
     return set_limits(servers, backend, *seen, one.own);
   }
-  if (is_removed || (goal == Goal::kForgotten && !is_protected(servers.shard(), backend, *seen)))
-    stop_managing(servers, one);
+  const bool needs_protection =
+      backend != servers.shard().primary.backend && is_protected(servers.shard(), backend, *seen);
+  if (is_removed || (goal == Goal::kForgotten && !needs_protection)) stop_managing(servers, one);
 }
 
 void restore_diskless_load(ShardServers& servers, const cluster::ManagedServer& one,

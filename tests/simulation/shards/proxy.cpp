@@ -429,8 +429,12 @@ void Proxy::release() {
     if (command.reply && is_held(command.element)) return false;
     if (!command.reply && !command.is_lost) return false;
     if (command.round > sequence_.limit(tracker_.released())) return false;
-    if (command.reply && command.element)
-      site_.note_position(*command.element, sequence_.written(), shard_in(plan_));
+    if (command.reply && command.element) {
+      // A settled write of the former primary lies before the first mark of this primary term.
+      site_.note_position(*command.element,
+                          std::max(sequence_.written(), {shard_in(plan_).since, 0}),
+                          shard_in(plan_));
+    }
     command.reply ? answer(command) : scheduler_.count(kUnknownEnds);
     return true;
   });
