@@ -32,6 +32,8 @@ void World::fail_power() {
   cut_power();
 
   Server* late = scheduler_.one_in(4) ? site_.servers[scheduler_.below(server_count_)] : nullptr;
+  // `pool recover` needs another server that has had the shard's data.
+  if (shard_in(site_.map).managed.size() < 2) late = nullptr;
   Elements durable;
   for (Server* server : in_sync) {
     if (server != late) durable |= server->saved_elements() & served;

@@ -326,6 +326,16 @@ void Proxy::send(std::optional<size_t> element, Instant began, const Elements& b
         !shard_in(site_.map).primary.run_id.empty()) {
       site_.oracle.excuse(*element);
     }
+    // A known limit: nobody fences a removed server that has restarted from an old file.
+    const auto& managed = shard_in(site_.map).managed;
+    if (element && link->began_without_copies &&
+        shard_in(site_.map).find_managed(shard_in(plan_).primary.backend) == nullptr &&
+        &server != &site_.primary() &&
+        std::ranges::none_of(managed, [&](const cluster::ManagedServer& one) {
+          return one.server.run_id == server.run_id();
+        })) {
+      site_.oracle.excuse(*element);
+    }
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
         [this, link, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
