@@ -161,7 +161,9 @@ class Quorum(RecoverTest):
             one.kill()
         self.through(self.recover(c), "SET", "k", "2")
         self.assertEqual([loss["cause"] for loss in self.losses(c)], ["member recover"])
-        wait_until(lambda: all(int(ask(one, "GET", VIEW).split()[1]) > 1000 for one in servers), "the new marks")
+        wait_until(
+            lambda: all(int((ask(one, "GET", VIEW) or b"0 0").split()[1]) > 1000 for one in servers), "the new marks"
+        )
         c.kill()
         marks = [ask(server, "GET", VIEW) for server in servers]
         for one in (a, b):

@@ -121,10 +121,14 @@ class MinCopies(FaultsTest):
 
     @slow
     def test_no_hint_names_more_copies_than_a_shard_has_servers(self):
-        (member,) = self.found_with_shards(self.shard_servers(options=("--min-replicas-to-write", "2")))
+        (servers,) = shards = self.shard_servers(options=("--min-replicas-to-write", "2"))
+        (member,) = self.found_with_shards(shards)
         words = "too few servers to demand that"
-        wait_until(lambda: words in run(QUORATE, "check", "--online", member.config).stderr, "the note")
         self.assertIn(words, member.cli("status").stderr)
+        # `check` reads the servers, whose setting a running cluster has lowered.
+        member.end()
+        ask(servers[0], "CONFIG", "SET", "min-replicas-to-write", 2)
+        self.assertIn(words, run(QUORATE, "check", "--online", member.config).stderr)
 
     @slow
     def test_a_pool_from_cluster_version_3_keeps_one_copy_and_says_so(self):

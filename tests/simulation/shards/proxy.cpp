@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/failover/admission.h"
 #include "proxy/relay/shards/suspect_requests.h"
 
 namespace quorate::shard_simulation {
@@ -326,15 +327,18 @@ void Proxy::send(std::optional<size_t> element, Instant began, const Elements& b
         !shard_in(site_.map).primary.run_id.empty()) {
       site_.oracle.excuse(*element);
     }
-    // A known limit: nobody fences a removed server that has restarted from an old file.
-    const auto& managed = shard_in(site_.map).managed;
-    if (element && link->began_without_copies &&
-        shard_in(site_.map).find_managed(shard_in(plan_).primary.backend) == nullptr &&
-        &server != &site_.primary() &&
-        std::ranges::none_of(managed, [&](const cluster::ManagedServer& one) {
-          return one.server.run_id == server.run_id();
-        })) {
-      site_.oracle.excuse(*element);
+    // A known limit: a former primary that has restarted from an old file has no fence. If it is
+    // removed or protected, the leader does not make it refuse writes either.
+    if (element && link->began_without_copies && &server != &site_.primary()) {
+      const cluster::Shard& shard = shard_in(site_.map);
+      const cluster::BackendSerial former = shard_in(plan_).primary.backend;
+      const cluster::ManagedServer* known = shard.find_managed(former);
+      failover::ServerState seen = server.poll();
+      seen.view = seen.mark.view;
+      if (known == nullptr || (known->server.run_id != server.run_id() &&
+                               failover::is_protected(shard, former, seen))) {
+        site_.oracle.excuse(*element);
+      }
     }
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(

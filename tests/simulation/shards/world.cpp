@@ -326,8 +326,11 @@ const char* World::flaw_of(const Server& server) {
     return is_protected && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {
-    const uint32_t wanted =
-        pool_in(site_.map).spec.bounded_loss ? 1 : own_limits_[server.number()].min_replicas;
+    // A known limit: a former leader's late setting may have become the server's own.
+    const cluster::ManagedServer* known = shard_in(site_.map).find_managed(backend->serial);
+    const cluster::ServerLimits& own =
+        may_keep_settings_ && known != nullptr ? known->own : own_limits_[server.number()];
+    const uint32_t wanted = pool_in(site_.map).spec.bounded_loss ? 1 : own.min_replicas;
     return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
   }
   const cluster::ShardReplica* replica = shard_in(site_.map).find_replica(backend->serial);
