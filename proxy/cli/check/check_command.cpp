@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "backends/redis/requirements.h"
+#include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "consensus/failover/managed_servers.h"
@@ -222,10 +223,11 @@ std::optional<std::string> forbidden_save_of(const BackendCheck& check) {
   client::BlockingClient server(check.backend.address, check.pool->protocol,
                                 {.user = check.backend.user, .password = check.backend.password},
                                 check.pool->limits.connect_timeout);
-  if (!server.ok() || !server.exchange(redis::kBeginTrial).starts_with("+OK")) return std::nullopt;
+  if (!server.ok() || redis::refusal_of_trial(server.exchange(redis::kBeginTrial)))
+    return std::nullopt;
   const std::string command = has_log(persistence) ? "BGREWRITEAOF" : "BGSAVE";
   const std::string reply = server.exchange(wire::encode_command({command}));
-  if (reply.starts_with("-NOPERM") || reply.starts_with("-ERR unknown command")) return command;
+  if (wire::is_error(reply, "NOPERM") || wire::is_error(reply, "ERR unknown")) return command;
   return std::nullopt;
 }
 
