@@ -8,6 +8,20 @@
 namespace quorate::quorum {
 namespace {
 
+/// Returns true if a server may have come back with its data since the table `before`.
+bool has_readmitted_server(const cluster::ReplicaTable& before, const cluster::ReplicaTable& now) {
+  if (!now.keeps_incarnations()) return false;
+  return std::ranges::any_of(now.backends(), [&](const cluster::ReplicaBackend& backend) {
+    const auto old =
+        std::ranges::find(before.backends(), backend.serial, &cluster::ReplicaBackend::serial);
+    return backend.admitted() && old != before.backends().end() &&
+           (!old->admitted() || old->run_id != backend.run_id);
+  });
+}
+
+}  // namespace
+namespace {
+
 constexpr std::string_view kNotServed =
     "-ERR the command is not supported in a pool whose consistency is \"byzantine\"\r\n";
 
@@ -26,6 +40,9 @@ void Coordinator::adopt(std::shared_ptr<const cluster::ReplicaTable> table, clus
   const auto before = context_.adopt(std::move(table), self);
   servers_.adopt();
   if (before != nullptr) suspects_.adopt(*before, context_.table());
+  // An older log can bring back keys that were purged from the server.
+  if (before != nullptr && has_readmitted_server(*before, context_.table()))
+    schedule_.want_pass_soon();
   slots_.adopt(before.get(), is_new_session);
   finish_event();
 }
