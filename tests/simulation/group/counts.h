@@ -12,6 +12,7 @@ namespace quorate::group_simulation {
 enum class Count : uint8_t {
   // Faults.
   kKills,
+  kSiteFailures,
   kRestarts,
   kLostOrders,
   kPauses,
@@ -74,6 +75,7 @@ enum class Count : uint8_t {
 
 constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> kCountNames = {
     "kills",
+    "site_failures",
     "restarts",
     "lost_orders",
     "pauses",

@@ -59,6 +59,7 @@ class Deployment {
   void partition();
   void kill_voter();
   void kill_observer();
+  void fail_site();
   void backend_fault();
   void cut_backend();
   void cut_line();

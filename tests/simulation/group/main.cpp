@@ -48,7 +48,7 @@ struct Towns {
     kit::Outcome outcome;
     World world(seed, verbose);
     const Setting setting =
-        crowd > 0 ? crowd_setting(static_cast<uint32_t>(crowd)) : draw_setting(world.random);
+        crowd > 0 ? crowd_setting(static_cast<uint32_t>(crowd)) : draw_setting(world.random, seed);
     outcome.setting = describe(setting);
     try {
       Deployment deployment(world, setting);

@@ -11,6 +11,7 @@ void Deployment::nemesis_turn() {
   };
   add(setting_.kills, &Deployment::kill_voter);
   add(setting_.observer_kills, &Deployment::kill_observer);
+  add(setting_.site_failures && below(4) == 0, &Deployment::fail_site);
   add(setting_.partitions, &Deployment::partition);
   add(setting_.backend_faults && founded_, &Deployment::backend_fault);
   add(setting_.backend_faults && founded_, &Deployment::backend_fault);
@@ -61,6 +62,16 @@ void Deployment::kill_voter() {
 
 void Deployment::kill_observer() {
   if (Observer* one = any_observer()) one->stop(below(2) == 0);
+}
+
+void Deployment::fail_site() {
+  world_.counted.add(Count::kSiteFailures);
+  for (const auto& [id, voter] : voters_) {
+    if (voter->running()) voter->stop(true);
+  }
+  for (const auto& [name, observer] : observers_) {
+    if (observer->running()) observer->stop(true);
+  }
 }
 
 std::string Deployment::any_address() {

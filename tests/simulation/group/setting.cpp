@@ -60,7 +60,7 @@ const std::vector<cluster::Program>& programs() {
   return all;
 }
 
-Setting draw_setting(base::Random& random) {
+Setting draw_setting(base::Random& random, uint64_t seed) {
   Setting s;
   constexpr uint32_t kVoters[] = {1, 3, 3, 3, 3, 5, 5, 3};
   s.voters = kVoters[random.below(8)];
@@ -81,6 +81,7 @@ Setting draw_setting(base::Random& random) {
     s.fault_time = ms(9000);
   } else {
     draw_faults(s, random);
+    s.site_failures = seed % 4 == 0;
   }
   return s;
 }
@@ -107,6 +108,7 @@ std::string describe(const Setting& s) {
   flag(s.network.spike > 0, "spikes");
   flag(s.network.reorder, "reorder");
   flag(s.kills, "kills");
+  flag(s.site_failures, "site-failures");
   flag(s.pauses, "pauses");
   flag(s.partitions, "partitions");
   flag(s.line_cuts, "line-cuts");

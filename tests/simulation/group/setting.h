@@ -32,6 +32,7 @@ struct Setting {
 
   simulation::Profile network;
   bool kills = false;
+  bool site_failures = false;  ///< all voters and observers lose power at once
   bool pauses = false;
   bool partitions = false;
   bool line_cuts = false;
@@ -61,7 +62,7 @@ struct Setting {
 const std::vector<cluster::Program>& programs();
 inline const cluster::Program& newest_program() { return programs().back(); }
 
-Setting draw_setting(base::Random& random);
+Setting draw_setting(base::Random& random, uint64_t seed);
 Setting crowd_setting(uint32_t observers);
 std::string describe(const Setting& setting);
 

@@ -6,6 +6,8 @@
 //   snapshots            the last finished save           the same
 //   a log                all writes                       those up to the last sync or rewrite
 //   a log with `always`  all writes                       the same
+//
+// A disk that only pretends to sync is one with `everysec`, whatever its server reports.
 #pragma once
 
 #include <chrono>
@@ -26,11 +28,15 @@ class Disk {
       : persistence_(persistence) {}
 
   cluster::Persistence persistence() const { return persistence_; }
+  /// The files stay as they are until the next write or save.
+  void set_persistence(cluster::Persistence persistence) { persistence_ = persistence; }
   /// Each returns Data{} if there is no file.
   const Data& after_kill() const { return written_.data; }
   const Data& after_power_failure() const { return synced_.data; }
+  /// A server loads this if it starts without its log.
+  const Data& last_save() const { return last_save_; }
 
-  /// `memory` is all that the server has after the write.
+  /// `memory` is all that the server has after the write. One call may stand for many writes.
   void on_write(const Data& memory) {
     ++writes_;
     if (has_log(persistence_)) written_ = {memory, writes_};
@@ -41,26 +47,31 @@ class Disk {
   /// BGSAVE, or BGREWRITEAOF if there is a log. Returns the number of the save, or nullopt if one
   /// runs already. A server without persistence gets a file by it, too.
   std::optional<uint64_t> begin_save(const Data& memory) {
-    if (saving_) return std::nullopt;
-    saving_ = File{memory, writes_};
+    if (is_saving_) return std::nullopt;
+    is_saving_ = true;
+    saving_ = {memory, writes_};
     return ++saves_;
   }
   /// Does nothing if that save was killed.
   void end_save(uint64_t number, bool succeeds, base::Instant now) {
-    if (!saving_ || number != saves_) return;
-    if (succeeds && saving_->writes >= synced_.writes) synced_ = *saving_;
+    if (!is_saving_ || number != saves_) return;
+    if (succeeds && saving_.writes >= synced_.writes) synced_ = saving_;
     if (synced_.writes >= written_.writes) written_ = synced_;
-    if (succeeds) saved_at_ = now;
+    if (succeeds) {
+      last_save_ = saving_.data;
+      saved_at_ = now;
+    }
     has_failed_ = !succeeds;
-    saving_.reset();
+    is_saving_ = false;
   }
-  /// Replaces the files at once, as a clean shutdown or a full resync through the disk does.
+  /// Replaces the files at once, as SAVE, a clean shutdown or a full resync through the disk does.
   void replace(const Data& data) {
-    saving_.reset();
+    is_saving_ = false;
     written_ = synced_ = {data, ++writes_};
+    last_save_ = synced_.data;
   }
 
-  void on_kill() { saving_.reset(); }
+  void on_kill() { is_saving_ = false; }
   void on_power_failure() {
     on_kill();
     written_ = synced_;
@@ -74,7 +85,7 @@ class Disk {
     };
     const bool is_log = has_log(persistence_);
     add("aof_enabled", is_log ? "1" : "0");
-    add(is_log ? "aof_rewrite_in_progress" : "rdb_bgsave_in_progress", saving_ ? "1" : "0");
+    add(is_log ? "aof_rewrite_in_progress" : "rdb_bgsave_in_progress", is_saving_ ? "1" : "0");
     add(is_log ? "aof_last_bgrewrite_status" : "rdb_last_bgsave_status",
         has_failed_ ? "err" : "ok");
     add("aof_last_write_status", "ok");
@@ -94,7 +105,9 @@ class Disk {
   cluster::Persistence persistence_;
   File written_;  // in the kernel's cache
   File synced_;
-  std::optional<File> saving_;
+  File saving_;
+  bool is_saving_ = false;
+  Data last_save_{};
   uint64_t writes_ = 0;
   uint64_t saves_ = 0;
   base::Instant saved_at_{};

@@ -37,22 +37,34 @@ class EventQueue {
   base::Instant now() const { return now_; }
   /// Events with equal times run in the order of the calls. A time in the past means now.
   void at(base::Instant when, Action action) {
-    heap_.push_back({std::max(when, now_), ++events_scheduled_, std::move(action)});
+    if (free_.empty()) {
+      free_.push_back(actions_.size());
+      actions_.emplace_back();
+    }
+    actions_[free_.back()] = std::move(action);
+    heap_.push_back({std::max(when, now_), ++events_scheduled_, free_.back()});
+    free_.pop_back();
     std::push_heap(heap_.begin(), heap_.end(), IsLater{});
   }
   void after(base::Duration delay, Action action) { at(now_ + delay, std::move(action)); }
 
+  /// Returns false if no event is due up to and including `end`. Otherwise runs the first one.
+  bool run_next(base::Instant end) {
+    if (is_stopped_ || heap_.empty() || heap_.front().when > end) return false;
+    // The event leaves the heap first, because it may schedule more events.
+    std::pop_heap(heap_.begin(), heap_.end(), IsLater{});
+    now_ = heap_.back().when;
+    const Action action = std::exchange(actions_[heap_.back().action], nullptr);
+    free_.push_back(heap_.back().action);
+    heap_.pop_back();
+    time_trace_ = fnv_step(time_trace_, static_cast<uint64_t>(now_.time_since_epoch().count()));
+    if (++events_run_ > max_events_) throw Violation{"too much happens: messages beget messages"};
+    action();
+    return true;
+  }
   /// Runs the events up to and including `end`, and then sets the time to `end`.
   void run_until(base::Instant end) {
-    while (!is_stopped_ && !heap_.empty() && heap_.front().when <= end) {
-      // The event leaves the heap first, because it may schedule more events.
-      std::pop_heap(heap_.begin(), heap_.end(), IsLater{});
-      const HeapEntry event = std::move(heap_.back());
-      heap_.pop_back();
-      now_ = event.when;
-      time_trace_ = fnv_step(time_trace_, static_cast<uint64_t>(now_.time_since_epoch().count()));
-      if (++events_run_ > max_events_) throw Violation{"too much happens: messages beget messages"};
-      event.action();
+    while (run_next(end)) {
     }
     now_ = end;
   }
@@ -85,7 +97,7 @@ class EventQueue {
   struct HeapEntry {
     base::Instant when;
     uint64_t number;
-    Action action;
+    size_t action;  // a place in actions_, which keeps the entries cheap to move
   };
   struct IsLater {
     bool operator()(const HeapEntry& a, const HeapEntry& b) const {
@@ -96,6 +108,8 @@ class EventQueue {
   base::Instant start_;
   base::Instant now_;
   std::vector<HeapEntry> heap_;
+  std::vector<Action> actions_;
+  std::vector<size_t> free_;  // places in actions_
   uint64_t max_events_;
   uint64_t events_scheduled_ = 0;
   uint64_t events_run_ = 0;

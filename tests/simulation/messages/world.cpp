@@ -10,6 +10,7 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "tests/simulation/kit/event_queue.h"
+#include "tests/simulation/kit/swarm.h"
 #include "tests/simulation/messages/shard.h"
 
 namespace quorate::messages_simulation {
@@ -62,6 +63,8 @@ class World {
   base::Random random_;
   const bool verbose_;
   const bool overlaps_ = one_in(2);  ///< a fault may come before the shard has recovered
+  const std::vector<uint64_t> swarm_ =
+      kit::draw_swarm(kit::kinds_below<uint64_t>(overlaps_ ? 11 : 7), random_);
   const bool has_patterns_ = one_in(2);
   Shard shard_{random_, 2 + random_.below(2)};
   simulation::RelayLoop loop_;
@@ -128,7 +131,7 @@ void World::run_steps(uint64_t count) {
 
 void World::inject_fault() {
   Server& server = one_in(3) ? shard_.primary() : any_server();
-  const uint64_t fault = random_.below(overlaps_ ? 11 : 7);
+  const uint64_t fault = swarm_[random_.below(swarm_.size())];
   tell("fault " + std::to_string(fault) + " of server " +
        std::to_string(&server - shard_.servers.data()));
   if (overlaps_ && one_in(3)) gets_plans_ = !gets_plans_;

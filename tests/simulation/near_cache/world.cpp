@@ -13,6 +13,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/relay/clients/session_transfer.h"
 #include "tests/simulation/kit/event_queue.h"
+#include "tests/simulation/kit/swarm.h"
 #include "tests/simulation/near_cache/servers.h"
 #include "tests/simulation/relay/plans.h"
 
@@ -26,6 +27,17 @@ using simulation::Socket;
 
 constexpr int kSteps = 4000;
 constexpr base::Duration kMaxStaleness = 100ms;
+
+enum class Fault : uint8_t {
+  kWrite,
+  kFlush,
+  kBreak,
+  kStall,
+  kUpgrade,
+  kMoveKeys,
+  kChangeList,
+  kEnd
+};
 
 /// A command that has no reply yet.
 struct Call {
@@ -87,7 +99,7 @@ class World {
   const bool is_quiet_ = one_in(3);
   const uint64_t read_weight_ = is_quiet_ ? 200 : 2 + random_.below(12);
   const uint64_t tracking_delay_ = 1 + random_.below(12);
-  const bool changes_lists_ = !is_quiet_ && one_in(2);
+  const std::vector<Fault> swarm_ = kit::draw_swarm(kit::kinds_below(Fault::kEnd), random_);
   std::array<bool, 2> has_list_{true, true};
   Servers servers_;
   std::array<std::unique_ptr<RelayLoop>, 2> loops_;
@@ -245,27 +257,28 @@ void World::let_pass(base::Duration duration) {
 
 void World::inject_fault() {
   const auto worker = static_cast<uint32_t>(random_.below(loops_.size()));
-  const uint64_t choice = random_.below(24);
-  if (choice < 6) {
-    write_directly();
-  } else if (choice < 7) {
-    if (is_wiping_) return;
-    tell("a direct FLUSHALL");
-    servers_.write_directly({"FLUSHALL"});
-  } else if (choice < 11) {
-    tell("connections break");
-    loops_[worker]->for_each_socket([&](Socket& socket) {
-      if (!socket.is_client && socket.backend == servers_.owner && one_in(2)) socket.broken = true;
-    });
-  } else if (choice < 12) {
-    tell("the tracking links stall");
-    tracking_stalls_until_ = servers_.now + 250ms;
-  } else if (choice < 14) {
-    upgrade(clients_[worker]);
-  } else if (choice < 15) {
-    move_keys();
-  } else if (changes_lists_ && (!has_list_[worker] || one_in(2))) {
-    change_list(worker);
+  switch (swarm_[random_.below(swarm_.size())]) {
+    case Fault::kWrite: return write_directly();
+    case Fault::kFlush:
+      if (is_wiping_) return;
+      tell("a direct FLUSHALL");
+      servers_.write_directly({"FLUSHALL"});
+      return;
+    case Fault::kBreak:
+      tell("connections break");
+      return loops_[worker]->for_each_socket([&](Socket& socket) {
+        if (!socket.is_client && socket.backend == servers_.owner && one_in(2))
+          socket.broken = true;
+      });
+    case Fault::kStall:
+      tell("the tracking links stall");
+      tracking_stalls_until_ = servers_.now + 250ms;
+      return;
+    case Fault::kUpgrade: return upgrade(clients_[worker]);
+    case Fault::kMoveKeys: return move_keys();
+    case Fault::kChangeList:
+    case Fault::kEnd:
+      if (!has_list_[worker] || one_in(2)) change_list(worker);
   }
 }
 

@@ -15,12 +15,12 @@ quorate_units(scripted_server cluster)
 target_link_libraries(scripted_server PUBLIC acceptor_model PkgConfig::LUA51)
 
 # The simulation runs the production coordinator among failing proxies and backends.
-quorate_seeds(seeds 10 30 4000)
+quorate_seeds(seeds 15 50 8000)
 quorate_seeds(again 3 10 200)
 quorate_seeds(scripted 3 10 2000)
-quorate_seeds(transactions 5 15 2000)
+quorate_seeds(transactions 8 25 4000)
 quorate_seeds(few 1 5 100)
-quorate_seeds(byzantine 10 30 2000)
+quorate_seeds(byzantine 13 40 4000)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 foreach(library acceptor_model keyspace scripted_server serial_history single_server)
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
@@ -29,14 +29,8 @@ quorate_test_program(quorum_simulation ${sources} HEADERS cluster)
 target_link_libraries(quorum_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
 add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds} ${FEW_SEEDS})
-# A replica was silent when a tombstone was dropped, and kept it until the next routine sweep.
-quorate_seed_test(quorum silent_at_drop 5143061)
 add_test(NAME simulation/quorum/twice
          COMMAND quorum_simulation --seeds ${again} --from 50000 --twice --allow-zero)
-add_test(NAME simulation/quorum/exclusions
-         COMMAND quorum_simulation --mix exclusions --seeds ${scripted} --allow-zero)
-add_test(NAME simulation/quorum/forwards
-         COMMAND quorum_simulation --mix forwards --seeds ${again} --scripts --allow-zero)
 add_test(NAME simulation/quorum/scripts
          COMMAND quorum_simulation --seeds ${scripted} --from 70000 --scripts --allow-zero)
 add_test(NAME simulation/quorum/transactions
@@ -49,9 +43,3 @@ add_test(NAME simulation/quorum/byzantine
 add_test(NAME simulation/quorum/byzantine/scripts
          COMMAND quorum_simulation --mix byzantine --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)
-add_test(NAME simulation/quorum/power
-         COMMAND quorum_simulation --power --seeds ${scripted} --allow-zero)
-foreach(mix transactions byzantine)
-  add_test(NAME simulation/quorum/${mix}/power
-           COMMAND quorum_simulation --power --mix ${mix} --seeds ${scripted} --allow-zero)
-endforeach()

@@ -17,6 +17,8 @@ enum class Count : uint8_t {
   kMemoryLost,
   kOldMemory,
   kSwaps,
+  kServerKills,
+  kPowerFailures,
   kPeerCuts,
   kLateForwards,
   kProxyKills,
@@ -70,18 +72,33 @@ enum class Count : uint8_t {
 };
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> kCountNames = {
-    "term_bumps",    "cuts",           "late_executions", "backend_pauses",  "memory_lost",
-    "old_memory",    "swaps",          "peer_cuts",       "late_forwards",   "proxy_kills",
-    "proxy_pauses",  "hand_overs",     "group_down",      "configurations",  "out_of_memory",
-    "moves_begun",   "readmissions",   "acknowledged",    "failed",          "unknown",
-    "direct_reads",  "inconclusive",   "hedged",          "forwards",        "settled",
-    "takeovers",     "emergencies",    "ownership_lost",  "reconciliations", "need_state",
-    "old_sequence",  "transfers",      "withdrawals",     "copies",          "expiries",
-    "lazy_installs", "moves_ended",    "sweeps",          "repaired",        "tombstones_dropped",
-    "purged",        "strikes",        "locks",           "commits",         "unlocks",
-    "locks_copied",  "records_copied", "nil_execs",       "published",       "lies",
-
-    "rewrites",      "damages"};
+    "term_bumps",      "cuts",
+    "late_executions", "backend_pauses",
+    "memory_lost",     "old_memory",
+    "swaps",           "server_kills",
+    "power_failures",  "peer_cuts",
+    "late_forwards",   "proxy_kills",
+    "proxy_pauses",    "hand_overs",
+    "group_down",      "configurations",
+    "out_of_memory",   "moves_begun",
+    "readmissions",    "acknowledged",
+    "failed",          "unknown",
+    "direct_reads",    "inconclusive",
+    "hedged",          "forwards",
+    "settled",         "takeovers",
+    "emergencies",     "ownership_lost",
+    "reconciliations", "need_state",
+    "old_sequence",    "transfers",
+    "withdrawals",     "copies",
+    "expiries",        "lazy_installs",
+    "moves_ended",     "sweeps",
+    "repaired",        "tombstones_dropped",
+    "purged",          "strikes",
+    "locks",           "commits",
+    "unlocks",         "locks_copied",
+    "records_copied",  "nil_execs",
+    "published",       "lies",
+    "rewrites",        "damages"};
 
 struct Counts {
   std::array<uint64_t, static_cast<size_t>(Count::kEnd)> of{};

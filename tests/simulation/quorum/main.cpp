@@ -1,9 +1,8 @@
 // The program `quorum_simulation` simulates quorum pools, one world per seed. See
 // tests/simulation/kit/seeds.h for the common options.
 //
-//   [--mix NAME]   worlds of one family (profile.h)
+//   [--mix NAME]   worlds with one workload (profile.h)
 //   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
-//   [--power]      backends sync every write, and the power fails (power.cpp)
 #include <array>
 #include <cstdio>
 #include <vector>
@@ -36,9 +35,8 @@ std::vector<Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
 
 std::vector<std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
 
-kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power,
-                 uint64_t& undecided) {
-  World world(seed, mix, verbose, runs_scripts, fails_power);
+kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
+  World world(seed, mix, verbose, runs_scripts);
   kit::Outcome outcome{.setting = describe(world.profile())};
   try {
     world.run();
@@ -60,20 +58,18 @@ int main(int argc, char** argv) {
   using quorum_simulation::Mix;
   Mix mix = Mix::kAny;
   bool runs_scripts = false;
-  bool fails_power = false;
   uint64_t undecided = 0;
   auto names = quorum_simulation::names_of_counts(mix);
   kit::Simulation simulation{.run =
                                  [&](uint64_t seed, bool verbose) {
                                    return quorum_simulation::run(seed, mix, verbose, runs_scripts,
-                                                                 fails_power, undecided);
+                                                                 undecided);
                                  },
                              .names = names,
                              .repeat = "make sim NAME=quorum",
-                             .options = " [--mix NAME] [--scripts] [--power]"};
+                             .options = " [--mix NAME] [--scripts]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option == "--scripts") return runs_scripts = true;
-    if (option == "--power") return fails_power = true;
     const auto named = value != nullptr ? quorum_simulation::mix_named(value) : std::nullopt;
     if (option != "--mix" || !named) return false;
     mix = *named;

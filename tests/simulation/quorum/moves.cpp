@@ -39,8 +39,7 @@ void World::begin_move() {
   std::vector<cluster::SlotRun*> runs;
   for (cluster::SlotRun& run : pool().slots) {
     const bool is_ours = run.owner != cluster::SessionId{};
-    if (profile_.power_failures != 0 && !has_all_replicas(pool().replica_sets[run.replica_set]))
-      continue;
+    if (is_recovering_ && !has_all_replicas(pool().replica_sets[run.replica_set])) continue;
     if (is_ours && run.phase == cluster::SlotPhase::kStable) runs.push_back(&run);
   }
   if (runs.empty()) return;
@@ -73,7 +72,7 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
   for (cluster::SlotRun& run : pool().slots) {
     if (run.first != slot || run.phase != cluster::SlotPhase::kJoint) continue;
     if (run.configuration != configuration) return;
-    if (profile_.power_failures != 0 && !pool().replica_sets[run.next].has_majority()) return;
+    if (is_recovering_ && !pool().replica_sets[run.next].has_majority()) return;
     ++counts_[Count::kMovesEnded];
     note("slot " + std::to_string(slot) + " has moved");
     ++run.configuration;
@@ -85,16 +84,16 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
 
 /// Flushes the backend, or restarts it empty or with old data. Its places stay vacant until they
 /// are filled again.
-void World::lose_memory(uint32_t index) {
-  if (!all_places_filled() || are_swapped_) return;
+void World::lose_memory(uint32_t index, bool must_load_file) {
+  if (!all_places_filled() || are_swapped_ || is_recovering_) return;
   if (!map_.backends.at(cluster::BackendSerial{index + 1}).incarnation) return;  // not admitted
   ++counts_[Count::kMemoryLost];
-  const uint64_t kind = random_.below(3);
+  const uint64_t kind = must_load_file ? 1 : random_.below(3);
   if (kind == 0) {
     note("backend " + std::to_string(index) + " loses its memory");
     backends_[index].server.flush();
   } else {
-    restart(index, kind == 1);
+    restart(index, kind == 1 ? backends_[index].disk.last_save() : nullptr);
   }
   const cluster::BackendSerial serial{index + 1};
   map_.backends.at(serial).incarnation = {};
@@ -108,14 +107,25 @@ void World::lose_memory(uint32_t index) {
         [this, index] { readmit(index); });
 }
 
-/// Cuts off another backend, so that it misses writes. That backend returns at about the time when
-/// this backend loses its data.
+/// Cuts off another backend, so that it misses writes. This backend then loses them, most often by
+/// a restart with an old file. The two return together, while a third one is cut off.
 void World::lose_what_another_lacks(uint32_t index) {
+  if (!all_places_filled()) return;
   const auto other = static_cast<uint32_t>((index + 1) % backends_.size());
-  for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, other);
-  backends_[index].saved = backends_[index].server;
-  after(std::chrono::microseconds(random_.between(1000, profile_.fault_us)),
-        [this, index] { lose_memory(index); });
+  cut_backend(other);
+  save(index);
+  const int64_t some_writes_us = profile_.think_us + 8 * profile_.delay_us;
+  after(std::chrono::microseconds(random_.between(1, some_writes_us)), [this, index, other] {
+    if (is_calm_) return;
+    lose_memory(index, random_.below(2) == 0);
+    cut_backend(static_cast<uint32_t>((other + 1) % backends_.size()));
+    after(1ms, [this, index, other] {
+      for (Proxy& proxy : proxies_) {
+        if (proxy.coordinator != nullptr)
+          proxy.connections[index].up = proxy.connections[other].up = true;
+      }
+    });
+  });
 }
 
 /// Stops two servers cleanly, and starts each at the other's address. Later an operator gives them
@@ -125,14 +135,16 @@ void World::swap_addresses(uint32_t index) {
   const auto in_map = [this](uint32_t one) -> cluster::Backend& {
     return map_.backends.at(cluster::BackendSerial{one + 1});
   };
+  if (is_recovering_) return;
   if (are_swapped_ || !in_map(pair[0]).incarnation || !in_map(pair[1]).incarnation) return;
   const auto swap = [this, pair] {
     note("backends " + std::to_string(pair[0]) + " and " + std::to_string(pair[1]) + " swap");
     std::swap(backends_[pair[0]].server, backends_[pair[1]].server);
+    std::swap(backends_[pair[0]].disk, backends_[pair[1]].disk);
     are_swapped_ = !are_swapped_;
     for (const uint32_t one : pair) {
       ++backends_[one].process;
-      for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, one);
+      cut_backend(one);
     }
   };
   ++counts_[Count::kSwaps];
@@ -150,20 +162,18 @@ void World::swap_addresses(uint32_t index) {
   });
 }
 
-void World::restart(uint32_t index, bool with_old_memory) {
+void World::restart(uint32_t index, const File& file) {
   Backend& backend = backends_[index];
   ++backend.process;
-  with_old_memory = with_old_memory && backend.saved;
-  if (with_old_memory) {
+  if (file) {
     ++counts_[Count::kOldMemory];
-    backend.server = *backend.saved;
+    backend.server = *file;
     backend.server.set_out_of_memory(false);
   } else {
     backend.server.flush();
   }
-  note("backend " + std::to_string(index) + " starts again, " +
-       (with_old_memory ? "with old memory" : "empty"));
-  for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, index);
+  note("backend " + std::to_string(index) + " starts again, " + (file ? "with its file" : "empty"));
+  cut_backend(index);
 }
 
 /// Returns true if the backend is the process that the group admitted, as a handshake would check.
@@ -193,6 +203,7 @@ void World::readmit(uint32_t index) {
       {cluster::PoolSerial{1}, 0, {}, {}},
       acceptor::Admit{map_.cluster, backend.server.model().incarnation(), backend.incarnation}};
   backend.server.handle(admit);
+  if (has_log(backend.disk.persistence())) save(index);  // no log is older than its admission
   cluster::Backend& in_map = map_.backends.at(cluster::BackendSerial{index + 1});
   in_map.incarnation = backend.incarnation;
   in_map.run_id = run_id_of(index, backend.process);
@@ -202,7 +213,7 @@ void World::readmit(uint32_t index) {
 
 /// Starts a move for each stable slot with a vacant place, to fill that place.
 void World::fill_places() {
-  if (profile_.power_failures != 0) return follow_restarts();
+  if (is_recovering_) return follow_restarts();
   bool again = false;
   bool has_changed = false;
   for (cluster::SlotRun& run : pool().slots) {

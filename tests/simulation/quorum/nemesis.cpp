@@ -192,64 +192,60 @@ void World::fault() {
   if (is_calm_) return;
   const auto proxy = static_cast<uint32_t>(random_.below(proxies_.size()));
   const auto backend = static_cast<uint32_t>(random_.below(backends_.size()));
-  const auto share = static_cast<uint32_t>(random_.below(100));
-  Backend& saves = backends_[random_.below(backends_.size())];
-  saves.saved = saves.server;
-  if (share < profile_.cuts) return cut(proxy, backend);
-  if (share < profile_.cuts + profile_.moves) {
-    return profile_.loses_memory && random_.below(3) == 0 ? lose_memory(backend) : begin_move();
-  }
-  if (share < profile_.cuts + profile_.moves + profile_.duels) return change_slots();
-  if (share < profile_.cuts + profile_.moves + profile_.duels + profile_.restarts) {
-    if (random_.below(5) == 0) return swap_addresses(backend);
-    return random_.below(2) == 0 ? lose_memory(backend) : lose_what_another_lacks(backend);
-  }
+  // With a log, a save matters only to the disk that pretends to sync.
+  save(static_cast<uint32_t>(random_.below(backends_.size())));
   if (quorum::mutated(quorum::Mutation::kAdmitEvicting) && random_.below(4) == 0) {
     return evict(backend);
   }
-  switch (random_.below(14)) {
-    case 0:
-    case 1: return cut(proxy, backend);
-    case 2:
+  switch (profile_.swarm[random_.below(profile_.swarm.size())]) {
+    case Fault::kCut: return cut(proxy, backend);
+    case Fault::kCutBackend: return cut_backend(backend);
+    case Fault::kCutPeers:
+      ++counts_[Count::kPeerCuts];
+      return cut_peers(proxy, static_cast<uint32_t>(random_.below(proxies_.size())));
+    case Fault::kPauseBackend:
       ++counts_[Count::kBackendPauses];
       note("backend " + std::to_string(backend) + " pauses");
       backends_[backend].paused_until = std::max(backends_[backend].paused_until, for_some_time());
       return;
-    case 3: return pause(proxy);
-    case 4: ++counts_[Count::kProxyKills]; return kill_proxy(proxy);
-    case 5:
-      ++counts_[Count::kPeerCuts];
-      return cut_peers(proxy, static_cast<uint32_t>(random_.below(proxies_.size())));
-    case 6: {
-      // All proxies lose the backend. The backend may also lose its data and its identity.
-      if (profile_.loses_memory) lose_memory(backend);
-      for (uint32_t i = 0; i < proxies_.size(); ++i) cut(i, backend);
-      return;
-    }
-    case 7: {
-      if (!profile_.group_may_fail || group_down_) return;
+    case Fault::kPauseProxy: return pause(proxy);
+    case Fault::kKillProxy: ++counts_[Count::kProxyKills]; return kill_proxy(proxy);
+    case Fault::kHandOver: return hand_over(proxy);
+    case Fault::kGroupDown:
+      if (group_down_) return;
       ++counts_[Count::kGroupDown];
       note("the group is down");
       group_down_ = true;
-      at(for_some_time() + 300ms, [this] { group_down_ = false; });
-      return;
-    }
-    case 8: return change_slots();
-    case 9: return hand_over(proxy);
-    case 10:
-    case 11:
-    case 12: return begin_move();
-    default:
-      ++counts_[Count::kOutOfMemory];
-      // Half of the time this backend is the only one with room.
-      const bool are_others_full = random_.below(2) == 0;
-      for (uint32_t one = 0; one < backends_.size(); ++one) {
-        if ((one != backend) != are_others_full) continue;
-        note("backend " + std::to_string(one) + " is out of memory");
-        backends_[one].server.set_out_of_memory(true);
-        at(for_some_time(), [this, one] { backends_[one].server.set_out_of_memory(false); });
-      }
-      return;
+      return at(for_some_time() + 300ms, [this] { group_down_ = false; });
+    case Fault::kChangeSlots: return change_slots();
+    case Fault::kExcludeOwner: return exclude_owner();
+    case Fault::kMove: return begin_move();
+    case Fault::kOutOfMemory: return fill_memory(backend);
+    case Fault::kLoseMemory: return lose_memory(backend);
+    case Fault::kLoseWhatAnotherLacks: return lose_what_another_lacks(backend);
+    case Fault::kSwapAddresses: return swap_addresses(backend);
+    case Fault::kPowerFailure: return prepare_power_failure();
+    // These come at their own times, and show most beside a replica that lags.
+    case Fault::kLoseForwards:
+    case Fault::kDamageFence:
+    case Fault::kBreakEffects:
+    case Fault::kEnd: return cut(proxy, backend);
+  }
+}
+
+void World::cut_backend(uint32_t backend) {
+  for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, backend);
+}
+
+/// Half of the time this backend is the only one with room.
+void World::fill_memory(uint32_t backend) {
+  ++counts_[Count::kOutOfMemory];
+  const bool are_others_full = random_.below(2) == 0;
+  for (uint32_t one = 0; one < backends_.size(); ++one) {
+    if ((one != backend) != are_others_full) continue;
+    note("backend " + std::to_string(one) + " is out of memory");
+    backends_[one].server.set_out_of_memory(true);
+    at(for_some_time(), [this, one] { backends_[one].server.set_out_of_memory(false); });
   }
 }
 
@@ -307,15 +303,17 @@ void World::change_slot(cluster::SlotRun& run) {
 void World::change_slots() {
   if (group_down_) return;
   ++counts_[Count::kConfigurations];
-  if (profile_.mix == Mix::kExclusions && map_.sessions.size() > 1 && random_.below(2) == 0) {
-    pool().excluded_owners = {any_session()};
-    note("the group excludes session " + std::to_string(number(pool().excluded_owners.front())));
-    return publish();
-  }
   for (cluster::SlotRun& run : pool().slots) {
     if (run.owner != cluster::SessionId{}) change_slot(run);
   }
   note("the group changes slots");
+  publish();
+}
+
+void World::exclude_owner() {
+  if (group_down_ || map_.sessions.size() < 2) return;
+  pool().excluded_owners = {any_session()};
+  note("the group excludes session " + std::to_string(number(pool().excluded_owners.front())));
   publish();
 }
 

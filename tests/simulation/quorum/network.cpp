@@ -102,9 +102,6 @@ void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial se
   Proxy& from = proxies_[proxy];
   const uint32_t backend = cluster::number(serial) - 1;
   Connection& connection = from.connections[backend];
-  const auto* raise = std::get_if<acceptor::RaiseWatermark>(&request.what);
-  if (raise != nullptr && raise->tombstones.count != 0)
-    dropped_up_to_[request.target.slot][backend] = {raise->term, raise->counter};
   if (!connection.up || !is_expected_process(from, backend)) {
     on_proxy_later(proxy, from.life, now(), [this, id](Proxy& it) {
       it.coordinator->on_request_lost(id, true, now_of(it));
@@ -148,7 +145,6 @@ void World::arrive(const Journey& journey, bool is_late) {
     return again(now() + std::chrono::microseconds(late_us), true);
   }
   if (is_late) ++counts_[Count::kLateExecutions];
-  if (std::holds_alternative<acceptor::ReadMetas>(request->request.what)) watch_sweep(backend);
   std::map<std::string, base::Version> before;
   for (const std::string& key : keys_written_by(request->request)) {
     before[key] = version_at(backend, key);
@@ -200,7 +196,8 @@ void World::check_version(uint32_t backend, std::string_view key) {
   const auto found = model.metas().find(std::string(key));
   if (found == model.metas().end()) return;
   const acceptor::Meta& meta = found->second.meta;
-  const bool is_dropped = profile_.breaks_effects && meta.present() && model.value_of(key).empty();
+  const bool is_dropped =
+      profile_.has(Fault::kBreakEffects) && meta.present() && model.value_of(key).empty();
   if (is_dropped) return;
   const std::string name = std::string(key) + " " + base::to_string(meta.version);
   const std::string state = model.value_of(key) + std::to_string(meta.expires_at_ms);
@@ -231,21 +228,6 @@ void World::check_watermark(uint32_t backend, uint16_t slot) const {
       throw Violation{"the watermark of backend " + std::to_string(backend) + " deletes " +
                       key.name + ", which a majority holds"};
     }
-  }
-}
-
-void World::watch_sweep(uint32_t backend) {
-  for (const auto& [key, stored] : backends_[backend].server.model().metas()) {
-    const auto lists = dropped_up_to_.find(table_->slot_of(key));
-    if (stored.meta.present() || lists == dropped_up_to_.end()) continue;
-    size_t others = 0;
-    bool is_told = false;
-    for (const auto& [receiver, watermark] : lists->second) {
-      if (watermark < stored.meta.version) continue;
-      if (receiver == backend) is_told = true;
-      if (version_at(receiver, key).is_zero()) ++others;
-    }
-    if (!is_told && others >= 2) reach("silent_at_drop");
   }
 }
 

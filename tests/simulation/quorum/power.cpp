@@ -1,7 +1,7 @@
-// Worlds whose servers sync every write (--power). Servers restart alone, one after another, or
-// with the whole site. One of them may come back with an older log. The group answers with the
-// map's real changes, so the checks of the histories show that a recovery without an operator loses
-// no write.
+// Restarts of servers that sync every write. They are killed or lose power alone, one after
+// another, or with the whole site. One disk only pretends to sync, so its server may come back with
+// an older log. The group answers with the map's real changes, so the checks of the histories show
+// that a recovery without an operator loses no write.
 #include <algorithm>
 
 #include "proxy/quorum/mutation.h"
@@ -20,10 +20,8 @@ bool World::commit(const cluster::Change& change) {
 
 /// One server misses writes first, so that these are only on a majority.
 void World::prepare_power_failure() {
-  const auto lagging = static_cast<uint32_t>(random_.below(backends_.size()));
-  for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, lagging);
-  Backend& unreliable = backends_[profile_.unreliable];
-  if (random_.below(2) == 0) unreliable.saved = unreliable.server;
+  cut_backend(static_cast<uint32_t>(random_.below(backends_.size())));
+  if (random_.below(2) == 0) save(profile_.unreliable);
   after(std::chrono::microseconds(random_.between(1000, profile_.fault_us)),
         [this] { fail_power(); });
 }
@@ -32,35 +30,48 @@ void World::fail_power() {
   if (is_calm_) return;
   const uint64_t kind = random_.below(4);
   const auto first = static_cast<uint32_t>(random_.below(backends_.size()));
-  if (kind == 0) return restart_with_log(first);
+  const bool loses_power = kind == 2 || random_.below(4) != 0;
+  if (kind == 0) return restart_with_log(first, loses_power);
   const Duration gap = std::chrono::microseconds(kind == 1 ? random_.between(1, 300'000) : 0);
   for (uint32_t i = 0; i < backends_.size(); ++i) {
     const auto index = static_cast<uint32_t>((first + i) % backends_.size());
-    after(gap * i, [this, index] { restart_with_log(index); });
+    after(gap * i, [this, index, loses_power] { restart_with_log(index, loses_power); });
   }
   for (uint32_t proxy = 0; kind == 2 && proxy < proxies_.size(); ++proxy) kill_proxy(proxy);
 }
 
-void World::restart_with_log(uint32_t index) {
-  if (is_calm_) return;
+/// Returns true until a server that has lost its data, or has another's address, is back. A power
+/// failure in that time needs an operator.
+bool World::has_lost_data() {
+  const auto is_admitted = [](const auto& one) {
+    return static_cast<bool>(one.second.incarnation);
+  };
+  return !is_recovering_ &&
+         (are_swapped_ || !all_places_filled() || !std::ranges::all_of(map_.backends, is_admitted));
+}
+
+void World::restart_with_log(uint32_t index, bool loses_power) {
+  if (is_calm_ || has_lost_data()) return;
+  is_recovering_ = true;
   ++counts_[Count::kMemoryLost];
+  ++counts_[loses_power ? Count::kPowerFailures : Count::kServerKills];
   Backend& backend = backends_[index];
-  const bool is_older = index == profile_.unreliable && backend.saved;
-  if (!is_older) backend.saved = backend.server;
-  restart(index, true);
+  backend.disk.on_write(backend.memory());  // a copy at each write would be slow
+  loses_power ? backend.disk.on_power_failure() : backend.disk.on_kill();
+  restart(index, backend.disk.after_kill());
   after(std::chrono::microseconds(random_.between(1000, 100'000)), [this] { follow_restarts(); });
 }
 
 /// Takes the leader's next step, and goes on until all slots have all their replicas.
 void World::follow_restarts() {
-  if (is_following_) return;
+  if (is_following_ || !is_recovering_) return;
   is_following_ = true;
   after(5ms + delay(), [this] {
     is_following_ = false;
     const uint64_t index = map_.index;
-    const bool is_done = !group_down_ && readmit_synced() && refill_slots();
+    is_recovering_ = group_down_ || !readmit_synced() || !refill_slots();
     if (map_.index != index) publish();
-    if (!is_done) after(20ms, [this] { follow_restarts(); });
+    if (is_recovering_) after(20ms, [this] { follow_restarts(); });
   });
 }
 

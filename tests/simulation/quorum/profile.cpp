@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tests/simulation/kit/swarm.h"
+
 namespace quorate::quorum_simulation {
 
 namespace {
@@ -23,7 +25,7 @@ class Draw {
   base::Random& random_;
 };
 
-Profile swarm(base::Random& random) {
+Profile general(base::Random& random) {
   Draw draw(random);
   Profile profile;
   profile.backends = random.below(5) == 0 ? 5 : 3;
@@ -38,14 +40,13 @@ Profile swarm(base::Random& random) {
   profile.faults = random.below(4) == 0 ? 25 : static_cast<uint32_t>(random.below(9));
   profile.same_slot = random.below(2) == 0;
   profile.slow_ppm = draw.small(0, 0, 20'000, 150'000);
-  profile.group_may_fail = random.below(3) == 0;
-  profile.loses_memory = random.below(4) == 0;
   profile.strings = draw.small(100, 100, 0, 50);
   profile.reads = draw.small(10, 40, 70);
   profile.deletes = draw.small(0, 10, 40);
   profile.expiring = draw.small(0, 0, 10, 50);
   profile.fault_us = draw.one_of(30'000, 300'000, 900'000);
   profile.ends_deleted = random.below(2) == 0;
+  profile.late_news = draw.small(12, 60);
   profile.part_size = random.below(2) == 0 ? 20 : 0;
   if (profile.part_size != 0 && profile.faults % 4 == 3) profile.part_size = 2;
   return profile;
@@ -53,7 +54,7 @@ Profile swarm(base::Random& random) {
 
 // Returns a world in which all clients use one key, which every backend holds.
 Profile one_key_on_three(base::Random& random) {
-  Profile profile = swarm(random);
+  Profile profile = general(random);
   profile.backends = 3;
   profile.spares = 0;
   profile.keys = 1;
@@ -62,7 +63,7 @@ Profile one_key_on_three(base::Random& random) {
 
 Profile forgetting(base::Random& random) {
   Draw draw(random);
-  Profile profile = swarm(random);
+  Profile profile = general(random);
   profile.backends = 3;
   profile.keys = 1;
   profile.clients = static_cast<uint32_t>(random.between(3, 5));
@@ -70,7 +71,6 @@ Profile forgetting(base::Random& random) {
   profile.delay_us = draw.one_of(1000, 5000, 15'000);
   profile.think_us = draw.one_of(20'000, 60'000);
   profile.faults = static_cast<uint32_t>(random.between(8, 30));
-  profile.cuts = draw.small(50, 80);
   profile.slow_ppm = draw.small(20'000, 150'000);
   profile.reads = draw.small(30, 50);
   profile.deletes = draw.small(50, 70);
@@ -78,19 +78,17 @@ Profile forgetting(base::Random& random) {
   return profile;
 }
 
-Profile moves(base::Random& random) {
+Profile steady(base::Random& random) {
   Draw draw(random);
-  Profile profile = swarm(random);
-  profile.spares = draw.small(1, 2);
-  profile.keys = draw.small(1, 2);
-  profile.operations = static_cast<uint32_t>(random.between(15, 24));
+  Profile profile = general(random);
+  profile.spares = draw.small(0, 1, 2);
+  profile.keys = draw.small(1, 1, 2);
+  profile.operations = static_cast<uint32_t>(random.between(15, 45));
   profile.delay_us = draw.one_of(1000, 5000, 15'000);
   profile.think_us = draw.one_of(20'000, 60'000);
-  profile.faults = static_cast<uint32_t>(random.between(6, 20));
-  profile.cuts = draw.small(0, 30);
-  profile.moves = draw.small(20, 50);
-  profile.loses_memory = random.below(2) == 0;
+  profile.faults = static_cast<uint32_t>(random.between(6, 40));
   profile.deletes = draw.small(10, 50);
+  profile.fault_us = draw.one_of(20'000, 60'000, 300'000, 900'000);
   profile.sweep_pause_us = draw.one_of(20'000, 300'000);
   return profile;
 }
@@ -105,29 +103,11 @@ Profile duels(base::Random& random) {
   profile.delay_us = draw.one_of(1000, 5000);
   profile.think_us = draw.one_of(3000, 20'000);
   profile.faults = static_cast<uint32_t>(random.between(8, 30));
-  profile.cuts = draw.small(0, 30);
-  profile.duels = 60;
-  profile.late_news = 60;
   profile.slow_ppm = draw.small(20'000, 150'000);
-  profile.loses_memory = false;
   profile.reads = draw.small(10, 30);
   profile.deletes = draw.small(0, 30);
   profile.wrong_types = draw.small(2, 30);
   profile.sweep_pause_us = 1'000'000;
-  return profile;
-}
-
-Profile forwards(base::Random& random) {
-  Draw draw(random);
-  Profile profile = random.below(4) == 0 ? moves(random) : duels(random);
-  profile.proxies = 3;
-  profile.clients = draw.small(2, 3);
-  profile.operations = static_cast<uint32_t>(random.between(20, 30));
-  profile.think_us = draw.one_of(20'000, 100'000);
-  profile.timeout_us = 1'500'000;
-  profile.fault_us = draw.one_of(3000, 30'000, 300'000);
-  profile.sweep_pause_us = draw.one_of(60'000, 1'000'000);
-  profile.lost_forwards = draw.small(10, 30);
   return profile;
 }
 
@@ -147,7 +127,7 @@ Profile expiry(base::Random& random) {
   return profile;
 }
 
-Profile stranded(base::Random& random) {
+Profile lists(base::Random& random) {
   Draw draw(random);
   Profile profile = one_key_on_three(random);
   profile.proxies = 2;
@@ -157,7 +137,6 @@ Profile stranded(base::Random& random) {
   profile.delay_us = draw.one_of(5000, 15'000, 30'000);
   profile.think_us = draw.one_of(20'000, 60'000);
   profile.faults = static_cast<uint32_t>(random.between(20, 50));
-  profile.cuts = 95;
   profile.slow_ppm = draw.small(0, 20'000);
   profile.strings = 0;
   profile.reads = 10;
@@ -167,26 +146,9 @@ Profile stranded(base::Random& random) {
   return profile;
 }
 
-Profile restarts(base::Random& random) {
-  Draw draw(random);
-  Profile profile = one_key_on_three(random);
-  profile.proxies = static_cast<uint32_t>(random.between(2, 3));
-  profile.clients = static_cast<uint32_t>(random.between(3, 5));
-  profile.operations = static_cast<uint32_t>(random.between(30, 50));
-  profile.delay_us = draw.one_of(200, 1000, 5000);
-  profile.think_us = draw.one_of(20'000, 60'000);
-  profile.faults = static_cast<uint32_t>(random.between(15, 40));
-  profile.cuts = draw.small(40, 60);
-  profile.restarts = 20;
-  profile.loses_memory = true;
-  profile.fault_us = draw.one_of(20'000, 60'000);
-  return profile;
-}
-
 Profile byzantine(base::Random& random) {
   Draw draw(random);
-  Profile profile = swarm(random);
-  profile.mix = Mix::kByzantine;
+  Profile profile = general(random);
   profile.backends = 4;
   profile.spares = draw.small(0, 1, 1, 1);
   profile.proxies = draw.small(2, 2, 3);
@@ -195,11 +157,6 @@ Profile byzantine(base::Random& random) {
   profile.delay_us = draw.one_of(500, 2000, 5000, 15'000);
   profile.think_us = draw.one_of(3000, 20'000, 60'000);
   profile.faults = draw.small(0, 3, 6, 10, 20);
-  profile.cuts = draw.small(0, 30, 50);
-  profile.moves = draw.small(0, 0, 15);
-  profile.duels = draw.small(0, 0, 25);
-  profile.restarts = profile.loses_memory ? 10 : 0;
-  profile.late_news = draw.small(12, 60);
   profile.fault_us = draw.one_of(20'000, 60'000, 300'000, 900'000);
   profile.sweep_pause_us =
       random.below(8) == 0 ? 20'000 : draw.one_of(300'000, 1'000'000, 3'000'000);
@@ -217,74 +174,73 @@ Profile byzantine(base::Random& random) {
 Profile draw_by(base::Random& random, Mix mix) {
   switch (mix) {
     case Mix::kForgetting: return forgetting(random);
-    case Mix::kMoves: return moves(random);
-    case Mix::kDuels:
-    case Mix::kExclusions: return duels(random);
-    case Mix::kForwards: return forwards(random);
+    case Mix::kSteady: return steady(random);
+    case Mix::kDuels: return duels(random);
     case Mix::kExpiry: return expiry(random);
-    case Mix::kStranded: return stranded(random);
-    case Mix::kRestarts: return restarts(random);
-    default: return swarm(random);
+    case Mix::kLists: return lists(random);
+    case Mix::kByzantine: return byzantine(random);
+    default: return general(random);
   }
+}
+
+Profile draw_workload(base::Random& random, Mix mix) {
+  if (mix == Mix::kAny) {
+    const Mix list[] = {Mix::kGeneral, Mix::kGeneral, Mix::kForgetting, Mix::kSteady,
+                        Mix::kSteady,  Mix::kDuels,   Mix::kExpiry,     Mix::kLists};
+    mix = list[random.below(std::size(list))];
+  }
+  Profile profile = draw_by(random, mix);
+  profile.mix = mix;
+  if (mix == Mix::kByzantine) return profile;
+  profile.transactions = Draw(random).small(0, 0, 50);
+  profile.rests = random.below(2) == 0;
+  profile.has_slow_slot_requests = profile.rests && random.below(2) == 0;
+  return profile;
 }
 
 // ---- Worlds with transactions.
 
-Profile with_transactions(base::Random& random, Mix faults) {
+Profile with_transactions(base::Random& random, Mix mix) {
   Draw draw(random);
-  Profile profile = draw_profile(random, faults);
+  Profile profile = draw_workload(random, mix);
   profile.keys = draw.small(2, 2, 3, 4);
   profile.same_slot = random.below(4) == 0;
   profile.operations = static_cast<uint32_t>(random.between(12, 36));
   profile.delay_us = std::min<int64_t>(profile.delay_us, draw.one_of(5000, 5000, 15'000));
   profile.reads = draw.small(30, 60);
-  profile.breaks_effects = false;
   profile.record_keys = draw.small(1, 2, 3);
   profile.blind = draw.small(20, 50, 90);
   profile.shares = {draw.small(2, 6), draw.small(0, 1, 3), draw.small(0, 1, 3),
                     draw.small(1, 2), draw.small(1, 3),    draw.small(0, 1, 3)};
   profile.forgets_idle_keys = random.below(3) == 0;
-  profile.strikes = draw.small(0, 2, 4);
-  profile.strikes_at_locks = profile.strikes_at_records = 5;
   return profile;
 }
 
 Profile flawless(base::Random& random) {
-  Profile profile = with_transactions(random, Mix::kSwarm);
+  Profile profile = with_transactions(random, Mix::kGeneral);
   profile.delay_us = Draw(random).one_of(200, 1000);
   profile.think_us = Draw(random).one_of(100, 3000, 20'000);
-  profile.faults = profile.strikes = profile.slow_ppm = profile.late_news = 0;
+  profile.faults = profile.slow_ppm = profile.late_news = 0;
   profile.sweep_pause_us = Draw(random).one_of(20'000, 300'000);
-  profile.damages_fence = false;
   profile.is_flawless = true;
   return profile;
 }
 
-// Returns a world with few faults but those that strike, and with clients that outlast them.
-Profile striking(base::Random& random) {
+// Returns a world with few faults at random times, and with clients that outlast them.
+Profile commits(base::Random& random) {
   Draw draw(random);
-  Profile profile = with_transactions(random, Mix::kSwarm);
+  Profile profile = with_transactions(random, Mix::kGeneral);
   profile.backends = 3;
   profile.proxies = draw.small(2, 3, 3);
   profile.delay_us = draw.one_of(1000, 3000);
   profile.think_us = draw.one_of(10'000, 40'000, 100'000);
   profile.faults = draw.small(0, 3, 8);
-  profile.duels = draw.small(0, 50);
-  profile.late_news = draw.small(12, 60);
   profile.fault_us = draw.one_of(30'000, 100'000, 300'000);
-  profile.strikes = draw.small(2, 4, 8);
-  return profile;
-}
-
-Profile commits(base::Random& random) {
-  Profile profile = striking(random);
-  profile.strikes_at_records = Draw(random).small(15, 40);
   return profile;
 }
 
 Profile locks(base::Random& random) {
-  Profile profile = striking(random);
-  profile.strikes_at_locks = Draw(random).small(10, 25);
+  Profile profile = commits(random);
   profile.strings = 100;
   profile.blind = 80;
   profile.shares.alone = 8;
@@ -293,7 +249,7 @@ Profile locks(base::Random& random) {
 
 Profile snapshots(base::Random& random) {
   Draw draw(random);
-  Profile profile = with_transactions(random, Mix::kSwarm);
+  Profile profile = with_transactions(random, Mix::kGeneral);
   profile.keys = 2;
   profile.same_slot = false;
   profile.clients = 5;
@@ -302,7 +258,6 @@ Profile snapshots(base::Random& random) {
   profile.think_us = draw.one_of(1000, 5000);
   profile.slow_ppm = draw.small(50'000, 200'000);
   profile.faults = draw.small(0, 2);
-  profile.strikes = 0;
   profile.reads = 20;
   profile.shares = {draw.small(2, 6), 1, 1, draw.small(1, 4), 1, draw.small(1, 4)};
   return profile;
@@ -325,8 +280,7 @@ Profile watches(base::Random& random) {
 
 Profile absences(base::Random& random) {
   Draw draw(random);
-  Profile profile = striking(random);
-  profile.strikes_at_locks = profile.strikes_at_records = 10;
+  Profile profile = commits(random);
   profile.deletes = draw.small(10, 50);
   profile.expiring = draw.small(0, 60, 90);
   profile.sweep_pause_us = draw.one_of(5000, 20'000);
@@ -351,6 +305,45 @@ Profile draw_transactions(base::Random& random, Mix mix) {
   return profile;
 }
 
+// ---- Faults.
+
+/// A pool tolerates one faulty server. So the first kind that needs one excludes the others.
+void keep_one_faulty_server(Profile& profile) {
+  const auto cause_of = [](Fault fault) {
+    return fault >= Fault::kLoseMemory && fault <= Fault::kPowerFailure ? Fault::kLoseMemory
+                                                                        : fault;
+  };
+  const auto needs_one = [](Fault fault) { return fault >= Fault::kLoseMemory; };
+  const auto first = std::ranges::find_if(profile.swarm, needs_one);
+  if (first == profile.swarm.end()) return;
+  std::erase_if(profile.swarm, [&, cause = cause_of(*first)](Fault fault) {
+    return needs_one(fault) && cause_of(fault) != cause;
+  });
+}
+
+void draw_faults(base::Random& random, Profile& profile) {
+  Draw draw(random);
+  // The liar is the faulty server. Only commands on one key have effects.
+  std::vector<Fault> kinds = kit::kinds_below(profile.mix == Mix::kByzantine  ? Fault::kDamageFence
+                                              : has_transactions(profile.mix) ? Fault::kBreakEffects
+                                                                              : Fault::kEnd);
+  // Most defects need a replica that has missed a write, or an owner that is outdated.
+  kinds.insert(kinds.end(), {Fault::kCut, Fault::kCut, Fault::kCut, Fault::kCut,
+                             Fault::kChangeSlots, Fault::kMove});
+  profile.swarm = kit::draw_swarm(kinds, random);
+  keep_one_faulty_server(profile);
+  profile.unreliable = static_cast<uint32_t>(random.below(profile.backends));
+  if (profile.has(Fault::kLoseForwards)) {
+    profile.lost_forwards = draw.small(3, 10, 30);
+    // A command that outlasts the loss of its owner is settled.
+    if (random.below(2) == 0) profile.timeout_us = std::max<int64_t>(profile.timeout_us, 1'500'000);
+  }
+  if (!has_transactions(profile.mix)) return;
+  profile.strikes = draw.small(0, 2, 4, 8);
+  profile.strikes_at_locks = draw.small(0, 5, 10, 25);
+  profile.strikes_at_records = draw.small(0, 5, 15, 40);
+}
+
 }  // namespace
 
 std::optional<Mix> mix_named(std::string_view name) {
@@ -360,45 +353,35 @@ std::optional<Mix> mix_named(std::string_view name) {
 }
 
 Profile draw_profile(base::Random& random, Mix mix) {
-  if (has_transactions(mix)) return draw_transactions(random, mix);
-  if (mix == Mix::kByzantine) return byzantine(random);
-  if (mix == Mix::kAny) {
-    const Mix list[] = {Mix::kSwarm, Mix::kSwarm,  Mix::kForgetting, Mix::kMoves,
-                        Mix::kDuels, Mix::kExpiry, Mix::kStranded,   Mix::kRestarts};
-    mix = list[random.below(std::size(list))];
-  }
-  Profile profile = draw_by(random, mix);
-  profile.mix = mix;
-  profile.transactions = Draw(random).small(0, 0, 50);
-  profile.rests = random.below(2) == 0;
-  profile.has_slow_slot_requests = profile.rests && random.below(2) == 0;
-  profile.damages_fence = !profile.loses_memory && random.below(10) == 0;
-  profile.breaks_effects = !profile.loses_memory && !profile.damages_fence && random.below(2) == 0;
+  Profile profile =
+      has_transactions(mix) ? draw_transactions(random, mix) : draw_workload(random, mix);
+  if (!profile.is_flawless) draw_faults(random, profile);
   return profile;
-}
-
-void add_power_failures(base::Random& random, Profile& profile) {
-  if (profile.is_flawless) return;
-  profile.loses_memory = profile.damages_fence = profile.breaks_effects = false;
-  profile.restarts = 0;
-  profile.power_failures = Draw(random).small(1, 2, 4);
-  profile.unreliable = static_cast<uint32_t>(random.below(profile.backends));
 }
 
 std::string describe(const Profile& p) {
   const auto text = [](const char* name, int64_t value) {
     return std::string(name) + "=" + std::to_string(value) + " ";
   };
+  constexpr auto kFaultNames = std::to_array<const char*>(
+      {"cut", "cut_backend", "cut_peers", "pause_backend", "pause_proxy", "kill_proxy", "hand_over",
+       "group_down", "change_slots", "exclude_owner", "move", "out_of_memory", "lose_forwards",
+       "lose_memory", "lose_what_another_lacks", "swap_addresses", "power_failure", "damage_fence",
+       "break_effects"});
+  static_assert(kFaultNames.size() == static_cast<size_t>(Fault::kEnd));
+  std::string weights;
+  for (const Fault fault : kit::kinds_below(Fault::kEnd)) {
+    if (p.has(fault))
+      weights += text(kFaultNames[static_cast<size_t>(fault)], std::ranges::count(p.swarm, fault));
+  }
   return "mix=" + std::string(kMixNames[static_cast<size_t>(p.mix)]) + " " +
          text("backends", p.backends) + text("spares", p.spares) + text("proxies", p.proxies) +
          text("clients", p.clients) + text("keys", p.keys) + text("operations", p.operations) +
          text("depth", p.depth) + text("delay_us", p.delay_us) + text("think_us", p.think_us) +
-         text("faults", p.faults) + text("cuts", p.cuts) + text("moves", p.moves) +
-         text("duels", p.duels) + text("restarts", p.restarts) + text("slow_ppm", p.slow_ppm) +
+         text("faults", p.faults) + weights + text("slow_ppm", p.slow_ppm) +
          text("reads", p.reads) + text("deletes", p.deletes) + text("expiring", p.expiring) +
-         text("transactions", p.transactions) + text("breaks_effects", p.breaks_effects) +
-         text("rests", p.rests) + text("slow_slot_requests", p.has_slow_slot_requests) +
-         text("damages_fence", p.damages_fence) + text("record_keys", p.record_keys) +
+         text("transactions", p.transactions) + text("rests", p.rests) +
+         text("slow_slot_requests", p.has_slow_slot_requests) + text("record_keys", p.record_keys) +
          text("strikes", p.strikes) + text("part_size", static_cast<int64_t>(p.part_size));
 }
 

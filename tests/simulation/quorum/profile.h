@@ -1,14 +1,17 @@
-// Profile: the sizes, speeds and fault rates of a world. The profile is drawn first from the seed.
+// Profile: the sizes, speeds and faults of a world. The profile is drawn first from the seed.
 //
-// A mix is a family of worlds. kAny draws another mix for each seed, so every run covers the rare
-// cases. Each planted fault is tested in the mix that reveals it soonest.
+// A mix is a workload: what the clients do, and how fast. kAny draws another mix for each seed.
+// Each planted fault is tested in the mix that reveals it soonest. No mix chooses the faults: each
+// seed draws its own from all kinds (kit/swarm.h).
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "consensus/base/random.h"
 
@@ -16,34 +19,56 @@ namespace quorate::quorum_simulation {
 
 enum class Mix : uint8_t {
   kAny,
-  kSwarm,       ///< every parameter is drawn independently
+  kGeneral,     ///< every parameter is drawn independently
   kForgetting,  ///< one hot key is deleted again and again, and sweeps hardly rest
-  kMoves,       ///< replicas come and go, with and without their data
-  kDuels,       ///< slots change owners all the time, and old owners learn of it late
+  kSteady,      ///< clients keep using one or two keys for a long time
+  kDuels,       ///< several proxies write one key at the same time
   kExpiry,      ///< keys expire soon, and clocks differ
-  kStranded,    ///< connections are lost while lists are being transferred
-  kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
-  kExclusions,  ///< as kDuels, and the group takes all slots from living proxies
-  kForwards,    ///< owners die or are cut off just when a write is forwarded; kAny does not draw it
+  kLists,       ///< a list grows on a slow network, so that it is often being transferred
   kByzantine,   ///< four replicas, and one backend lies (liar.h); kAny does not draw it
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
-  kTurmoil,       ///< the faults of one of the mixes above
+  kTurmoil,       ///< the sizes and speeds of one of the mixes above
   kFlawless,      ///< no fault, so every call must succeed
-  kCommits,       ///< faults strike just when a record is written
-  kLocks,         ///< faults strike just when a key is locked, among blind SETs
+  kCommits,       ///< slow clients commit transactions of all kinds
+  kLocks,         ///< keys are locked among blind SETs
   kSnapshots,     ///< reads and WATCH race with writes on a slow network
   kWatches,       ///< watched keys change while the locks of their transaction are on their way
   kAbsences,      ///< locked keys are absent or expire, and sweeps hardly rest
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any",      "swarm",      "forgetting", "moves",     "duels",        "expiry",  "stranded",
-    "restarts", "exclusions", "forwards",   "byzantine", "transactions", "turmoil", "flawless",
-    "commits",  "locks",      "snapshots",  "watches",   "absences"};
+    "any",   "general",   "forgetting",   "steady",  "duels",    "expiry",
+    "lists", "byzantine", "transactions", "turmoil", "flawless", "commits",
+    "locks", "snapshots", "watches",      "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
 inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
+
+enum class Fault : uint8_t {
+  kCut,         ///< one proxy loses one backend
+  kCutBackend,  ///< all proxies do
+  kCutPeers,
+  kPauseBackend,
+  kPauseProxy,
+  kKillProxy,
+  kHandOver,
+  kGroupDown,
+  kChangeSlots,   ///< slots get other owners or configurations
+  kExcludeOwner,  ///< the group takes all slots from a living proxy
+  kMove,
+  kOutOfMemory,
+  kLoseForwards,  ///< owners die or are cut off just when a write is forwarded
+  // Servers restart.
+  kLoseMemory,
+  kLoseWhatAnotherLacks,
+  kSwapAddresses,
+  kPowerFailure,  ///< the servers of such a world sync every write (power.cpp)
+  // One server is faulty all the time.
+  kDamageFence,   ///< backend 0 gets a fence with a nonexistent configuration
+  kBreakEffects,  ///< backend 1 meets an error in the middle of effects
+  kEnd,
+};
 
 /// The weights of the kinds of calls in a world with transactions.
 struct Shares {
@@ -56,7 +81,9 @@ struct Shares {
 };
 
 struct Profile {
-  Mix mix = Mix::kSwarm;  ///< never kAny or kTransactions
+  bool has(Fault fault) const { return std::ranges::count(swarm, fault) != 0; }
+
+  Mix mix = Mix::kGeneral;  ///< never kAny or kTransactions
   uint32_t backends = 3;
   uint32_t spares = 0;  ///< extra backends to which slots can move
   uint32_t proxies = 2;
@@ -68,18 +95,13 @@ struct Profile {
   int64_t think_us = 5000;       ///< the longest pause between two commands
   int64_t timeout_us = 400'000;  ///< of a command
   uint32_t faults = 4;
-  uint32_t cuts = 0;           ///< extra percent of faults that cut connections to backends
-  uint32_t moves = 0;          ///< extra percent of faults that move slots or lose data
-  uint32_t duels = 0;          ///< extra percent of faults that change the owners of slots
-  uint32_t restarts = 0;       ///< extra percent of faults that lose a server's data
+  std::vector<Fault> swarm;    ///< each fault is a random one of these
   uint32_t lost_forwards = 0;  ///< percent of forwards that bring the loss of their owner
   uint32_t late_news = 12;     ///< percent of new tables that reach a proxy late
   uint32_t slow_ppm = 0;       ///< slow messages per million
-  bool group_may_fail = false;
-  bool loses_memory = false;
-  bool same_slot = false;  ///< all keys are in one slot
-  uint32_t strings = 100;  ///< percent of keys; the others are lists, or with a liar counters
-  uint32_t reads = 40;     ///< percent of commands
+  bool same_slot = false;      ///< all keys are in one slot
+  uint32_t strings = 100;      ///< percent of keys; the others are lists, or with a liar counters
+  uint32_t reads = 40;         ///< percent of commands
   uint32_t deletes = 10;
   uint32_t wrong_types = 2;  ///< percent of commands that do not fit the key's type
   uint32_t expiring = 10;
@@ -88,14 +110,9 @@ struct Profile {
   uint64_t part_size = 0;            ///< the size of a part of a large state; 0 sends states whole
   bool ends_deleted = false;         ///< the last command on each key deletes it
   uint32_t transactions = 0;         ///< percent of pushes and pops in MULTI
-  bool breaks_effects = false;       ///< backend 1 meets an error in the middle of effects
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
   bool has_slow_slot_requests = false;  ///< they wait for a second, as in the program
-  bool damages_fence = false;           ///< backend 0 gets a fence with a nonexistent configuration
-
-  // Only for worlds with synced logs.
-  uint32_t power_failures = 0;
-  uint32_t unreliable = 0;  ///< the backend whose log may be older after a restart
+  uint32_t unreliable = 0;              ///< the backend whose disk only pretends to sync
 
   // Only for byzantine worlds.
   uint32_t liar = 0;  ///< a backend
@@ -115,8 +132,6 @@ struct Profile {
 
 /// `mix` may be kAny.
 Profile draw_profile(base::Random& random, Mix mix);
-/// Replaces the losses of data by power failures.
-void add_power_failures(base::Random& random, Profile& profile);
 std::string describe(const Profile& profile);
 
 }  // namespace quorate::quorum_simulation

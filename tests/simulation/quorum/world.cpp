@@ -47,14 +47,14 @@ std::optional<std::string> read_after_its_time(const History& history, base::Dur
 
 }  // namespace
 
-World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power)
+World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     : EventQueue({}, verbose), random_(seed), profile_(draw_profile(random_, mix)) {
-  if (fails_power) add_power_failures(random_, profile_);
+  const bool syncs = profile_.has(Fault::kPowerFailure);
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
   const bool is_byzantine = mix == Mix::kByzantine;
   // In the first cluster version, owners write no marks.
-  if (has_transactions(mix) || is_byzantine || fails_power || seed % 4 != 0)
+  if (has_transactions(mix) || is_byzantine || syncs || seed % 4 != 0)
     map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;
@@ -64,19 +64,24 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails
   pool.spec.replicas = profile_.backends;
   pool.spec.placement.hash_tag = "{}";
   for (uint32_t i = 0; i < profile_.backends + profile_.spares; ++i) {
-    Backend backend{.server = SimulatedServer(runs_scripts), .saved = {}};
+    Backend backend{.server = SimulatedServer(runs_scripts)};
     backend.incarnation = {1, i + 1};
     acceptor::Request admit{{pool_serial, 0, {}, {}}, acceptor::Admit{{1, 2}, {}, {1, i + 1}}};
     backend.server.handle(admit);
-    if (profile_.breaks_effects && i == 1) backend.server.refuse_in_effects("rpop");
+    if (profile_.has(Fault::kBreakEffects) && i == 1) backend.server.refuse_in_effects("rpop");
     backends_.push_back(std::move(backend));
+    if (syncs) {
+      using enum cluster::Persistence;
+      backends_[i].disk.set_persistence(i == profile_.unreliable ? kEverySecond : kAlways);
+      save(i);
+    }
     cluster::Backend in_map;
     in_map.serial = cluster::BackendSerial{i + 1};
     in_map.pool = pool_serial;
     in_map.spec.name = "b" + std::to_string(i);
     in_map.run_id = run_id_of(i, 0);
     in_map.incarnation = {1, i + 1};
-    if (fails_power) in_map.persistence = cluster::Persistence::kAlways;
+    if (syncs) in_map.persistence = cluster::Persistence::kAlways;
     map_.backends.emplace(in_map.serial, in_map);
   }
   cluster::SlotReplicas replica_set;
@@ -130,11 +135,7 @@ void World::run() {
   for (uint32_t i = 0; i < profile_.faults; ++i) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { fault(); });
   }
-  for (uint32_t i = 0; i < profile_.power_failures; ++i) {
-    after(std::chrono::microseconds(random_.between(0, span_us)),
-          [this] { prepare_power_failure(); });
-  }
-  if (profile_.damages_fence) {
+  if (profile_.has(Fault::kDamageFence)) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { damage_fence(); });
   }
   if (liar_) {
@@ -327,7 +328,7 @@ void World::final_reads() {
 void World::check() {
   if (!all_ended()) throw Violation{"an operation has not ended after the faults"};
   workload_ ? check_calls() : check_histories();
-  check_members(profile_.ends_deleted && !profile_.damages_fence);
+  check_members(profile_.ends_deleted && !profile_.has(Fault::kDamageFence));
   check_nothing_left();
   check_owners();
   check_damage_reports();

@@ -32,6 +32,7 @@
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/drill/canary/history.h"
 #include "proxy/quorum/coordinator.h"
+#include "tests/simulation/kit/disk.h"
 #include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/quorum/counts.h"
 #include "tests/simulation/quorum/liar.h"
@@ -62,8 +63,7 @@ std::string run_id_of(uint32_t backend, uint64_t process);
 class World : private kit::EventQueue {
  public:
   /// With `runs_scripts`, backends also run the real scripts. The world is otherwise the same.
-  /// With `fails_power`, they sync every write, and restart with their logs (power.cpp).
-  World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, bool fails_power);
+  World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts);
   /// Throws a Violation if a check fails.
   void run();
 
@@ -75,12 +75,15 @@ class World : private kit::EventQueue {
   bool is_undecided() const { return is_undecided_; }
 
  private:
+  using File = std::shared_ptr<const SimulatedServer>;
   struct Backend {
+    File memory() const { return std::make_shared<SimulatedServer>(server); }
+
     SimulatedServer server;
     cluster::Nonce incarnation{};
     Instant paused_until{};
-    uint64_t process = 0;                  // incremented at each start
-    std::optional<SimulatedServer> saved;  // an old snapshot for a restart
+    uint64_t process = 0;  // incremented at each start
+    kit::Disk<File> disk{cluster::Persistence::kSnapshots};
   };
   struct Connection {
     bool up = true;
@@ -213,9 +216,6 @@ class World : private kit::EventQueue {
   void check_version(uint32_t backend, std::string_view key);
   /// Checks that the backend has every chosen value up to its GC watermark.
   void check_watermark(uint32_t backend, uint16_t slot) const;
-  /// Notes the case of a sweep that finds a tombstone which only the other replicas were told to
-  /// drop.
-  void watch_sweep(uint32_t backend);
   quorum::Now now_of(const Proxy& proxy) const;
 
   // nemesis.cpp: faults, and the group
@@ -228,6 +228,8 @@ class World : private kit::EventQueue {
   cluster::SessionId any_session();
   bool may_own(cluster::SessionId session);
   void fault();
+  void cut_backend(uint32_t backend);
+  void fill_memory(uint32_t backend);
   Instant for_some_time();
   void pause(uint32_t proxy);
   void hand_over(uint32_t proxy);
@@ -236,8 +238,11 @@ class World : private kit::EventQueue {
   void wait_until_quiescent(uint32_t proxy, quorum::OwnerWork work);
   void change_slot(cluster::SlotRun& run);
   void change_slots();
+  void exclude_owner();
   void damage_fence();
-  bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
+  bool is_damaged(uint32_t backend) const {
+    return profile_.has(Fault::kDamageFence) && backend == 0;
+  }
   bool is_faulty(uint32_t backend) const {
     return is_damaged(backend) || (is_liar(backend) && !has_liar_stopped_);
   }
@@ -251,8 +256,10 @@ class World : private kit::EventQueue {
   void end_move(uint16_t slot, uint32_t configuration);
   bool all_places_filled();
   void lose_what_another_lacks(uint32_t index);
-  void lose_memory(uint32_t backend);
-  void restart(uint32_t backend, bool with_old_memory);
+  void lose_memory(uint32_t backend, bool must_load_file = false);
+  void save(uint32_t backend) { backends_[backend].disk.replace(backends_[backend].memory()); }
+  /// Without a file, the backend starts empty.
+  void restart(uint32_t backend, const File& file);
   bool is_expected_process(const Proxy& proxy, uint32_t backend) const;
   void swap_addresses(uint32_t backend);
   void readmit(uint32_t backend);
@@ -272,7 +279,8 @@ class World : private kit::EventQueue {
   bool commit(const cluster::Change& change);
   void prepare_power_failure();
   void fail_power();
-  void restart_with_log(uint32_t backend);
+  bool has_lost_data();
+  void restart_with_log(uint32_t backend, bool loses_power);
   void follow_restarts();
   bool readmit_synced();
   bool refill_slots();
@@ -303,14 +311,13 @@ class World : private kit::EventQueue {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
-  bool is_following_ = false;  // a step of follow_restarts() is due
+  bool is_recovering_ = false;  // from a restart with a log until all replicas are back
+  bool is_following_ = false;   // a step of follow_restarts() is due
   uint32_t open_slot_requests_ = 0;
   bool are_swapped_ = false;                   // two servers have each other's address
   std::map<std::string, std::string> states_;  // by key and version
   // Writes that no pass can wait for: on former replicas, or from connections that were cut.
   std::map<std::pair<uint32_t, std::string>, base::Version> late_writes_;
-  /// By slot and backend: the watermark of the last list of tombstones.
-  std::map<uint16_t, std::map<uint32_t, base::Version>> dropped_up_to_;
 };
 
 }  // namespace quorate::quorum_simulation

@@ -49,6 +49,7 @@ class Cluster {
   void partition_partial();
   void lose_connections();
   void stop_one(bool power);
+  void fail_site();
   void disk_fault();
   void change_membership();
   raft::Change draw_change(const raft::Configuration& configuration);

@@ -22,6 +22,7 @@ enum class Count : uint8_t {
   kConnectionLost,
   // Faults: machines, disks and clocks.
   kPowerFailures,
+  kSiteFailures,
   kKills,
   kPauses,
   kCrashInWrite,
@@ -86,6 +87,7 @@ constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> kCountN
     "cut_messages",
     "connection_lost",
     "power_failures",
+    "site_failures",
     "kills",
     "pauses",
     "crash_in_write",

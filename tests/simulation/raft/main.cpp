@@ -9,7 +9,7 @@ namespace {
 kit::Outcome run(uint64_t seed, bool verbose) {
   kit::Outcome outcome;
   World world(seed, verbose);
-  const Profile profile = draw_profile(world.random);
+  const Profile profile = draw_profile(world.random, seed);
   outcome.setting = describe(profile);
   try {
     Cluster cluster(world, profile);

@@ -29,6 +29,7 @@ void Cluster::nemesis_turn() {
   add(!network_.whole(), [this] { network_.heal(); });
   add(p.crashes, [this] { stop_one(true); });
   add(p.crashes, [this] { stop_one(false); });
+  add(p.site_failures && world_.random.below(3) == 0, [this] { fail_site(); });
   add(p.disk_faults, [this] { disk_fault(); });
   add(p.slow_disks, [this] {
     world_.counts.add(Count::kSlowDisks);
@@ -105,6 +106,13 @@ void Cluster::lose_connections() {
 void Cluster::stop_one(bool power) {
   Machine* machine = world_.random.below(3) == 0 ? any(leads) : any(runs);
   if (machine != nullptr) machine->stop(power);
+}
+
+/// A machine that was killed before loses its page cache, too.
+void Cluster::fail_site() {
+  world_.counts.add(Count::kSiteFailures);
+  for (const auto& [id, machine] : machines_)
+    machine->running() ? machine->stop(true) : machine->disk().lose_power();
 }
 
 void Cluster::start_later(MemberId id) {

@@ -42,7 +42,7 @@ void draw_faults(Profile& p, base::Random& random) {
 
 }  // namespace
 
-Profile draw_profile(base::Random& random) {
+Profile draw_profile(base::Random& random, uint64_t seed) {
   Profile p;
   constexpr uint32_t kVoters[] = {1, 3, 3, 3, 3, 5, 5, 5};
   p.voters = kVoters[random.below(8)];
@@ -60,6 +60,7 @@ Profile draw_profile(base::Random& random) {
     if (percent(random, 50)) p.proposal_interval = ms(1000);
   } else {
     draw_faults(p, random);
+    p.site_failures = seed % 4 == 0;
   }
   return p;
 }
@@ -77,6 +78,7 @@ std::string describe(const Profile& p) {
   flag(p.reorder, "reorder");
   flag(p.partitions, "partitions");
   flag(p.crashes, "crashes");
+  flag(p.site_failures, "site-failures");
   flag(p.disk_faults, "disk-faults");
   flag(p.slow_disks, "slow-disks");
   flag(p.pauses, "pauses");

@@ -27,6 +27,7 @@ struct Profile {
   // The faults that the nemesis may inject.
   bool partitions = false;
   bool crashes = false;
+  bool site_failures = false;  ///< all machines lose power at once
   bool disk_faults = false;
   bool slow_disks = false;
   bool pauses = false;
@@ -47,7 +48,7 @@ struct Profile {
   raft::Options raft;
 };
 
-Profile draw_profile(base::Random& random);
+Profile draw_profile(base::Random& random, uint64_t seed);
 std::string describe(const Profile& profile);
 
 }  // namespace quorate::simulation
